@@ -231,7 +231,7 @@ pub(crate) fn parse<K: Object>(object: &Value) -> Result<Arc<K>, StoreError> {
 
 pub(crate) fn unavailable(object: &ObjectRef, error: io::Error) -> StoreError {
     let message = format!("the directory cannot be read or written: {error}");
-    StoreError::Unavailable { object: object.clone(), message, source: Some(Box::new(error)) }
+    StoreError::Unavailable { object: object.clone(), message, outage: true, source: Some(Box::new(error)) }
 }
 
 fn invalid(object: &ObjectRef, message: &str) -> StoreError {

@@ -15,20 +15,23 @@ pub(super) fn error(object: ObjectRef, error: kube::Error) -> StoreError {
         kube::Error::Api(status) => status_error(object, *status),
         // The name or the body cannot even be sent; another try would not help.
         kube::Error::BuildRequest(error) => StoreError::Invalid { object, message: error.to_string(), fields: vec![] },
-        other => StoreError::Unavailable { object, message: other.to_string(), source: Some(Box::new(other)) },
+        other => {
+            StoreError::Unavailable { object, message: other.to_string(), outage: true, source: Some(Box::new(other)) }
+        }
     }
 }
 
 pub(super) fn timed_out(object: ObjectRef, after: Duration, source: Elapsed) -> StoreError {
     let message = format!("the API server did not answer within {} s", after.as_secs());
-    StoreError::Unavailable { object, message, source: Some(Box::new(source)) }
+    StoreError::Unavailable { object, message, outage: false, source: Some(Box::new(source)) }
 }
 
 pub(super) fn status_error(object: ObjectRef, status: Status) -> StoreError {
     let message = status.message.clone();
+    let by_webhook = message.starts_with("admission webhook ");
     match (status.code, status.reason.as_str()) {
         // A webhook chooses its code freely. Taken for a conflict, its denial would be repeated without a back-off.
-        (404 | 409 | 410, _) if message.starts_with("admission webhook ") => StoreError::Forbidden { object, message },
+        (404 | 409 | 410, _) if by_webhook => StoreError::Forbidden { object, message },
         (_, "AlreadyExists") => StoreError::AlreadyExists { object },
         (409, _) | (_, "Conflict") => StoreError::Conflict { object },
         (410, _) | (_, "Expired" | "Gone") => StoreError::Expired { object },
@@ -36,7 +39,16 @@ pub(super) fn status_error(object: ObjectRef, status: Status) -> StoreError {
         (403, _) => StoreError::Forbidden { object, message },
         (422, _) if names_only_the_uid(&status) => StoreError::Conflict { object },
         (400 | 413 | 422, _) => StoreError::Invalid { object, message, fields: fields(&status) },
-        _ => StoreError::Unavailable { object, message, source: Some(Box::new(kube::Error::Api(status.boxed()))) },
+        (code, _) => {
+            // The code of one tenant's webhook says nothing about the server.
+            let outage = matches!(code, 0 | 401 | 429 | 502 | 503) && !by_webhook;
+            StoreError::Unavailable {
+                object,
+                message,
+                outage,
+                source: Some(Box::new(kube::Error::Api(status.boxed()))),
+            }
+        }
     }
 }
 
@@ -50,7 +62,7 @@ fn not_found(object: ObjectRef, status: Status) -> StoreError {
         Some(details) if details.name == object.name => return StoreError::NotFound { object },
         _ => return StoreError::NotServed { object },
     };
-    StoreError::Unavailable { object, message, source: Some(Box::new(kube::Error::Api(status.boxed()))) }
+    StoreError::Unavailable { object, message, outage: false, source: Some(Box::new(kube::Error::Api(status.boxed()))) }
 }
 
 /// Returns whether a write was rejected for the uid of a predecessor. Some servers report that as a conflict, others as
@@ -142,6 +154,14 @@ mod tests {
         let error = status_error(promotion(), namespace);
         assert!(!error.needs_new_decision());
         assert!(error.to_string().contains("the namespace bakery does not exist"), "{error}");
+    }
+
+    #[test]
+    fn u101_only_a_failure_of_the_whole_server_is_an_outage() {
+        let is_outage =
+            |status| matches!(status_error(promotion(), status), StoreError::Unavailable { outage: true, .. });
+        assert_eq!([401, 429, 503, 500, 504].map(|code| is_outage(status(code, ""))), [true, true, true, false, false]);
+        assert!(!is_outage(Status::failure("admission webhook \"freeze.example\" denied it", "").with_code(503)));
     }
 
     #[test]

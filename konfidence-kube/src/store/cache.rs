@@ -192,7 +192,12 @@ impl<K: Object> Cache<K> {
                 if self.state().filled {
                     self.stalled.notify_one();
                 }
-                return Err(StoreError::Unavailable { object: selection.object(), message: why, source: None });
+                return Err(StoreError::Unavailable {
+                    object: selection.object(),
+                    message: why,
+                    outage: true,
+                    source: None,
+                });
             }
         }
     }

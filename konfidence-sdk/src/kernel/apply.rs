@@ -97,7 +97,7 @@ pub async fn perform_step<D: Domain>(
         }
         Task::Announce(event) => match ports.events.post(event.clone()).await {
             Ok(()) => Ok(Written::no_object(true)),
-            Err(message) => Err(Failure::Uncertain { message, retry_at: None }),
+            Err(message) => Err(Failure::Uncertain { message, outage: false, retry_at: None }),
         },
         Task::Effect(effect) => ports.domain.perform(effect, memory).await.map(|()| Written::no_object(false)),
     }

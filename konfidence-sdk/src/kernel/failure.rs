@@ -36,6 +36,8 @@ pub enum Failure {
     Uncertain {
         /// Description of the failure.
         message: String,
+        /// Whether other steps would fail too: see [`StoreError::Unavailable`].
+        outage: bool,
         /// The time of the retry that the server asks for.
         retry_at: Option<Timestamp>,
     },
@@ -60,7 +62,9 @@ impl From<StoreError> for Failure {
             error if error.needs_new_decision() => Self::Conflict(error),
             StoreError::Invalid { message: server_message, .. }
             | StoreError::Forbidden { message: server_message, .. } => Self::Refused { message, server_message },
-            _ => Self::Uncertain { message, retry_at: None },
+            StoreError::Unavailable { outage, .. } => Self::Uncertain { message, outage, retry_at: None },
+            StoreError::Unreadable(_) => Self::Uncertain { message, outage: false, retry_at: None },
+            _ => Self::Uncertain { message, outage: true, retry_at: None },
         }
     }
 }

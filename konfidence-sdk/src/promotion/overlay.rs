@@ -17,7 +17,7 @@ crate::store::overlay::overlay! {
     /// let mut configs = MockObjectStore::new();
     /// let object = ObjectRef::named(&key);
     /// configs.expect_get().returning(move |_| {
-    ///     Err(StoreError::Unavailable { object: object.clone(), message: "no route".into(), source: None })
+    ///     Err(StoreError::Unavailable { object: object.clone(), message: "no route".into(), outage: true, source: None })
     /// });
     /// let store = PromotionOverlay::over(MemoryStore::new()).configs(configs);
     /// let stopped = Promotions::over(store).reconcile(&key).await;

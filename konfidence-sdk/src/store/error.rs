@@ -63,6 +63,9 @@ pub enum StoreError {
         object: ObjectRef,
         /// Description of the failure.
         message: String,
+        /// Whether the server as a whole is unavailable (401, 429, 502, 503, no connection), so that other requests would
+        /// fail too. If not, the failure may be of this request alone (500, 504, its own timeout).
+        outage: bool,
         /// The underlying error, if there is one.
         #[source]
         source: Option<Source>,

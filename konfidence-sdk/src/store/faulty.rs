@@ -25,9 +25,9 @@ pub enum Fault {
     Invalid,
     /// [`StoreError::Forbidden`].
     Forbidden,
-    /// [`StoreError::Unavailable`]; the request did not arrive.
+    /// [`StoreError::Unavailable`] in an outage; the request did not arrive.
     Unavailable,
-    /// [`StoreError::Unavailable`]; the request was carried out and its answer was lost.
+    /// [`StoreError::Unavailable`] of this request alone; it was carried out and its answer was lost.
     AnswerLost,
     /// [`StoreError::Expired`].
     Expired,
@@ -35,11 +35,13 @@ pub enum Fault {
     Unreadable,
     /// [`StoreError::NotServed`].
     NotServed,
+    /// [`StoreError::Unavailable`] of this request alone, which was not carried out: a webhook that fails, for example.
+    RequestFailed,
 }
 
 impl Fault {
     /// All faults.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::NotFound,
         Self::AlreadyExists,
         Self::Conflict,
@@ -50,6 +52,7 @@ impl Fault {
         Self::Expired,
         Self::Unreadable,
         Self::NotServed,
+        Self::RequestFailed,
     ];
 
     /// Returns whether a server could fail a request of this type with the fault.
@@ -58,7 +61,7 @@ impl Fault {
             Self::NotFound | Self::Conflict => matches!(verb, Verb::Patch | Verb::PatchStatus | Verb::Delete),
             Self::AlreadyExists => verb == Verb::Create,
             Self::Invalid => matches!(verb, Verb::Create | Verb::Patch | Verb::PatchStatus),
-            Self::Forbidden | Self::Unavailable | Self::NotServed => true,
+            Self::Forbidden | Self::Unavailable | Self::NotServed | Self::RequestFailed => true,
             Self::AnswerLost => verb.is_write(),
             Self::Expired => matches!(verb, Verb::List | Verb::ListLive | Verb::Watch),
             Self::Unreadable => matches!(verb, Verb::Get | Verb::GetLive),
@@ -74,7 +77,9 @@ impl Fault {
             Self::Conflict => StoreError::Conflict { object },
             Self::Invalid => StoreError::Invalid { object, message, fields: Vec::new() },
             Self::Forbidden => StoreError::Forbidden { object, message },
-            Self::Unavailable | Self::AnswerLost => StoreError::Unavailable { object, message, source: None },
+            Self::Unavailable | Self::AnswerLost | Self::RequestFailed => {
+                StoreError::Unavailable { object, message, outage: self == Self::Unavailable, source: None }
+            }
             Self::Expired => StoreError::Expired { object },
             Self::Unreadable => StoreError::Unreadable(Box::new(Unreadable { object, message, raw: Arc::default() })),
             Self::NotServed => StoreError::NotServed { object },

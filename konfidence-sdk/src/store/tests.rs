@@ -166,10 +166,12 @@ fn every_fault_reaches_the_caller_as_its_error_and_only_once() {
 #[test]
 fn a_write_with_a_lost_response_has_happened() {
     let store = FaultyStore::new(MemoryStore::new(), 0);
-    for (fault, happened) in [(Fault::Unavailable, false), (Fault::AnswerLost, true)] {
+    for (fault, whole_server, happened) in
+        [(Fault::Unavailable, true, false), (Fault::RequestFailed, false, false), (Fault::AnswerLost, false, true)]
+    {
         store.fail_next::<Stage>(Verb::Create, fault);
         let error = block_on(store.create(&stage("dev"))).unwrap_err();
-        assert!(matches!(error, StoreError::Unavailable { .. }), "{error}");
+        assert!(matches!(error, StoreError::Unavailable { outage, .. } if outage == whole_server), "{error}");
         assert_eq!(block_on(store.get(&dev())).unwrap().is_some(), happened);
     }
 }

@@ -258,7 +258,7 @@ pub(super) fn refusal<K: Object>(key: &Key<K>, error: &EngineError) -> StoreErro
         EngineError::Conflict { .. } => StoreError::Conflict { object },
         EngineError::Expired { .. } | EngineError::Ahead { .. } => StoreError::Expired { object },
         EngineError::Unavailable { message } => {
-            StoreError::Unavailable { object, message: message.clone(), source: None }
+            StoreError::Unavailable { object, message: message.clone(), outage: true, source: None }
         }
         EngineError::Refused { fields } => {
             StoreError::Invalid { object, message: error.to_string(), fields: fields.clone() }

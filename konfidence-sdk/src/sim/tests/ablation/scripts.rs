@@ -15,12 +15,6 @@ const HEAD: &str = "\
 # A step is a variant of `SimStep` and the values of its fields. Entries with 0 worlds were written by hand.
 ";
 const CONTROLLERS: [&str; 2] = ["A", "B"];
-const FAULTS: [Fault; 10] = {
-    use Fault::{
-        AlreadyExists, AnswerLost, Conflict, Expired, Forbidden, Invalid, NotFound, NotServed, Unavailable, Unreadable,
-    };
-    [NotFound, AlreadyExists, Conflict, Invalid, Forbidden, Unavailable, AnswerLost, Expired, Unreadable, NotServed]
-};
 
 /// Scripts by the name of their case.
 pub(super) type Scripts = BTreeMap<String, Script>;
@@ -79,7 +73,9 @@ fn parse(text: &str) -> Option<Step> {
     let (key, kind) = (number(2), values.get(2).and_then(|name| Some(named(&Kind::ALL, name)? as usize)));
     let injected = |values: &[&str]| match values {
         [] => Some(None),
-        [fault, applied] => Some(Some(InjectedFault { fault: named(&FAULTS, fault)?, applied: applied.parse().ok()? })),
+        [fault, applied] => {
+            Some(Some(InjectedFault { fault: named(&Fault::ALL, fault)?, applied: applied.parse().ok()? }))
+        }
         _ => None,
     };
     Some(match &values[..] {
