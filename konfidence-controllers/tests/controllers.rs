@@ -403,7 +403,7 @@ async fn promotion_uses_exactly_its_permissions() {
     assert_eq!(vector(&cluster, "dev").await, "menu:16");
     running.stop().await;
     let asked = requests(&cluster.calls());
-    assert_eq!(asked, table(&[permissions::<Promotions>(), process::permissions()]));
+    assert_eq!(asked, table(&[permissions(&Promotions::default()), process::permissions()]));
 }
 
 #[tokio::test(start_paused = true)]
@@ -426,7 +426,7 @@ async fn r60_landscapes_use_exactly_their_permissions() {
     let mut asked = requests(&cluster.calls());
     // This domain emits no events.
     asked.insert("create events.k8s.io/events".to_owned());
-    assert_eq!(asked, table(&[permissions::<Landscapes>(), process::permissions()]));
+    assert_eq!(asked, table(&[permissions(&Landscapes::default()), process::permissions()]));
 }
 
 /// A user who may write the status can store an invalid name; that must not block the Landscape.

@@ -18,8 +18,8 @@ use crate::generated::{Files, yaml};
 fn roles() -> [(&'static str, BTreeSet<Permission>); 3] {
     [
         ("konfidence-controller-process", process::permissions()),
-        ("konfidence-landscape-controller", permissions::<Landscapes>()),
-        ("konfidence-promotion-controller", permissions::<Promotions>()),
+        ("konfidence-landscape-controller", permissions(&Landscapes::default())),
+        ("konfidence-promotion-controller", permissions(&Promotions::default())),
     ]
 }
 

@@ -2,31 +2,41 @@
 //!
 //! Roles are generated from them, and tests compare them with the requests that controllers make.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::domain::Domain;
 use super::kinds::{KindUse, KindVisitor};
 use crate::store::{Object, ObjectStore};
 
-/// Returns the permissions that `D` needs, ordered by group and resource.
-pub fn permissions<D: Domain>() -> BTreeSet<Permission> {
-    let mut collected = Collected::default();
+/// Returns the permissions that `domain` needs with its settings: one for each resource and namespace, in order.
+pub fn permissions<D: Domain>(domain: &D) -> BTreeSet<Permission> {
+    let mut collected = Collected { domain, verbs: BTreeMap::new() };
     D::kinds(&mut collected);
-    collected.0
+    collected.verbs.into_iter().map(|(on, verbs)| Permission { verbs, ..on }).collect()
 }
 
-#[derive(Default)]
-struct Collected(BTreeSet<Permission>);
+struct Collected<'a, D> {
+    domain: &'a D,
+    /// By permission without verbs: a kind and its metadata are two rows and one resource.
+    verbs: BTreeMap<Permission, BTreeSet<ApiVerb>>,
+}
 
-impl<D: Domain> KindVisitor<D> for Collected {
+impl<D: Domain> KindVisitor<D> for Collected<'_, D> {
     fn kind<K: Object>(&mut self, usage: KindUse<K, D>)
     where
         D::Store: ObjectStore<K>,
     {
-        self.0.insert(Permission::on::<K>(usage.verbs));
+        let mut grant = |subresource: &str, verbs: BTreeSet<ApiVerb>| {
+            let resource = format!("{}{subresource}", K::plural(&()));
+            let namespace = usage.only_in.map(|namespace| namespace(self.domain).to_owned());
+            self.verbs.entry(Permission { resource, namespace, ..Permission::on::<K>([]) }).or_default().extend(verbs);
+        };
+        grant("", usage.verbs);
         if usage.writes_status {
-            let resource = format!("{}/status", K::plural(&()));
-            self.0.insert(Permission { resource, ..Permission::on::<K>([ApiVerb::Patch]) });
+            grant("/status", [ApiVerb::Patch].into());
+        }
+        if usage.blocks_deletion {
+            grant("/finalizers", [ApiVerb::Update].into());
         }
     }
 }
@@ -39,6 +49,8 @@ pub struct Permission {
     pub group: String,
     /// Plural name, with its subresource if any: `namespaces/status`.
     pub resource: String,
+    /// The only namespace in which it is needed. `None`: in the whole cluster.
+    pub namespace: Option<String>,
     /// The requests that are allowed.
     pub verbs: BTreeSet<ApiVerb>,
 }
@@ -46,7 +58,12 @@ pub struct Permission {
 impl Permission {
     /// Returns the permission for `verbs` on objects of `K`.
     pub fn on<K: Object>(verbs: impl IntoIterator<Item = ApiVerb>) -> Self {
-        Self { group: K::group(&()).into(), resource: K::plural(&()).into(), verbs: verbs.into_iter().collect() }
+        Self {
+            group: K::group(&()).into(),
+            resource: K::plural(&()).into(),
+            namespace: None,
+            verbs: verbs.into_iter().collect(),
+        }
     }
 }
 
@@ -62,6 +79,8 @@ pub enum ApiVerb {
     Watch,
     /// Create an object.
     Create,
+    /// Replace an object. Stores never do; admission checks this verb on subresources.
+    Update,
     /// Change an object.
     Patch,
     /// Delete an object.
@@ -76,6 +95,7 @@ impl ApiVerb {
             Self::List => "list",
             Self::Watch => "watch",
             Self::Create => "create",
+            Self::Update => "update",
             Self::Patch => "patch",
             Self::Delete => "delete",
         }

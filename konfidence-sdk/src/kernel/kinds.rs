@@ -124,6 +124,10 @@ pub struct KindUse<K: Object, D: Domain> {
     pub verbs: BTreeSet<ApiVerb>,
     /// Whether the subresource `status` is patched.
     pub writes_status: bool,
+    /// Whether owner references to the kind are written with `blockOwnerDeletion`.
+    pub blocks_deletion: bool,
+    /// The namespace of all requests, given the domain's settings. `None`: any.
+    pub only_in: Option<fn(&D) -> &str>,
 }
 
 impl<K: Object, D: Domain> KindUse<K, D> {
@@ -141,6 +145,8 @@ impl<K: Object, D: Domain> KindUse<K, D> {
             pace: Duration::ZERO,
             verbs: [ApiVerb::List, ApiVerb::Watch].into(),
             writes_status: false,
+            blocks_deletion: false,
+            only_in: None,
         }
     }
 
@@ -196,6 +202,20 @@ impl<K: Object, D: Domain> KindUse<K, D> {
     #[must_use]
     pub fn writing_status(self) -> Self {
         Self { writes_status: true, ..self }
+    }
+
+    /// Declares owner references to the kind with `blockOwnerDeletion`, for [`permissions`](super::permissions): a server
+    /// may demand `update` on the owner's `finalizers` for them.
+    #[must_use]
+    pub fn blocking_deletion(self) -> Self {
+        Self { blocks_deletion: true, ..self }
+    }
+
+    /// Declares that all requests are in one namespace, for [`permissions`](super::permissions). A watched kind has to be
+    /// [`scoped`](Self::scoped) to it too.
+    #[must_use]
+    pub fn only_in(self, namespace: fn(&D) -> &str) -> Self {
+        Self { only_in: Some(namespace), ..self }
     }
 
     /// Names top-level fields that no decision reads.

@@ -416,7 +416,7 @@ async fn a_life_cycle_needs_exactly_the_declared_permissions() {
     // The runtime lists and watches to fill the caches.
     let caches = ["landscapes", "namespaces"].map(|kind| ["list", "watch"].map(|verb| (kind.to_owned(), verb)));
     let asked: BTreeSet<_> = asked.chain(caches.into_iter().flatten()).collect();
-    let permissions = crate::kernel::permissions::<crate::landscape::Landscapes>();
+    let permissions = crate::kernel::permissions(&crate::landscape::Landscapes::default());
     let granted =
         permissions.iter().flat_map(|access| access.verbs.iter().map(|verb| (access.resource.clone(), verb.as_str())));
     assert_eq!(asked, granted.collect::<BTreeSet<_>>());
