@@ -119,8 +119,8 @@ impl<D: Domain> Controller<D> {
         let name = format!("{}-controller", D::NAME);
         let store = store.with_field_manager(&format!("konfidence-{name}")).with_write_timeout(tuning.write_timeout);
         let instance = election.as_ref().map_or("konfidence", Election::identity);
-        let (events, posting) =
-            PostedEvents::start(client.clone(), clock.clone(), &format!("konfidence.cloud/{name}"), instance);
+        let reporter = D::REPORTER.map_or_else(|| format!("konfidence.cloud/{name}"), str::to_owned);
+        let (events, posting) = PostedEvents::start(client.clone(), clock.clone(), &reporter, instance);
         let events = Arc::new(events);
         let reconciler = Reconciler::over(self.domain, store.clone(), clock.clone(), events.clone());
         let reconciler = Arc::new(reconciler.observed_by(self.observer));

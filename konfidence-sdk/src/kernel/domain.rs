@@ -19,6 +19,8 @@ use crate::store::{Key, StoreError};
 pub trait Domain: Send + Sync + Sized + 'static {
     /// Name of the domain, used for its lease, its readiness gates and the label of its metrics.
     const NAME: &'static str;
+    /// The reporting controller of its events. `None`: `konfidence.cloud/NAME-controller`.
+    const REPORTER: Option<&'static str> = None;
     /// Whether the next decision reads an object live after a write of it conflicted (K-e). `false` for a domain that
     /// needs one consistent state of each cache: it waits for the watch.
     const READS_CONTESTED_LIVE: bool = true;
