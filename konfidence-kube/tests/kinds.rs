@@ -188,6 +188,19 @@ async fn a_metadata_cache_fetches_no_content() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_trimmed_cache_leaves_live_reads_whole() {
+    let cluster = Cluster::new().await;
+    cluster.create(&map(PROJECT, "listed", "bread")).await;
+    let store = cached(&cluster, project(), row::<ConfigMap>().trimmed(|map| map.data = None)).await;
+    store.create(&map(PROJECT, "watched", "bread")).await.unwrap();
+    for name in ["listed", "watched"] {
+        let key = Key::<ConfigMap>::new(PROJECT, name);
+        let read = [store.get(&key).await, store.get_live(&key).await];
+        assert_eq!(read.map(|map| map.unwrap().unwrap().data.is_some()), [false, true], "{name}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_declared_index_is_built_before_its_first_use() {
     static INDEXED: AtomicUsize = AtomicUsize::new(0);
     let by_flour = Index::<ConfigMap>::new("flour", |map| {

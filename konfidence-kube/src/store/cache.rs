@@ -27,6 +27,8 @@ pub(super) struct Cache<K> {
     pub(super) scope: CacheScope,
     /// Whether it is a state, and not an error, that the kind is not served.
     pub(super) optional: bool,
+    /// Removes what is not kept of an object.
+    pub(super) trim: Option<fn(&mut K)>,
     state: Mutex<State<K>>,
     /// Fires whenever the state changes.
     moved: watch::Sender<()>,
@@ -41,6 +43,7 @@ impl<K: Object> Cache<K> {
         Self {
             scope,
             optional,
+            trim: None,
             state: Mutex::default(),
             moved: watch::Sender::new(()),
             recovered: watch::Sender::new(()),
@@ -78,7 +81,12 @@ impl<K: Object> Cache<K> {
     }
 
     /// Applies an event of the watch.
-    pub(super) fn apply(&self, event: Event<Received<K>>) {
+    pub(super) fn apply(&self, mut event: Event<Received<K>>) {
+        if let (Some(trim), Event::Apply(received) | Event::InitApply(received)) = (self.trim, &mut event)
+            && let Ok(object) = &mut Arc::make_mut(&mut received.entry).content
+        {
+            trim(Arc::make_mut(object));
+        }
         let mut state = self.state();
         // The start of a list does not show that it will succeed.
         let recovered = !matches!(event, Event::Init) && state.watch_error.take().is_some();

@@ -59,15 +59,26 @@ impl Caches {
     }
 
     /// Returns the cache of `K`. The first call chooses it, and starts a watch unless the pool has an equal one.
-    pub(super) fn start<K: Object>(&self, client: &Client, scope: CacheScope, optional: bool) -> Option<Arc<Cache<K>>> {
+    pub(super) fn start<K: Object>(
+        &self,
+        client: &Client,
+        scope: CacheScope,
+        optional: bool,
+        trim: Option<fn(&mut K)>,
+    ) -> Option<Arc<Cache<K>>> {
         let mut chosen = self.chosen.lock().unwrap_or_else(PoisonError::into_inner);
         let running = chosen.entry(TypeId::of::<K>()).or_insert_with(|| {
             let mut pool = self.pool.lock().unwrap_or_else(PoisonError::into_inner);
-            let is_equal = |cache: Arc<Cache<K>>| cache.scope == scope && cache.optional == optional;
+            // What one domain trims, another may read.
+            let is_equal = |cache: Arc<Cache<K>>| {
+                cache.scope == scope && cache.optional == optional && cache.trim.or(trim).is_none()
+            };
             if let Some(running) = pool.iter().find(|running| running.cache().is_some_and(is_equal)) {
                 return running.clone();
             }
-            let cache = Arc::new(Cache::<K>::new(scope, optional));
+            let mut cache = Cache::new(scope, optional);
+            cache.trim = trim;
+            let cache = Arc::new(cache);
             let feed = tokio::spawn(feed(client.clone(), cache.clone())).abort_handle();
             let running = Arc::new(Running { cache, feed });
             pool.push(running.clone());

@@ -112,6 +112,8 @@ pub struct KindUse<K: Object, D: Domain> {
     pub sees: Option<fn(&D, &Changed<K>, bool)>,
     /// What is watched and cached, given the domain's settings. `None`: nothing, every read is live.
     pub scope: Option<fn(&D) -> CacheScope>,
+    /// Removes from an object what no decision reads, before it is cached.
+    pub trim: Option<fn(&mut K)>,
     /// Whether the domain also runs where the kind is not served.
     pub optional: bool,
     /// The definition whose fields the server has to know (P57).
@@ -139,6 +141,7 @@ impl<K: Object, D: Domain> KindUse<K, D> {
             metadata_prefixes: &["konfidence.cloud/"],
             sees: None,
             scope: Some(|_| CacheScope::Everything),
+            trim: None,
             optional: false,
             definition: None,
             indexes: Vec::new(),
@@ -159,6 +162,12 @@ impl<K: Object, D: Domain> KindUse<K, D> {
     #[must_use]
     pub fn scoped(self, scope: fn(&D) -> CacheScope) -> Self {
         Self { scope: self.scope.and(Some(scope)), ..self }.verbs([ApiVerb::Get])
+    }
+
+    /// Lets a cache drop what no decision reads, to save memory. Live reads return whole objects.
+    #[must_use]
+    pub fn trimmed(self, trim: fn(&mut K)) -> Self {
+        Self { trim: Some(trim), ..self }
     }
 
     /// Lets the domain run while the kind is not served; read it with [`Reader::optional`]. Keys whose plan says `retry`
