@@ -35,7 +35,7 @@ pub(super) fn status_error(object: ObjectRef, status: Status) -> StoreError {
         (_, "AlreadyExists") => StoreError::AlreadyExists { object },
         (409, _) | (_, "Conflict") => StoreError::Conflict { object },
         (410, _) | (_, "Expired" | "Gone") => StoreError::Expired { object },
-        (404, _) => not_found(object, status),
+        (404, _) => not_found(object, &status),
         (403, _) => StoreError::Forbidden { object, message },
         (422, _) if names_only_the_uid(&status) => StoreError::Conflict { object },
         (400 | 413 | 422, _) => StoreError::Invalid { object, message, fields: fields(&status) },
@@ -54,15 +54,15 @@ pub(super) fn status_error(object: ObjectRef, status: Status) -> StoreError {
 
 /// Classifies a 404. Only a status that names the object means that it is gone. Otherwise a deleted CRD would look like
 /// the deletion of every object, and a create in a deleted namespace would be retried at once, endlessly.
-fn not_found(object: ObjectRef, status: Status) -> StoreError {
-    let message = match &status.details {
+fn not_found(object: ObjectRef, status: &Status) -> StoreError {
+    match &status.details {
         Some(details) if details.kind == "namespaces" && object.kind != "Namespace" => {
-            format!("the namespace {} does not exist", details.name)
+            let message = format!("the namespace {} does not exist", details.name);
+            StoreError::Invalid { object, message, fields: vec![] }
         }
-        Some(details) if details.name == object.name => return StoreError::NotFound { object },
-        _ => return StoreError::NotServed { object },
-    };
-    StoreError::Unavailable { object, message, outage: false, source: Some(Box::new(kube::Error::Api(status.boxed()))) }
+        Some(details) if details.name == object.name => StoreError::NotFound { object },
+        _ => StoreError::NotServed { object },
+    }
 }
 
 /// Returns whether a write was rejected for the uid of a predecessor. Some servers report that as a conflict, others as
@@ -149,10 +149,10 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_namespace_is_named_and_is_no_conflict() {
+    fn u85_a_missing_namespace_is_named_in_a_refusal() {
         let namespace = about(404, "NotFound", "namespaces", "bakery", &[]);
         let error = status_error(promotion(), namespace);
-        assert!(!error.needs_new_decision());
+        assert!(error.is_refusal());
         assert!(error.to_string().contains("the namespace bakery does not exist"), "{error}");
     }
 
