@@ -2,7 +2,8 @@
 //!
 //! A reconcile reads the clock once for each decision and passes the instant on as a value (P55); rules read no clock.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -18,6 +19,21 @@ use jiff::{SignedDuration, Timestamp};
 pub trait Clock: Send + Sync {
     /// Returns the present instant, UTC.
     fn now(&self) -> Timestamp;
+
+    /// Returns how many of its seconds pass in one real second: a positive number, 1 by default.
+    fn speed(&self) -> f64 {
+        1.0
+    }
+
+    /// Returns the real time in which `duration` passes on this clock.
+    fn real_time(&self, duration: Duration) -> Duration {
+        Duration::try_from_secs_f64(duration.as_secs_f64() / self.speed()).unwrap_or(Duration::MAX)
+    }
+
+    /// Returns how far this clock moves in the real time `real`.
+    fn clock_time(&self, real: SignedDuration) -> SignedDuration {
+        SignedDuration::try_from_secs_f64(real.as_secs_f64() * self.speed()).unwrap_or(SignedDuration::MAX)
+    }
 }
 
 impl Clock for Timestamp {
@@ -30,11 +46,19 @@ impl<C: Clock + ?Sized> Clock for &C {
     fn now(&self) -> Timestamp {
         (**self).now()
     }
+
+    fn speed(&self) -> f64 {
+        (**self).speed()
+    }
 }
 
 impl<C: Clock + ?Sized> Clock for Arc<C> {
     fn now(&self) -> Timestamp {
         (**self).now()
+    }
+
+    fn speed(&self) -> f64 {
+        (**self).speed()
     }
 }
 
@@ -74,5 +98,54 @@ impl ManualClock {
 impl Clock for ManualClock {
     fn now(&self) -> Timestamp {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A clock that begins at a chosen time and runs at a multiple of real time, for trying out schedules.
+///
+/// It stands still until [`start`](Self::start), so that the start-up of a program takes none of its time.
+///
+/// ```
+/// use jiff::{SignedDuration, Timestamp};
+/// use konfidence_sdk::clock::{Clock, ManualClock, ScaledClock};
+///
+/// let real = ManualClock::new(Timestamp::UNIX_EPOCH); // in a program: `SystemClock`
+/// let clock = ScaledClock::new(real.clone(), "2027-03-27T22:00:00Z".parse()?, 600.0);
+/// real.advance(SignedDuration::from_secs(5));
+/// assert_eq!(clock.now().to_string(), "2027-03-27T22:00:00Z");
+/// clock.start();
+/// real.advance(SignedDuration::from_secs(6));
+/// assert_eq!(clock.now().to_string(), "2027-03-27T23:00:00Z");
+/// # Ok::<(), jiff::Error>(())
+/// ```
+#[derive(Debug)]
+pub struct ScaledClock<C = SystemClock> {
+    real: C,
+    begin: Timestamp,
+    speed: f64,
+    /// The time of `real` at the start.
+    started: OnceLock<Timestamp>,
+}
+
+impl<C: Clock> ScaledClock<C> {
+    /// Creates a clock that shows `begin`, and once started runs `speed` times as fast as `real`. `speed` is positive.
+    pub fn new(real: C, begin: Timestamp, speed: f64) -> Self {
+        Self { real, begin, speed, started: OnceLock::new() }
+    }
+
+    /// Starts the clock, unless it already runs.
+    pub fn start(&self) {
+        self.started.get_or_init(|| self.real.now());
+    }
+}
+
+impl<C: Clock> Clock for ScaledClock<C> {
+    fn now(&self) -> Timestamp {
+        let elapsed = self.started.get().map(|started| self.real.now().duration_since(*started)).unwrap_or_default();
+        self.begin.saturating_add(self.clock_time(elapsed)).unwrap_or(self.begin)
+    }
+
+    fn speed(&self) -> f64 {
+        self.speed
     }
 }

@@ -20,6 +20,8 @@ use crate::event::EventSink;
 use crate::store::{Object, ObjectRef, StoreError};
 
 /// Limits of one pass. When one is reached, the key is queued again.
+///
+/// Its durations are about requests and caches, so they are real time at any [`Clock::speed`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Budget {
@@ -161,7 +163,7 @@ impl<D: Domain> Pass<'_, D> {
         let clock = self.ports.clock;
         let begun = clock.now();
         // If the clock is set back, the limit on decisions still ends the pass.
-        let time = self.budget.time;
+        let time = clock.clock_time(self.budget.time);
         let has_time = || clock.now().duration_since(begun) < time;
         let mut used = Used::default();
         for _ in 0..self.budget.decisions {
@@ -172,7 +174,7 @@ impl<D: Domain> Pass<'_, D> {
             let Decided { snapshot, plan, differs, now, .. } =
                 decide(&self.ports, &cached, self.key, memory, &self.failures).await?;
             let rest = Outcome { wake_up: plan.wake_up, retry: plan.retry, gone: plan.gone, steps: 0 };
-            let in_case = |wait| now.saturating_add(wait).unwrap_or(now);
+            let in_case = |wait| now.saturating_add(clock.clock_time(wait)).unwrap_or(now);
             if plan.steps.is_empty() {
                 // With a store that has no cache, a second load resolves the difference.
                 if differs && !used.looked_again {

@@ -9,7 +9,7 @@ use konfidence_types::{Stage, StageSpec};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::clock::ManualClock;
+use crate::clock::{ManualClock, ScaledClock};
 use crate::event::{Event, EventSink, RecordedEvents, Severity};
 use crate::store::{
     Fault, FaultyStore, Key, MemoryStore, ObjectRef, ObjectStore, RecordingStore, StaleStore, StoreError, Verb, Version,
@@ -491,6 +491,22 @@ fn a_pass_out_of_time_ends_between_independent_steps() {
     let outcome = bench.steps(steps).unwrap();
     assert_eq!(bench.memory, ["first done", "continued done"]);
     assert_eq!(outcome.wake_up, Some(noon() + SignedDuration::from_secs(11)));
+}
+
+#[test]
+fn the_time_of_a_pass_is_real_on_a_fast_clock() {
+    for (seconds, steps) in [(9, 2), (11, 1)] {
+        let Bench { store, clock: real, events, .. } = Bench::new();
+        let clock = ScaledClock::new(real.clone(), noon(), 3600.0);
+        clock.start();
+        let slow = decision(move |facts| {
+            real.advance(SignedDuration::from_secs(seconds));
+            plan([write(facts, "first", "v2"), write(facts, "another", "v3")])
+        });
+        let reconciler =
+            Reconciler::over(Scripted(Mutex::new([slow].into())), store, Arc::new(clock), Arc::new(events));
+        assert_eq!(block_on(reconciler.reconcile(&dev())).unwrap().steps, steps);
+    }
 }
 
 #[test]
