@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
+use futures::stream::BoxStream;
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::store::Object;
 use kube::api::ListParams;
 use kube::runtime::utils::Backoff;
@@ -37,13 +39,15 @@ const SETTLED: Duration = Duration::from_secs(1);
 pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
     let kind = K::kind(&());
     let api: Api<Received<K>> = match cache.namespace() {
-        Some(namespace) => Api::namespaced_with(client, namespace, &()),
-        None => Api::all(client),
+        Some(namespace) => Api::namespaced_with(client.clone(), namespace, &()),
+        None => Api::all(client.clone()),
     };
     let mut config = watcher::Config::default().timeout(WATCH_SECONDS);
     config.label_selector = cache.labels().map(ToString::to_string);
     let probe = ListParams { label_selector: config.label_selector.clone(), ..ListParams::default().limit(1) };
     let mut backoff = DefaultBackoff::default();
+    // Watched only while the kind is not served.
+    let mut definition = None;
     'list: loop {
         let mut events = std::pin::pin!(watcher::watcher(api.clone(), config.clone()));
         let mut settled: Option<Instant> = None;
@@ -70,12 +74,18 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
                             info!(%kind, "the watch is back");
                         }
                         backoff.reset();
+                        definition = None;
                     }
                     cache.apply(event);
                 }
                 Err(error) if cache.optional && status_code(&error) == Some(404) => {
                     cache.mark_unserved();
-                    tokio::time::sleep(backoff.next().unwrap_or_default().min(LONGEST)).await;
+                    let changed = definition.get_or_insert_with(|| definition_changes::<K>(&client)).next();
+                    let delay = backoff.next().unwrap_or_default().min(LONGEST);
+                    if tokio::time::timeout(delay, changed).await.is_ok() {
+                        // A server may need a moment more until it serves the kind.
+                        backoff.reset();
+                    }
                     break;
                 }
                 Err(error) => {
@@ -101,6 +111,21 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
             }
         }
     }
+}
+
+/// Returns an endless stream with an item whenever the definition of `K` appears or changes.
+fn definition_changes<K: Object>(client: &Client) -> BoxStream<'static, ()> {
+    let name = format!("metadata.name={}.{}", K::plural(&()), K::group(&()));
+    let config = watcher::Config::default().fields(&name).timeout(WATCH_SECONDS);
+    let events = watcher::watcher(Api::<CustomResourceDefinition>::all(client.clone()), config);
+    let changes = events.filter_map(|event| async move {
+        if event.is_err() {
+            // The lists of the kind itself find it too, only later.
+            tokio::time::sleep(LONGEST).await;
+        }
+        matches!(event, Ok(Event::Apply(_) | Event::InitApply(_))).then_some(())
+    });
+    changes.boxed()
 }
 
 async fn until(at: Option<Instant>) {
