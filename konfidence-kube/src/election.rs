@@ -3,12 +3,12 @@
 //! As in client-go, clocks are never compared: a candidate measures on its own clock how long the lease has been
 //! unchanged, and the holder stops well before that. A renewal is one patch, conditional on the previous version.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use jiff::Timestamp;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
-use konfidence_sdk::clock::{Clock, SystemClock};
+use konfidence_sdk::clock::Clock;
 use konfidence_sdk::kernel::{ApiVerb, Permission};
 use kube::api::{Patch, PatchParams, PostParams};
 use kube::core::ObjectMeta;
@@ -77,8 +77,10 @@ pub fn permission() -> Permission {
 
 /// Competes for the lease `name` until `end`, then releases it. Publishes in `leads` whether it is held. The
 /// readiness check `ready` fails while the server refuses access to the lease: the process could never take over.
+/// `clock` gives the stamps of the lease, which no decision reads; its duration is real time.
 pub async fn campaign(
     client: Client,
+    clock: Arc<dyn Clock>,
     election: Election,
     name: String,
     leads: watch::Sender<bool>,
@@ -86,8 +88,15 @@ pub async fn campaign(
     end: CancellationToken,
 ) {
     let leases = Api::namespaced(client, &election.namespace);
-    let mut candidate =
-        Candidate { leases, name, identity: election.identity, seconds: election.seconds, seen: None, held: None };
+    let mut candidate = Candidate {
+        leases,
+        clock,
+        name,
+        identity: election.identity,
+        seconds: election.seconds,
+        seen: None,
+        held: None,
+    };
     end.run_until_cancelled(candidate.run(&leads, &ready)).await;
     leads.send_replace(false);
     if candidate.held.is_some() {
@@ -102,6 +111,7 @@ pub async fn campaign(
 
 struct Candidate {
     leases: Api<Lease>,
+    clock: Arc<dyn Clock>,
     name: String,
     identity: String,
     seconds: u16,
@@ -145,7 +155,7 @@ impl Candidate {
     /// Takes the lease if it is free, or has been seen unchanged for as long as it lasts.
     async fn take(&mut self) -> Result<(), kube::Error> {
         let Some(lease) = self.leases.get_opt(&self.name).await? else {
-            let now = MicroTime(now());
+            let now = MicroTime(self.clock.now());
             let spec = LeaseSpec {
                 holder_identity: Some(self.identity.clone()),
                 lease_duration_seconds: Some(self.seconds.into()),
@@ -170,7 +180,7 @@ impl Candidate {
             Duration::from_secs(u64::try_from(spec.lease_duration_seconds.unwrap_or(LEASE.into())).unwrap_or(0));
         let holder = spec.holder_identity.unwrap_or_default();
         if holder.is_empty() || holder == self.identity || since.elapsed() >= lasts {
-            let now = MicroTime(now());
+            let now = MicroTime(self.clock.now());
             let taken = json!({
                 "holderIdentity": self.identity,
                 "leaseDurationSeconds": self.seconds,
@@ -191,8 +201,10 @@ impl Candidate {
             let deadline = renewed + interval * 2;
             loop {
                 let asked = Instant::now();
-                let attempt =
-                    timeout_at(deadline.min(asked + ATTEMPT), self.write(json!({ "renewTime": MicroTime(now()) })));
+                let attempt = timeout_at(
+                    deadline.min(asked + ATTEMPT),
+                    self.write(json!({ "renewTime": MicroTime(self.clock.now()) })),
+                );
                 match attempt.await {
                     Ok(Ok(true)) => {
                         renewed = asked;
@@ -213,7 +225,8 @@ impl Candidate {
 
     /// Releases the lease.
     async fn hand_over(&mut self) -> Result<bool, kube::Error> {
-        self.write(json!({ "holderIdentity": null, "acquireTime": null, "renewTime": MicroTime(now()) })).await
+        self.write(json!({ "holderIdentity": null, "acquireTime": null, "renewTime": MicroTime(self.clock.now()) }))
+            .await
     }
 
     /// Patches the held lease. Returns `false` if it is no longer held.
@@ -247,9 +260,4 @@ fn unless_conflict(written: Result<Lease, kube::Error>) -> Result<Option<String>
         Err(kube::Error::Api(status)) if status.code == 409 || status.code == 404 => Ok(None),
         Err(error) => Err(error),
     }
-}
-
-/// Returns the time for the lease's informational fields; no decision reads them.
-fn now() -> Timestamp {
-    SystemClock.now()
 }

@@ -4,6 +4,7 @@
 
 mod cluster;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::{Call, Cluster, Fault, PROJECT, until};
@@ -11,6 +12,7 @@ use http::StatusCode;
 use k8s_openapi::api::coordination::v1::Lease;
 use konfidence_kube::election::{Election, campaign};
 use konfidence_kube::health::Health;
+use konfidence_sdk::clock::SystemClock;
 use kube::api::{Patch, PatchParams, PostParams};
 use kube::{Api, Client};
 use serde_json::{Value, json};
@@ -37,8 +39,15 @@ impl Candidate {
         let (sender, leads) = watch::channel(false);
         let end = CancellationToken::new();
         let health = Health::default();
-        let task =
-            tokio::spawn(campaign(client, election, LEASE.into(), sender, health.latch("lease", ""), end.clone()));
+        let task = tokio::spawn(campaign(
+            client,
+            Arc::new(SystemClock),
+            election,
+            LEASE.into(),
+            sender,
+            health.latch("lease", ""),
+            end.clone(),
+        ));
         Self { leads, health, end, task }
     }
 

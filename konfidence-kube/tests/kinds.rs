@@ -13,6 +13,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_kube::process::{Controller, Tuning, Waker};
 use konfidence_kube::store::KubeStore;
+use konfidence_sdk::clock::{ScaledClock, SystemClock};
 use konfidence_sdk::kernel::{
     CacheScope, CheckResult, Decision, Domain, Facts, KindUse, KindVisitor, NoCheck, NoEffect, Plan, Reader, Seen,
     domain_store, keys,
@@ -231,6 +232,9 @@ async fn an_optional_kind_may_be_installed_and_removed() {
     sleep(Duration::from_mins(10)).await;
     assert!(cluster.calls().len() <= 30, "it backs off");
     assert_eq!(store.watch_error::<Oven>(), None);
+    cluster.create(&Oven::crd()).await;
+    sleep(Duration::from_millis(10)).await;
+    assert!(!is_unserved().await, "its definition ends the back-off");
 }
 
 #[tokio::test(start_paused = true)]
@@ -301,6 +305,19 @@ async fn a_pace_delays_changes_of_its_kind_and_nothing_else() {
     waker.add(&Key::of(&*menu));
     rest().await;
     assert_eq!(probe.seconds_since(start), [0, 5, 10, 12]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pace_follows_the_speed_of_the_clock() {
+    let cluster = Cluster::new().await;
+    cluster.create(&map(PROJECT, "menu", "bread")).await;
+    let (probe, start) = (probe(project()), Instant::now());
+    let clock = Arc::new(ScaledClock::new(SystemClock, jiff::Timestamp::UNIX_EPOCH, 2.5));
+    let _running = cluster.run(|process| process.with_clock(clock).with(probe.clone()));
+    sleep(Duration::from_millis(700)).await;
+    cluster.change::<ConfigMap>(PROJECT, "menu", team("cake")).await;
+    rest().await;
+    assert_eq!(probe.seconds_since(start), [0, 2]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -42,7 +42,8 @@ impl<Q: DomainKey> Waker<Q> {
         self.0.add(key);
     }
 
-    /// Queues `key` after `delay`, even if it is reconciled before then. Of several pending delays the earliest is kept.
+    /// Queues `key` after `delay` in real time, even if it is reconciled before then. Of several pending delays the
+    /// earliest is kept.
     pub fn add_after(&self, key: &Q, delay: Duration) {
         self.0.add_after(key, delay);
     }
@@ -106,7 +107,7 @@ impl<D: Domain> Controller<D> {
         D::Store: StoreOver<KubeStore>,
     {
         let Process { client, clock, election, health, telemetry, .. } = process;
-        let (queue, tuning) = (self.waker.0, self.tuning.unwrap_or(process.tuning));
+        let (queue, tuning) = (self.waker.0, self.tuning.unwrap_or(process.tuning).in_real_time(clock));
         queue.tune(tuning);
 
         let wanted = kinds::definitions::<D>();
@@ -149,6 +150,7 @@ impl<D: Domain> Controller<D> {
             let ready = health.latch(format!("{}/lease", D::NAME), "not read yet");
             tokio::spawn(campaign(
                 client.clone(),
+                clock.clone(),
                 election,
                 lease_name(D::NAME),
                 leadership.clone(),

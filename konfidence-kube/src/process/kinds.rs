@@ -12,6 +12,7 @@ use crate::health::Health;
 use crate::runtime::follower::follow;
 use crate::runtime::installation::Wanted;
 use crate::runtime::queue::Queue;
+use crate::runtime::tuning::real_delay;
 use crate::store::{Change, KubeStore};
 
 /// Returns the definitions that gate `D` (P57): those that its table declares, and those of Konfidence's kinds in it.
@@ -54,7 +55,7 @@ impl<D: Domain> KindVisitor<D> for Watches<'_, D>
 where
     D::Store: StoreOver<KubeStore>,
 {
-    fn kind<K: Object>(&mut self, usage: KindUse<K, D>)
+    fn kind<K: Object>(&mut self, mut usage: KindUse<K, D>)
     where
         D::Store: ObjectStore<K>,
     {
@@ -84,6 +85,7 @@ where
         self.health.progress(name("watch"), move || {
             if store.is_watching::<K>() { Ok(()) } else { Err("the watch has ended unexpectedly".into()) }
         });
+        usage.pace = real_delay(self.reconciler.clock(), usage.pace);
         self.followers.push(Box::pin(follow(self.store.clone(), usage, self.queue.clone())));
     }
 }

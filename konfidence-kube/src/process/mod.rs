@@ -73,7 +73,8 @@ impl Process {
         self
     }
 
-    /// Sets the clock of decisions and events.
+    /// Sets the clock of decisions, events and the stamps of leases. Wake-ups, pace and back-off follow its
+    /// [speed](Clock::speed), down to 10 ms; timeouts, health checks and the renewal of leases stay in real time.
     pub fn with_clock(self, clock: Arc<dyn Clock>) -> Self {
         Self { clock, ..self }
     }

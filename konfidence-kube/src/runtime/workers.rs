@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{Instrument, debug, error, info, info_span, warn};
 
 use super::queue::{Done, Queue};
-use super::tuning::Tuning;
+use super::tuning::{Tuning, real_delay};
 use crate::telemetry::{PassResult, Telemetry};
 
 /// What workers call: a [`Reconciler`], or a script in tests.
@@ -136,7 +136,7 @@ impl<D: Reconcile> Workers<D> {
                     PassResult::Retry
                 }
                 Ok(Ok(Outcome { wake_up, .. })) => {
-                    work.done = Done::Rest(wake_up.map(|at| instant(at, clock.now())));
+                    work.done = Done::Rest(wake_up.and_then(|at| instant(at, &*clock)));
                     PassResult::Rest
                 }
                 Ok(Err(Interrupted { failure: error, steps, .. })) => {
@@ -172,8 +172,9 @@ impl<K: DomainKey> Drop for Work<K> {
 }
 
 /// Converts a wake-up to the runtime's clock. The resync bounds the effect of a jump of the wall clock.
-fn instant(at: Timestamp, now: Timestamp) -> Instant {
-    Instant::now() + Duration::try_from(at.duration_since(now)).unwrap_or_default()
+fn instant(at: Timestamp, clock: &dyn Clock) -> Option<Instant> {
+    let delay = Duration::try_from(at.duration_since(clock.now())).unwrap_or_default();
+    Instant::now().checked_add(real_delay(clock, delay))
 }
 
 #[cfg(test)]
