@@ -47,6 +47,7 @@ mod status;
 mod table;
 mod verbs;
 
+pub use self::http::clock::CLOCK_HEADER;
 pub use self::http::cross_site::HostPattern;
 pub use self::request::user::DEVELOPER;
 pub use self::server::{ApiServer, BuildError, Builder};

@@ -47,7 +47,7 @@ pub struct ApiServer {
 /// The configuration of an [`ApiServer`].
 pub struct Builder {
     engine: Option<Engine>,
-    clock: Arc<dyn Clock>,
+    clock: Option<Arc<dyn Clock>>,
     crds: Vec<CustomResourceDefinition>,
     accepted: Vec<HostPattern>,
 }
@@ -69,10 +69,11 @@ impl Builder {
         self
     }
 
-    /// Sets the clock. An engine that is passed in should use the same one.
+    /// Sets the clock, which responses report in `Date` and `Konfidence-Clock`. An engine that is passed in
+    /// should use the same one.
     #[must_use]
     pub fn clock(mut self, clock: impl Clock + 'static) -> Self {
-        self.clock = Arc::new(clock);
+        self.clock = Some(Arc::new(clock));
         self
     }
 
@@ -102,6 +103,8 @@ impl Builder {
     /// When a definition is invalid.
     pub fn build(self) -> Result<ApiServer, BuildError> {
         let Self { engine, clock, crds, accepted } = self;
+        let has_own_clock = clock.is_some();
+        let clock = clock.unwrap_or_else(|| Arc::new(SystemClock));
         let engine = engine.unwrap_or_else(|| {
             // Two runs of a server must not give the same uid to different objects.
             let seed = RandomState::new().build_hasher().finish();
@@ -123,14 +126,14 @@ impl Builder {
             let name = definition.metadata.name.clone().unwrap_or_default();
             crd::put(&api, definition).map_err(|source| BuildError { name, source })?;
         }
-        Ok(ApiServer { frontend: Arc::new(Frontend::new(api)), accepted })
+        Ok(ApiServer { frontend: Arc::new(Frontend::new(api, has_own_clock)), accepted })
     }
 }
 
 impl ApiServer {
     /// Returns a builder with the system clock, the built-in kinds and no definitions.
     pub fn builder() -> Builder {
-        Builder { engine: None, clock: Arc::new(SystemClock), crds: Vec::new(), accepted: Vec::new() }
+        Builder { engine: None, clock: None, crds: Vec::new(), accepted: Vec::new() }
     }
 
     /// Returns the API as a tower service, for `kube::Client::new(server.service(), "default")` or a custom HTTP

@@ -15,7 +15,7 @@ const LIFETIME: SignedDuration = SignedDuration::from_hours(1);
 /// Minimum interval between scans for expired events.
 const SCAN_INTERVAL: SignedDuration = SignedDuration::from_mins(1);
 
-/// Deletes expired events. It runs when an event is written, the only time that their number grows.
+/// Deletes expired events. It runs before requests for events, so it needs no timer.
 pub(crate) fn expire(api: &Api, events: &Resource) {
     let now = api.clock.now();
     {

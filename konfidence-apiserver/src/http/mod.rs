@@ -4,6 +4,7 @@
 
 mod body;
 mod budget;
+pub(crate) mod clock;
 pub(crate) mod cross_site;
 pub(crate) mod serve;
 #[cfg(test)]
@@ -40,13 +41,22 @@ pub(crate) struct Frontend {
     /// Separate permits for slow reads, so that they do not wait for writes.
     long_reads: Semaphore,
     budget: Budget,
+    /// Whether a clock was set, which responses then report.
+    has_own_clock: bool,
 }
 
 impl Frontend {
-    pub(crate) fn new(api: Arc<Api>) -> Self {
+    pub(crate) fn new(api: Arc<Api>, has_own_clock: bool) -> Self {
         let processors = std::thread::available_parallelism().map_or(1, NonZero::get);
         let (long_writes, long_reads) = (Semaphore::new(processors), Semaphore::new(processors));
-        Self { api, openapi: openapi::Cache::default(), long_writes, long_reads, budget: Budget::default() }
+        Self {
+            api,
+            openapi: openapi::Cache::default(),
+            long_writes,
+            long_reads,
+            budget: Budget::default(),
+            has_own_clock,
+        }
     }
 
     pub(crate) fn router(self: Arc<Self>) -> Router {
@@ -68,7 +78,11 @@ async fn handle(State(frontend): State<Arc<Frontend>>, request: Request) -> Resp
         tracing::error!("a request handler panicked");
         Err(ApiError::internal("the server panicked while it handled the request; this is a bug"))
     });
-    result.unwrap_or_else(|error| Reply::error(&error).into_response(encoding))
+    let mut response = result.unwrap_or_else(|error| Reply::error(&error).into_response(encoding));
+    if frontend.has_own_clock {
+        clock::stamp(response.headers_mut(), &frontend.api.clock);
+    }
+    response
 }
 
 async fn route(

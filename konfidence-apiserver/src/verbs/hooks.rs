@@ -6,7 +6,7 @@ use k8s_openapi::ByteString;
 use konfidence_sdk::store::engine::{Whole, WriteEffect, WriteResult};
 use serde_json::{Map, Value, json};
 
-use crate::builtin::{APIEXTENSIONS, events, namespaces};
+use crate::builtin::{APIEXTENSIONS, namespaces};
 use crate::crd;
 use crate::resource::Resource;
 use crate::state::Api;
@@ -74,9 +74,6 @@ pub(super) fn after_create(resource: &Resource, object: &mut Value) -> bool {
 
 /// Runs the side effects of a create or update.
 pub(super) fn written(api: &Api, resource: &Resource, written: &WriteResult) {
-    if resource.is_builtin("Event") && written.outcome == WriteEffect::Created {
-        events::expire(api, resource);
-    }
     if is_crd(resource) && written.outcome != WriteEffect::Unchanged {
         if written.outcome == WriteEffect::Removed {
             crd::uninstall(api, written.object.json());

@@ -46,6 +46,9 @@ pub(crate) fn run(api: &Arc<Api>, method: &Method, call: &Call) -> ApiResult<Rep
         let is_create = *method == Method::POST && target.name.is_none();
         return if is_create { review::run(api, call) } else { Err(ApiError::method_not_allowed()) };
     }
+    if resource.is_builtin("Event") {
+        builtin::events::expire(api, resource);
+    }
     let part = target.subresource.as_deref();
     // The path across all namespaces is read-only.
     let everywhere = resource.namespaced && target.namespace.is_none();

@@ -5,6 +5,7 @@
 mod support;
 
 mod client;
+mod clock;
 mod discovery;
 mod journal;
 mod kinds;

@@ -81,12 +81,12 @@ async fn the_user_is_the_impersonated_one_or_the_developer() {
     assert_eq!(send(&server, "POST", path, &[], access).await.body["status"]["allowed"], true);
 }
 
-/// A clock that panics while it is armed.
+/// A clock that panics once after it is armed.
 struct Trap(Arc<AtomicBool>);
 
 impl Clock for Trap {
     fn now(&self) -> Timestamp {
-        assert!(!self.0.load(Ordering::SeqCst), "the clock is broken");
+        assert!(!self.0.swap(false, Ordering::SeqCst), "the clock is broken");
         Timestamp::UNIX_EPOCH
     }
 }
@@ -100,7 +100,6 @@ async fn a_panic_fails_only_its_own_request() {
     armed.store(true, Ordering::SeqCst);
     let broken = json_request(&server, "POST", STAGES, &stage("dev")).await;
     assert_eq!((broken.code, &broken.body["reason"]), (500, &json!("InternalError")));
-    armed.store(false, Ordering::SeqCst);
     assert_eq!(get(&server, STAGES).await.body["items"], json!([]), "nothing is half written");
     assert_eq!(json_request(&server, "POST", STAGES, &stage("dev")).await.code, 201);
 }
