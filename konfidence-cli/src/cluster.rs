@@ -10,7 +10,7 @@ use k8s_openapi::api::authentication::v1::SelfSubjectReview;
 use konfidence_kube::access::{Access, AccessError, Choice};
 use konfidence_kube::events::PostedEvents;
 use konfidence_kube::store::KubeStore;
-use konfidence_sdk::clock::SystemClock;
+use konfidence_sdk::clock::Clock;
 use konfidence_sdk::kernel::Reconciler;
 use konfidence_sdk::promotion::{Promotions, Refusal};
 use kube::api::PostParams;
@@ -18,10 +18,13 @@ use kube::core::Status;
 use kube::{Api, Client};
 
 use crate::failure::{Failure, one_line};
-use crate::name;
+use crate::{clock, name};
 
 /// Timeout for posting the events of a command.
 const LAST_EVENTS: Duration = Duration::from_secs(3);
+
+/// Minimum to which a fast clock shortens a timeout: requests take real time.
+const MIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Arguments that determine the cluster, the namespace and the user.
 #[derive(Args, Clone, Debug, Default)]
@@ -60,6 +63,8 @@ pub(crate) struct Cluster {
     pub(crate) client: Client,
     pub(crate) namespace: String,
     pub(crate) store: KubeStore,
+    /// The system clock, until a response reports the clock of `konfidence dev`.
+    pub(crate) clock: Arc<dyn Clock>,
     url: String,
 }
 
@@ -88,7 +93,7 @@ impl ClusterArgs {
         // A credential plugin may prompt the user, so it must not block the runtime.
         let connecting = tokio::task::spawn_blocking(|| access.connect("cli"));
         let client = connecting.await.map_err(Failure::other)?.map_err(|error| unusable(&error))?;
-        Ok(Cluster { store: KubeStore::direct(client.clone()), client, namespace, url })
+        Ok(Cluster::new(client, namespace, url))
     }
 
     fn access(&self) -> Result<Access, Failure> {
@@ -111,6 +116,16 @@ impl ClusterArgs {
 }
 
 impl Cluster {
+    fn new(client: Client, namespace: String, url: String) -> Self {
+        let (client, clock) = clock::follow(client);
+        Self { store: KubeStore::direct(client.clone()), client, namespace, clock, url }
+    }
+
+    /// Returns the real time after which a wait of `limit` on the cluster's clock times out.
+    pub(crate) fn timeout(&self, limit: Duration) -> Duration {
+        self.clock.real_time(limit).max(limit.min(MIN_TIMEOUT))
+    }
+
     /// Returns the API of a kind in the command's namespace.
     pub(crate) fn api<K>(&self) -> Api<K>
     where
@@ -136,7 +151,7 @@ impl Cluster {
     #[cfg(test)]
     pub(crate) fn of_tests(client: Client) -> Self {
         let namespace = client.default_namespace().to_owned();
-        Self { store: KubeStore::direct(client.clone()), client, namespace, url: "http://test".into() }
+        Self::new(client, namespace, "http://test".into())
     }
 
     /// Returns the name that the server has for the caller, under which decisions are recorded.
@@ -152,7 +167,7 @@ impl Cluster {
 
     /// Returns the operations on promotions and configs, without events.
     pub(crate) fn promotions(&self) -> Reconciler<Promotions> {
-        Promotions::over(self.store.clone())
+        Promotions::over(self.store.clone()).with_clock(self.clock.clone())
     }
 
     /// Performs `operation` for the caller, and waits until its events are posted, because the process ends after that.
@@ -163,8 +178,7 @@ impl Cluster {
     ) -> Result<(T, String), Failure> {
         let caller = self.caller().await?;
         let controller = "konfidence.cloud/cli";
-        let (events, posting) =
-            PostedEvents::start(self.client.clone(), Arc::new(SystemClock), controller, "konfidence");
+        let (events, posting) = PostedEvents::start(self.client.clone(), self.clock.clone(), controller, "konfidence");
         let promotions = self.promotions().with_events(events);
         let done = operation(&caller, &promotions).await;
         // Posting ends when the sink is dropped.
@@ -190,4 +204,23 @@ fn unusable(error: &AccessError) -> Failure {
 /// Reports whether a 404 is about the path of the request: one about an object names it.
 fn names_no_object(status: &Status) -> bool {
     status.details.as_ref().is_none_or(|details| details.name.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use konfidence_apiserver::ApiServer;
+    use konfidence_sdk::clock::{ScaledClock, SystemClock};
+
+    use super::*;
+    use crate::embedded::in_process;
+
+    #[tokio::test]
+    async fn timeouts_follow_the_clock_of_the_server_to_a_floor() {
+        let clock = ScaledClock::new(SystemClock, jiff::Timestamp::UNIX_EPOCH, 600.0);
+        let cluster = Cluster::of_tests(in_process(&ApiServer::builder().clock(clock).build().expect("a server")));
+        let timeouts = || [3600, 60, 1].map(|limit| cluster.timeout(Duration::from_secs(limit)).as_secs());
+        assert_eq!(timeouts(), [3600, 60, 1]);
+        cluster.caller().await.expect("a response");
+        assert_eq!(timeouts(), [6, 2, 1]);
+    }
 }

@@ -6,7 +6,8 @@ use clap::{Args, ValueHint};
 use konfidence_apiserver::HostPattern;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use crate::embedded::Embedded;
+use crate::clock::ClockArgs;
+use crate::embedded::{Embedded, Setup};
 use crate::failure::Failure;
 use crate::format::{complain, say};
 use crate::{kubeconfig, manifest, name};
@@ -44,6 +45,9 @@ pub(crate) struct Dev {
     /// An existing file is replaced only if this command wrote it.
     #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::AnyPath)]
     kubeconfig: Option<PathBuf>,
+
+    #[command(flatten)]
+    clock: ClockArgs,
 }
 
 impl Dev {
@@ -59,13 +63,15 @@ impl Dev {
             () = stop.requested() => return Ok(()),
             checked = manifest::read_and_check(&self.apply) => checked?,
         };
-        let (embedded, mut parts) = Embedded::start(&self.listen, &self.accept_hosts, self.data_dir.as_deref()).await?;
+        let setup =
+            Setup { accept_hosts: &self.accept_hosts, data_dir: self.data_dir.as_deref(), clock: self.clock.clock() };
+        let (embedded, mut parts) = Embedded::start(&self.listen, &setup).await?;
         let ended = tokio::select! {
             biased;
             () = stop.requested() => Ok(()),
             failure = parts.failure() => Err(failure),
             failed = async {
-                match self.prepare(&embedded, &manifests).await {
+                match self.prepare(&embedded, &setup, &manifests).await {
                     Ok(()) => std::future::pending().await,
                     failed => failed,
                 }
@@ -74,14 +80,22 @@ impl Dev {
         ended.and(embedded.stop().await)
     }
 
-    /// Applies the manifests and writes the kubeconfig, then prints the ready line.
-    async fn prepare(&self, embedded: &Embedded, manifests: &[manifest::Manifest]) -> Result<(), Failure> {
+    /// Applies the manifests and writes the kubeconfig, then starts the clock and prints the ready line.
+    async fn prepare(
+        &self,
+        embedded: &Embedded,
+        setup: &Setup<'_>,
+        manifests: &[manifest::Manifest],
+    ) -> Result<(), Failure> {
         if !embedded.address().ip().is_loopback() {
             complain(format!("warning: every client that reaches {} may do everything", embedded.address()));
         }
         manifest::apply(&embedded.client(), manifests).await?;
         if let Some(path) = &self.kubeconfig {
             kubeconfig::write(path, embedded.reached_at())?;
+        }
+        if let Some(clock) = &setup.clock {
+            clock.start();
         }
         say(format!("ready: {}", embedded.url()))
     }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use konfidence_apiserver::{ApiServer, HostPattern, persist};
 use konfidence_kube::health::Health;
 use konfidence_kube::process::Process;
-use konfidence_sdk::clock::SystemClock;
+use konfidence_sdk::clock::{Clock, ScaledClock, SystemClock};
 use konfidence_sdk::landscape::Landscapes;
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::store::engine::{Options, seeded};
@@ -43,6 +43,17 @@ pub(crate) fn is_stopping() -> bool {
 /// Records that parts of this process are being stopped.
 pub(crate) fn begin_stop() {
     STOPPING.store(true, Ordering::Relaxed);
+}
+
+/// Options of an [`Embedded`].
+#[derive(Default)]
+pub(crate) struct Setup<'a> {
+    /// Hosts that requests may name, besides the one that is listened on.
+    pub(crate) accept_hosts: &'a [HostPattern],
+    /// Without it everything is in memory.
+    pub(crate) data_dir: Option<&'a Path>,
+    /// Replaces the system clock.
+    pub(crate) clock: Option<Arc<ScaledClock>>,
 }
 
 /// A running server with its controllers.
@@ -119,13 +130,8 @@ impl Drop for Part {
 }
 
 impl Embedded {
-    /// Starts on `listen`, `HOST:PORT`; port 0 takes a free one. Requests may name that host and those that match
-    /// `accept_hosts`. Without a data directory everything is in memory.
-    pub(crate) async fn start(
-        listen: &str,
-        accept_hosts: &[HostPattern],
-        data_dir: Option<&Path>,
-    ) -> Result<(Self, Parts), Failure> {
+    /// Starts on `listen`, `HOST:PORT`; port 0 takes a free one.
+    pub(crate) async fn start(listen: &str, setup: &Setup<'_>) -> Result<(Self, Parts), Failure> {
         let listener = TcpListener::bind(listen).await.map_err(|error| {
             Failure::Other(match error.kind() {
                 ErrorKind::AddrInUse => {
@@ -136,12 +142,17 @@ impl Embedded {
         })?;
         let address = listener.local_addr().map_err(Failure::other)?;
         let named = HostPattern::exactly(listen.rsplit_once(':').map_or(listen, |(host, _)| host));
-        let hosts = accept_hosts.iter().cloned().chain(named.ok());
+        let hosts = setup.accept_hosts.iter().cloned().chain(named.ok());
         let mut server = ApiServer::builder().our_kinds().accept_hosts(hosts);
-        if let Some(directory) = data_dir {
+        let mut clock: Arc<dyn Clock> = Arc::new(SystemClock);
+        if let Some(own) = &setup.clock {
+            server = server.clock(own.clone());
+            clock = own.clone();
+        }
+        if let Some(directory) = setup.data_dir {
             // Two runs must not give the same uid to different objects.
             let seed = RandomState::new().build_hasher().finish();
-            let options = Options { entropy: seeded(seed), ..Options::new(Arc::new(SystemClock)) };
+            let options = Options { entropy: seeded(seed), ..Options::new(clock.clone()) };
             server = server.engine(persist::open(directory, options).map_err(Failure::other)?);
         }
         let server = server.build().map_err(Failure::other)?;
@@ -152,7 +163,8 @@ impl Embedded {
             let server = server.clone();
             async move { server.serve(listener, stop.cancelled_owned()).await }
         });
-        let process = Process::new(in_process(&server)).with(Promotions::default()).with(Landscapes::default());
+        let process =
+            Process::new(in_process(&server)).with_clock(clock).with(Promotions::default()).with(Landscapes::default());
         let health = process.health().clone();
         let controllers = Part::start("the controllers", ended, |stop| async move {
             process.run(&stop).await;

@@ -2,7 +2,6 @@
 
 use clap::Args;
 use konfidence_kube::store::KubeStore;
-use konfidence_sdk::clock::SystemClock;
 use konfidence_sdk::kernel::{self, Fact, StoreOver};
 use konfidence_sdk::landscape::Landscapes;
 use konfidence_sdk::promotion::Promotions;
@@ -71,7 +70,7 @@ where
     if cluster.store.get(&key).await?.is_none() {
         return Ok(None);
     }
-    kernel::explain(&D::default(), &*D::Store::over(cluster.store.clone()), &SystemClock, &key).await.map(Some)
+    kernel::explain(&D::default(), &*D::Store::over(cluster.store.clone()), &cluster.clock, &key).await.map(Some)
 }
 
 async fn promotion(cluster: &Cluster, name: &str) -> Result<Option<Fact>, StoreError> {

@@ -3,6 +3,7 @@
 //! Each command has a file, except that [`promotions`] and [`configs`] have the operations of a kind together. Commands
 //! on a cluster share [`cluster`]; all commands fail with a [`failure::Failure`], whose variants are the exit codes.
 
+mod clock;
 mod cluster;
 mod completion;
 mod configs;

@@ -51,7 +51,7 @@ impl WaitArgs {
         let limit = self.wait.as_ref()?;
         let mut seen = Seen::default();
         let watched = seen.until_ended(cluster, name);
-        let end = match tokio::time::timeout(Duration::from_nanos(limit.as_nanos()), watched).await {
+        let end = match tokio::time::timeout(cluster.timeout(Duration::from_nanos(limit.as_nanos())), watched).await {
             Ok(Ok(())) => seen.result(cluster, name),
             Ok(Err(failure)) => Err(failure),
             Err(_) => {

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use clap::Args;
 
-use crate::embedded::Embedded;
+use crate::embedded::{Embedded, Setup};
 use crate::failure::Failure;
 use crate::format::say;
 use narrator::Narrator;
@@ -28,7 +28,7 @@ pub(crate) struct Demo {
 impl Demo {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let (embedded, mut parts) = Embedded::start("127.0.0.1:0", &[], None).await?;
+        let (embedded, mut parts) = Embedded::start("127.0.0.1:0", &Setup::default()).await?;
         let ended = tokio::select! {
             ended = self.play(&embedded) => ended,
             failure = parts.failure() => Err(failure),
