@@ -4,6 +4,9 @@
 //! A statement is a letter and a number (`P24`, `T8b`). A page defines it in a list item (`- P24 …`), in a paragraph
 //! that begins with it (`R7 *Handshake.* …`), or in the first cell of a table (`| T1 … |`). A test names it in its own
 //! name (`p24_nothing_else_starts`) or in the doc comment right above it (`/// P24, P25`).
+//!
+//! Pages may share a code. Then a test whose path contains `upgrade` or `kratix` names the statement of `upgrade.md`, and
+//! any other test that of the other page.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -13,7 +16,7 @@ use crate::{TaskError, TaskResult};
 
 /// Folder of the pages, relative to the root.
 const PAGES: &str = "docs/spec";
-/// Letters of statements that no test can show: the protocol's list of what cannot be achieved, and its traces.
+/// Letters of statements that no test can show: the promotion protocol's impossibilities and traces.
 const UNTESTABLE: [char; 2] = ['I', 'J'];
 
 /// Code of a statement, ordered by letter, number and suffix.
@@ -40,27 +43,41 @@ impl std::fmt::Display for Statement {
     }
 }
 
+/// The subject of a page or a test, which distinguishes statements with the same code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Subject {
+    Upgrade,
+    Other,
+}
+
+impl Subject {
+    fn of(path: &Path) -> Self {
+        let path = path.to_string_lossy();
+        if path.contains("upgrade") || path.contains("kratix") { Self::Upgrade } else { Self::Other }
+    }
+}
+
 /// Fails if no test names a statement, or if a comment names a statement that no page defines.
 pub(crate) fn check(root: &Path) -> TaskResult {
-    let mut defined = BTreeSet::new();
-    visit(&root.join(PAGES), "md", &mut |_, text| defined.extend(definitions(text)))?;
-    let letters: BTreeSet<char> = defined.iter().map(|statement: &Statement| statement.0).collect();
+    let relative = |path: &Path| Subject::of(path.strip_prefix(root).unwrap_or(path));
+    let mut stated = BTreeSet::new();
+    visit(&root.join(PAGES), "md", &mut |path, text| {
+        stated.extend(definitions(text).map(|statement| (statement, relative(path))));
+    })?;
+    let defined: BTreeSet<&Statement> = stated.iter().map(|(statement, _)| statement).collect();
+    let letters: BTreeSet<char> = defined.iter().map(|statement| statement.0).collect();
 
     let mut named = BTreeSet::new();
     let mut undefined: BTreeMap<Statement, String> = BTreeMap::new();
     visit(root, "rs", &mut |path, text| {
-        named.extend(in_tests(text));
+        named.extend(in_tests(text).into_iter().map(|statement| (statement, relative(path))));
         for statement in in_comments(text).filter(|statement| letters.contains(&statement.0)) {
             if !defined.contains(&statement) {
                 undefined.insert(statement, path.display().to_string());
             }
         }
     })?;
-    let missing: Vec<String> = defined
-        .iter()
-        .filter(|statement| !UNTESTABLE.contains(&statement.0) && !named.contains(*statement))
-        .map(Statement::to_string)
-        .collect();
+    let missing = untested(&stated, &named);
     if !missing.is_empty() {
         return Err(TaskError::new(format!("no test names these statements of {PAGES}: {}", missing.join(", "))));
     }
@@ -68,8 +85,21 @@ pub(crate) fn check(root: &Path) -> TaskResult {
         let places: Vec<String> = undefined.iter().map(|(statement, path)| format!("{statement} ({path})")).collect();
         return Err(TaskError::new(format!("no page of {PAGES} defines these statements: {}", places.join(", "))));
     }
-    println!("every statement of {PAGES} is named by a test ({} statements)", defined.len());
+    println!("every statement of {PAGES} is named by a test ({} statements)", stated.len());
     Ok(())
+}
+
+/// Returns the statements that need a test and have none.
+fn untested(stated: &BTreeSet<(Statement, Subject)>, named: &BTreeSet<(Statement, Subject)>) -> Vec<String> {
+    let unshared: BTreeSet<_> = named.difference(stated).map(|(statement, _)| statement).collect();
+    stated
+        .difference(named)
+        .filter(|(statement, _)| !unshared.contains(statement))
+        .filter_map(|(statement, subject)| match subject {
+            Subject::Upgrade => Some(format!("{statement} (upgrade)")),
+            Subject::Other => (!UNTESTABLE.contains(&statement.0)).then(|| statement.to_string()),
+        })
+        .collect()
 }
 
 /// Calls `look` with every file of an extension below `folder`, except in build output, this crate and hidden folders.
@@ -164,6 +194,17 @@ mod tests {
     fn pages_define_statements_in_lists_paragraphs_and_tables() {
         let page = "- P1 text\n  P2 continued\nR7 *Handshake.* text\n| T8b rule | S2 | x |\n| field | P3 |\nP4\n";
         assert_eq!(listed(definitions(page)), ["P1", "R7", "T8b"]);
+    }
+
+    #[test]
+    fn a_shared_code_needs_a_test_for_each_page() {
+        let set = |files: [(&str, &str); 2]| {
+            let found = files.into_iter().flat_map(|(path, codes)| words(codes).map(move |code| (code, path)));
+            found.map(|(code, path)| (Statement::parse(code).unwrap(), Subject::of(Path::new(path)))).collect()
+        };
+        let stated = set([("promotion.md", "I1 S1 S2"), ("upgrade.md", "I1 S1 S2 U1")]);
+        let named = set([("sim/kratix.rs", "S1"), ("crds.rs", "S2 U1")]);
+        assert_eq!(untested(&stated, &named), ["I1 (upgrade)", "S1", "S2 (upgrade)"]);
     }
 
     #[test]
