@@ -3,6 +3,7 @@
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
 
+use crate::upgrade::{UpgradePlan, UpgradeRun};
 use crate::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 
 /// Returns the definitions as they are installed, ordered by name.
@@ -13,5 +14,13 @@ use crate::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemp
 /// assert!(names.is_sorted());
 /// ```
 pub fn all() -> Vec<CustomResourceDefinition> {
-    vec![Landscape::crd(), Stage::crd(), VectorPromotionConfig::crd(), VectorPromotion::crd(), VectorTemplate::crd()]
+    vec![
+        Landscape::crd(),
+        Stage::crd(),
+        UpgradePlan::crd(),
+        UpgradeRun::crd(),
+        VectorPromotionConfig::crd(),
+        VectorPromotion::crd(),
+        VectorTemplate::crd(),
+    ]
 }

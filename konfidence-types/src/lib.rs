@@ -10,9 +10,10 @@
 //!                                            ^ created for a VectorPromotionConfig            in a Landscape
 //! ```
 //!
-//! All kinds are of group `konfidence.cloud`, version `v1alpha1`, and namespaced. Schemas, CEL rules, columns and
+//! These kinds are of group `konfidence.cloud`, version `v1alpha1`, and namespaced. Schemas, CEL rules, columns and
 //! selectable fields are derived from the structs; [`crds::all`] returns them for installation. The kinds are a
 //! superset of the public Konfidence CRDs: objects stored under those can be read and keep their meaning.
+//! The kinds of fleet upgrades are in [`upgrade`], and those of Kratix that they act on in [`kratix`].
 //!
 //! States and reasons are stored as open strings, because a newer version may add some. The enums beside them
 //! ([`PromotionState`], [`SucceededReason`], …) list the values that this version writes, and nothing else spells them.
@@ -51,7 +52,9 @@ mod vocabulary;
 
 pub mod annotation;
 pub mod crds;
+pub mod kratix;
 pub mod label;
+pub mod upgrade;
 
 pub use condition::{Condition, Time, condition, condition_type};
 pub use go_duration::{GoDuration, ParseGoDurationError};
@@ -82,7 +85,7 @@ pub use vector_template::{
 };
 pub use vocabulary::UnknownValue;
 
-/// API group of all kinds.
+/// API group of the kinds of promotion.
 pub const GROUP: &str = "konfidence.cloud";
 
 /// API version of all kinds.
