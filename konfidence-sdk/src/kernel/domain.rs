@@ -96,6 +96,9 @@ pub trait Domain: Send + Sync + Sized + 'static {
         Vec::new()
     }
 
+    /// Records in `memory` what later loads can reuse of `snapshot`. Called after each decision, before its steps.
+    fn decided(_memory: &mut Self::Memory, _snapshot: &Self::Snapshot, _now: Timestamp) {}
+
     /// Records the result of a step in `memory`, and returns events to emit besides the step's own. `snapshot` is the
     /// one that the step was decided on.
     fn note(_memory: &mut Self::Memory, _snapshot: &Self::Snapshot, _report: &Report<Self>) -> Vec<Event> {

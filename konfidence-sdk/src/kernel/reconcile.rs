@@ -173,6 +173,7 @@ impl<D: Domain> Pass<'_, D> {
             let cached = Reader::cached(self.ports.store).with_contested(&self.contested);
             let Decided { snapshot, plan, differs, now, .. } =
                 decide(&self.ports, &cached, self.key, memory, &self.failures).await?;
+            D::decided(memory, &snapshot, now);
             let rest = Outcome { wake_up: plan.wake_up, retry: plan.retry, gone: plan.gone, steps: 0 };
             let in_case = |wait| now.saturating_add(clock.clock_time(wait)).unwrap_or(now);
             if plan.steps.is_empty() {
