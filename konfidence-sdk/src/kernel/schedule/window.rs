@@ -42,12 +42,15 @@ impl Windows {
         (self.allow.is_empty() || is_within(&self.allow)) && !is_within(&self.deny)
     }
 
+    /// Returns the next beginning or end of a window. [`is_open`](Self::is_open) does not change before it.
+    pub fn next_boundary(&self, time: Timestamp) -> Option<Timestamp> {
+        let windows = self.allow.iter().chain(&self.deny);
+        windows.filter_map(|window| window.end(time).or_else(|| window.schedule.next_after(time))).min()
+    }
+
     /// Returns the next instant at which [`is_open`](Self::is_open) changes, within 400 days and 10,000 boundaries.
     pub fn next_change(&self, now: Timestamp) -> Option<Timestamp> {
-        let boundary = |time: &Timestamp| {
-            let windows = self.allow.iter().chain(&self.deny);
-            windows.filter_map(|window| window.end(*time).or_else(|| window.schedule.next_after(*time))).min()
-        };
+        let boundary = |time: &Timestamp| self.next_boundary(*time);
         let is_open = self.is_open(now);
         std::iter::successors(boundary(&now), boundary)
             .take(MAX_BOUNDARIES)
