@@ -7,6 +7,9 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 
+/// Maximum trusted difference between the clocks of two writers.
+pub(crate) const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);
+
 /// Source of the current time.
 ///
 /// A fixed [`Timestamp`] is a clock too, which is what most tests want:

@@ -9,12 +9,12 @@ use super::Deciding;
 use super::creation::Creation;
 use super::exhausted::exhausted;
 use super::member::Member;
+use crate::clock::MAX_CLOCK_SKEW;
 use crate::condition::{Moves, foreign, merge, with};
 use crate::kernel::Seen;
 #[cfg(test)]
 use crate::promotion::ablation;
 use crate::promotion::memory;
-use crate::promotion::objects::clock_skew::MAX_CLOCK_SKEW;
 use crate::promotion::objects::dropped_fields::dropped_gate;
 use crate::promotion::objects::new_promotion::requires_approval;
 use crate::promotion::objects::state::Phase;

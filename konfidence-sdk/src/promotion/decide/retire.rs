@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 use super::Deciding;
 use super::stage_failure::StageWriteFailure;
 use super::write::{Transition, stage_write};
+use crate::clock::MAX_CLOCK_SKEW;
 use crate::event::Severity;
 #[cfg(test)]
 use crate::promotion::ablation;
 use crate::promotion::objects::attempt::Attempt;
-use crate::promotion::objects::clock_skew::MAX_CLOCK_SKEW;
 use crate::promotion::objects::record::fence;
 use crate::promotion::steps::{Action, step};
 use crate::store::Key;

@@ -4,11 +4,10 @@
 //! manual edit or a backup) could delay a retry or a deadline for years. It is replaced by the object's creation time,
 //! which the API server wrote, or by the distant past if that is ahead too.
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use konfidence_types::VectorPromotion;
 
-/// Maximum trusted difference between the clocks of two writers.
-pub(crate) const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);
+use crate::clock::MAX_CLOCK_SKEW;
 
 /// Returns the time to use at `now` for `stored`, a time on `promotion`.
 pub(crate) fn trusted_time(stored: Timestamp, promotion: &VectorPromotion, now: Timestamp) -> Timestamp {
