@@ -6,7 +6,7 @@
 //! [`store::ObjectStore`] and gets the time from the port [`clock::Clock`].
 //!
 //! ```text
-//!   promotion/   landscape/        domains: none imports another
+//!   promotion/ landscape/ upgrade/ domains: none imports another
 //!        |            |
 //!   kernel/                        the frame that domains share: read, decide, write, explain
 //!        |            |
@@ -31,6 +31,7 @@ pub mod promotion;
 pub mod sim;
 pub mod store;
 pub mod text;
+pub mod upgrade;
 
 // The foreign types of public signatures, so that a user needs no dependency of the same version.
 pub use async_trait::async_trait;

@@ -18,6 +18,13 @@ vocabulary! {
     }
 }
 
+impl RunState {
+    /// Returns whether a run never leaves this state.
+    pub fn is_terminal(self) -> bool {
+        matches!(self, Self::Completed | Self::Failed | Self::Cancelled)
+    }
+}
+
 vocabulary! {
     /// Condition types of plans and runs.
     UpgradeCondition {

@@ -72,7 +72,7 @@ impl UpgradeRun {
 
     /// Returns whether the run is Completed, Failed or Cancelled.
     pub fn is_terminal(&self) -> bool {
-        matches!(self.state(), Some(RunState::Completed | RunState::Failed | RunState::Cancelled))
+        self.state().is_some_and(RunState::is_terminal)
     }
 
     /// Returns the name of the run that superseded this one.

@@ -12,6 +12,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::Namespace;
+use konfidence_types::upgrade::{UpgradePlan, UpgradeRun};
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 use kube::core::ClusterResourceScope;
 use serde_json::Value;
@@ -81,6 +82,8 @@ impl MemoryStore {
         store.collection::<Landscape>();
         store.collection::<Stage>();
         store.collection::<Namespace>();
+        store.collection::<UpgradePlan>();
+        store.collection::<UpgradeRun>();
         store
     }
 

@@ -1,0 +1,89 @@
+//! The table of kinds, their indexes, and the plans that a changed object affects (U82).
+
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::ConfigMap;
+use konfidence_types::kratix::{PromiseRevision, ResourceBinding};
+use konfidence_types::upgrade::{RunState, UpgradeCondition, UpgradePlan, UpgradeRun, annotation};
+use kube::core::{PartialObjectMeta, ResourceExt};
+use serde_json::Value;
+
+use super::fleet::{Binding, promise_of};
+use super::run::{RunExt, promise_in, revision_name};
+use super::snapshot::shards;
+use super::{Read, Upgrades};
+use crate::kernel::ApiVerb::{Create, Delete, Get, Patch};
+use crate::kernel::{self, CacheScope, Changed, KindUse, KindVisitor, keys};
+use crate::store::{Index, Key, Query, StoreError};
+
+type Keys = Result<kernel::Keys<Upgrades>, StoreError>;
+
+pub(super) const PLANS_BY_PROMISE: Index<UpgradePlan> = Index::new("promise", promise);
+pub(super) const BINDINGS_BY_PROMISE: Index<ResourceBinding> = Index::new("promise", promise);
+pub(super) const REVISIONS_BY_PROMISE: Index<PromiseRevision> = Index::new("promise", promise);
+pub(super) const RUNS_BY_PLAN: Index<UpgradeRun> =
+    Index::new("plan", |run| run["spec"]["upgradePlanRef"]["name"].as_str().map(Into::into).into_iter().collect())
+        .selectable("spec.upgradePlanRef.name");
+/// The plan may have changed its Promise since the snapshot; the run itself names the frozen one only in a condition.
+const RUNS_BY_PROMISE: Index<UpgradeRun> = Index::new("promise", |run| {
+    let conditions = run["status"]["conditions"].as_array().into_iter().flatten();
+    let ready = conditions.filter(|condition| condition["type"] == UpgradeCondition::TargetRevisionReady.as_str());
+    ready.filter_map(|condition| condition["message"].as_str()).map(promise_in).collect()
+});
+
+fn promise(object: &Value) -> Vec<String> {
+    vec![promise_of(object).to_owned()]
+}
+
+pub(super) fn kinds(kinds: &mut impl KindVisitor<Upgrades>) {
+    const METADATA: &[&str] = &[annotation::PREFIX, "kratix.io/"];
+    let plans = KindUse::<UpgradePlan, Upgrades>::watched(|read, plan| Box::pin(by_plan(read, plan)));
+    kinds.kind(plans.indexed([PLANS_BY_PROMISE]).verbs([Get]).writing_status());
+
+    let runs = KindUse::<UpgradeRun, Upgrades>::watched(|_, run| {
+        keys(run.text("/spec/upgradePlanRef/name").map(Key::cluster))
+    });
+    let runs = runs.indexed([RUNS_BY_PLAN, RUNS_BY_PROMISE]).reading_metadata(METADATA);
+    kinds.kind(runs.verbs([Get, Create, Patch, Delete]).writing_status());
+
+    let bindings = KindUse::<ResourceBinding, Upgrades>::watched(|read, binding| {
+        let promise = Binding::new(binding.object.clone()).promise().to_owned();
+        Box::pin(by_promise(read, promise, |run| run.state() == Some(RunState::InProgress)))
+    });
+    let bindings = bindings.optional().indexed([BINDINGS_BY_PROMISE]).reading_metadata(METADATA);
+    kinds.kind(bindings.paced(Duration::from_secs(1)).verbs([Get, Patch]));
+
+    let revisions = KindUse::<PromiseRevision, Upgrades>::watched(|read, revision| {
+        Box::pin(by_promise(read, revision.text("/spec/promiseRef/name").unwrap_or_default(), |run| !run.is_terminal()))
+    });
+    kinds.kind(revisions.optional().indexed([REVISIONS_BY_PROMISE]).verbs([Get]));
+
+    let metadata = KindUse::<_, Upgrades>::watched(|read, config_map| Box::pin(by_config_map(read, config_map)));
+    kinds.kind(metadata.scoped(|upgrades| CacheScope::Namespace(upgrades.settings.namespace.clone())));
+    kinds.kind(KindUse::<ConfigMap, Upgrades>::live().verbs([Create, Delete]));
+}
+
+/// Returns the plan and the scheduled plans of its Promise, with which it may contest bindings (U63).
+async fn by_plan(read: &Read<'_>, plan: &Changed<UpgradePlan>) -> Keys {
+    let promise = plan.readable().map(|plan| plan.spec.promise_ref.name.clone()).unwrap_or_default();
+    let others = read.list(&Query::all().by(PLANS_BY_PROMISE, promise)).await?.items;
+    let scheduled = others.iter().filter(|other| other.spec.upgrade_execution_policy.is_some());
+    Ok(scheduled.map(|other| Key::of(&**other)).chain([plan.key.clone()]).collect())
+}
+
+async fn by_promise(read: &Read<'_>, promise: String, is_affected: fn(&UpgradeRun) -> bool) -> Keys {
+    let runs = read.list(&Query::all().by(RUNS_BY_PROMISE, promise_in(&revision_name(&promise, "")))).await?.items;
+    Ok(runs.iter().filter(|run| is_affected(run) && !run.is_at_rest()).map(|run| run.plan_key()).collect())
+}
+
+/// Returns the plans of the run that owns the ConfigMap and of the run that needs its name.
+async fn by_config_map(read: &Read<'_>, changed: &Changed<PartialObjectMeta<ConfigMap>>) -> Keys {
+    let mut plans = kernel::Keys::<Upgrades>::new();
+    let Some((stem, _)) = changed.key.name().rsplit_once(shards::SUFFIX) else { return Ok(plans) };
+    let owners = changed.readable().into_iter().flat_map(|config_map| config_map.owner_references());
+    let runs: Vec<Key<UpgradeRun>> = owners.map(|owner| &*owner.name).chain([stem]).map(Key::cluster).collect();
+    for run in runs {
+        plans.extend(read.get(&run).await?.found().map(|run| run.plan_key()));
+    }
+    Ok(plans)
+}

@@ -1,0 +1,94 @@
+//! From a draft to steps: the terminal status, the condition `Waiting`, and the status write (U71, U87, U110).
+
+use std::fmt::Display;
+
+use konfidence_types::Time;
+use konfidence_types::upgrade::UpgradeCondition::{RunSucceeded, Stalled, Waiting};
+use konfidence_types::upgrade::{RunReason, RunState, UpgradeReason, WaitReason};
+
+use super::RunDraft;
+use crate::kernel::Write;
+use crate::upgrade::decide::Checked;
+use crate::upgrade::run::{RunExt, Stored, superseded_message};
+use crate::upgrade::{BindingScope, UpgradeAction, UpgradeCheck, steps};
+
+impl RunDraft<'_, '_> {
+    /// Makes the run terminal.
+    pub(super) fn end(&mut self, reason: RunReason, message: impl Display) {
+        let state = match reason {
+            RunReason::RunCancelled => RunState::Cancelled,
+            RunReason::RunCompleted => {
+                self.notes.normal(UpgradeReason::UpgradeRunCompleted, self.summary());
+                RunState::Completed
+            }
+            _ => {
+                self.notes.warn(UpgradeReason::UpgradeRunFailed, self.summary());
+                RunState::Failed
+            }
+        };
+        (self.status.state, self.status.finished_at) = (Some(state.into()), Some(Time(self.now)));
+        for group in &mut self.status.rollout_groups {
+            (group.starting, group.next_window_at) = (Vec::new(), None);
+        }
+        self.notes.set(RunSucceeded, state == RunState::Completed, reason, message);
+        self.notes.remove(Stalled);
+        self.withdraw_approval_request();
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        self.status.state.as_ref().and_then(|state| state.parse().ok()).is_some_and(RunState::is_terminal)
+    }
+
+    pub(super) fn summary(&self) -> String {
+        let frozen = self.view.snapshot(self.run).map(|snapshot| &*snapshot.plan.to);
+        let to = frozen.or(self.view.plan.as_ref().map(|plan| &*plan.spec.upgrade_path.to)).unwrap_or("the target");
+        let [completed, total] =
+            [self.status.completed_resources, self.status.total_resources].map(Option::unwrap_or_default);
+        format!("{completed}/{total} resources upgraded to {to}")
+    }
+
+    pub(super) fn write(mut self) -> Checked<()> {
+        let unlists = self.fence() || self.run.superseded_by().is_some();
+        self.report_waiting();
+        self.status.conditions = std::mem::take(&mut self.notes.conditions);
+        // Entries that were seen started leave the list with the next write, and are no reason for one (U99).
+        let mut stored = self.run.stored().clone();
+        for (stored, group) in stored.rollout_groups.iter_mut().zip(&self.status.rollout_groups).filter(|_| !unlists) {
+            stored.starting.clone_from(&group.starting);
+        }
+        if stored == self.status && self.permitted.is_empty() {
+            return Ok(());
+        }
+        if let Some(promise) = self.evaluated.clone().filter(|_| !self.has_current_bindings()) {
+            self.deciding.confirm(UpgradeCheck::Bindings(BindingScope::Promise(promise)))?;
+        }
+        let action = if self.evaluated.is_some() { UpgradeAction::Record } else { UpgradeAction::Report };
+        let write = Write::edit_status(self.run, |run| run.status = Some(self.status));
+        let write = steps::write(action(self.run.name().into()), write);
+        self.deciding.plan.steps.extend(steps::announced(self.notes.events, write).chain(self.permitted));
+        Ok(())
+    }
+
+    /// Returns whether the cached bindings are at least as new as those that the stored status was decided on (U84).
+    /// Older ones would show started entries as waiting, and so free slots that are taken.
+    fn has_current_bindings(&self) -> bool {
+        self.memory.groups == self.run.stored().rollout_groups
+            && self.view.cached_version >= self.deciding.facts.memory.newest_read
+    }
+
+    fn report_waiting(&mut self) {
+        use WaitReason::{FenceFailed, InFlight, KindNotServed, Queued, Superseded, WriteRefused};
+        if let Some(by) = self.run.superseded_by() {
+            // The plain message marks the run as at rest (U59).
+            let open =
+                [KindNotServed, WriteRefused, FenceFailed, InFlight].iter().find_map(|reason| self.waits.get(reason));
+            self.wait(Superseded, superseded_message(by) + &open.map(|open| format!("; {open}")).unwrap_or_default());
+        }
+        let Some((reason, message)) = self.waits.pop_first().filter(|_| !self.has_ended()) else {
+            return self.notes.remove(Waiting);
+        };
+        if self.notes.set(Waiting, true, reason, &message) && reason == Queued {
+            self.notes.normal(UpgradeReason::RunQueued, message);
+        }
+    }
+}

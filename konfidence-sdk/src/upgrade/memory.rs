@@ -1,0 +1,253 @@
+//! What a process remembers of a plan: parsed objects, the age of its reads, and failed writes.
+//!
+//! Without it a decision reads live and tries every write again, so losing it costs requests and nothing else.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, LazyLock};
+
+use jiff::{SignedDuration, Timestamp};
+use konfidence_types::kratix::ResourceBinding;
+use konfidence_types::upgrade::{GroupStatus, ResourceRef, UpgradeRun, WaitReason};
+use kube::core::ObjectMeta;
+
+use super::fleet::{BindingScope, Fleet};
+use super::run::{RunExt, Stored};
+use super::snapshot::shards::Fetched;
+use super::view::Validated;
+use super::{UpgradeAction, UpgradeView, Upgrades, after, steps};
+use crate::condition::to_the_second;
+use crate::event::Event;
+use crate::kernel::{Failure, Report, Task};
+use crate::store::{Key, ObjectRef};
+
+/// Minimum time between two live lists that confirm absences in the same scope (U31).
+const LIST_INTERVAL: SignedDuration = SignedDuration::from_secs(10);
+/// Delay before a refused write is tried again; it doubles with each refusal (U85).
+const FIRST_DELAY: SignedDuration = SignedDuration::from_mins(1);
+const MAX_DELAY: SignedDuration = SignedDuration::from_hours(1);
+/// Number of conflicts after which a binding is read live (U48).
+const CONTENDED: u32 = 2;
+/// Number of conflicts that count as a refusal (U48).
+pub(super) const MAX_CONFLICTS: u32 = 5;
+/// Number of entries with failed starts from which the others of their namespace wait too (U101).
+pub(super) const CLOSES_NAMESPACE: usize = 10;
+
+/// The memory of one plan.
+#[derive(Debug, Default)]
+pub struct UpgradeMemory {
+    pub(super) validated: Validated,
+    pub(super) snapshots: BTreeMap<String, Arc<Fetched>>,
+    pub(super) unreadable: BTreeSet<ObjectRef>,
+    /// The resourceVersion that the cache of bindings has to reach to be as new as all earlier reads.
+    pub(super) newest_read: u64,
+    /// Recent live lists, each with the time from which it may be repeated.
+    pub(super) listings: BTreeMap<BindingScope, (Timestamp, Fleet)>,
+    runs: BTreeMap<String, RunMemory>,
+    refusals: BTreeMap<Subject, Refusal>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct RunMemory {
+    /// The groups' status that is known to rest on bindings no newer than `newest_read` (U84).
+    pub(super) groups: Vec<GroupStatus>,
+    pub(super) entries: BTreeMap<ResourceRef, Attempts>,
+    /// By namespace, since a webhook that hangs for one binding hangs for its neighbours too.
+    pub(super) failed_fences: BTreeMap<String, FailedFence>,
+}
+
+/// The failed patches of one entry (U48, U101).
+#[derive(Debug, Default)]
+pub(super) struct Attempts {
+    binding: String,
+    pub(super) conflicts: u32,
+    /// Time and message of the last start that failed for this binding.
+    pub(super) failed: Option<(Timestamp, String)>,
+    /// Whether the entry waits for its retry.
+    pub(super) is_refused: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct FailedFence {
+    pub(super) first: Timestamp,
+    pub(super) last: Timestamp,
+    pub(super) message: String,
+}
+
+/// The writes that one refusal stops (U85).
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Subject {
+    Triggers,
+    PlanStatus,
+    Run(String),
+}
+
+#[derive(Debug)]
+pub(super) struct Refusal {
+    action: UpgradeAction,
+    pub(super) message: String,
+    pub(super) until: Timestamp,
+    delay: SignedDuration,
+    /// Whether the report of the refusal was refused too.
+    pub(super) is_unreportable: bool,
+    inputs: [Option<ObjectMeta>; 2],
+}
+
+impl UpgradeMemory {
+    pub(super) fn run(&self, run: &UpgradeRun) -> &RunMemory {
+        static EMPTY: LazyLock<RunMemory> = LazyLock::new(RunMemory::default);
+        self.runs.get(run.id()).unwrap_or(&EMPTY)
+    }
+
+    /// Returns the refusal that stops `subject` at `now`. A change of the plan or the run lifts it.
+    pub(super) fn refusal(&self, subject: &Subject, view: &UpgradeView, now: Timestamp) -> Option<&Refusal> {
+        self.refusals.get(subject).filter(|refusal| now < refusal.until && refusal.inputs == inputs(subject, view))
+    }
+
+    pub(super) fn keep(&mut self, view: &UpgradeView, now: Timestamp) {
+        self.validated.clone_from(&view.validated);
+        self.snapshots.clone_from(&view.snapshots);
+        self.unreadable = view.unreadable.iter().map(|unreadable| unreadable.object.clone()).collect();
+        self.runs.retain(|uid, _| view.runs.iter().any(|run| run.id() == uid && !run.is_terminal()));
+        self.refusals.retain(|subject, _| !matches!(subject, Subject::Run(name) if view.run(name).is_none()));
+        self.listings.retain(|_, (until, _)| now < *until && !view.snapshots.is_empty());
+        if view.not_served.is_some() {
+            return;
+        }
+        self.newest_read = self.newest_read.max(view.live_version).max(view.cached_version);
+        for scope in &view.listed_live {
+            self.listings.insert(scope.clone(), (after(to_the_second(now), LIST_INTERVAL), view.fleet.clone()));
+        }
+        for run in &view.runs {
+            let scope = view.snapshot(run).map(|snapshot| BindingScope::Promise(snapshot.plan.promise.clone()));
+            if scope.is_some_and(|scope| view.listed_live.contains(&scope)) {
+                let memory = self.runs.entry(run.id().into()).or_default();
+                if memory.groups != run.stored().rollout_groups {
+                    // Another controller may have sent starts since those fences failed.
+                    memory.failed_fences.clear();
+                    memory.groups.clone_from(&run.stored().rollout_groups);
+                }
+            }
+        }
+    }
+
+    /// Records the result of a step, and returns the warning about a new refusal.
+    pub(super) fn note(&mut self, view: &UpgradeView, report: &Report<Upgrades>) -> Option<Event> {
+        use UpgradeAction as Action;
+        let subject = match &report.step.action {
+            Action::Announce | Action::ConfirmRevision => return None,
+            Action::Start(run, resource) | Action::Retry(run, resource) | Action::Fence(run, resource) => {
+                let run = view.run(run)?;
+                let message = self.runs.entry(run.id().into()).or_default().note(resource, report)?;
+                let note = format!("Resource {resource} could not be started: {message}");
+                return Some(steps::warning(ObjectRef::of(run), WaitReason::StartRefused.as_str(), note));
+            }
+            Action::CreateRun(_) => Subject::Triggers,
+            Action::RecordPlan => Subject::PlanStatus,
+            Action::Record(run) => {
+                if let Some(run) = report.result.as_ref().ok().and_then(crate::kernel::Written::object::<UpgradeRun>) {
+                    self.runs.entry(run.id().into()).or_default().groups.clone_from(&run.stored().rollout_groups);
+                }
+                Subject::Run(run.clone())
+            }
+            Action::Suspend(run)
+            | Action::Supersede(run)
+            | Action::Adopt(run)
+            | Action::TakeTurn(run)
+            | Action::CreateSnapshot(run)
+            | Action::DeleteSnapshot(run)
+            | Action::Report(run)
+            | Action::DeleteRun(run)
+            | Action::Release(run) => Subject::Run(run.clone()),
+        };
+        self.note_write(subject, view, report)
+    }
+
+    fn note_write(&mut self, subject: Subject, view: &UpgradeView, report: &Report<Upgrades>) -> Option<Event> {
+        let (action, now) = (&report.step.action, to_the_second(report.at));
+        if self.refusal(&subject, view, now).is_some() {
+            self.refusals.get_mut(&subject)?.is_unreportable = report.failure().is_some_and(Failure::is_refusal);
+            return None;
+        }
+        let earlier = self.refusals.get(&subject).filter(|earlier| earlier.action == *action);
+        let message = match report.failure() {
+            Some(Failure::Refused { message, .. }) => message,
+            None if earlier.is_some() => return self.refusals.remove(&subject).and(None),
+            _ => return None,
+        };
+        let is_new = earlier.is_none();
+        let delay = earlier.map_or(FIRST_DELAY, |earlier| (earlier.delay * 2).min(MAX_DELAY));
+        let object = match &subject {
+            Subject::Run(name) => view.run(name).map(ObjectRef::of),
+            Subject::Triggers | Subject::PlanStatus => view.plan.as_deref().map(ObjectRef::of),
+        };
+        let (action, until, inputs) = (action.clone(), after(now, delay), inputs(&subject, view));
+        self.refusals.insert(
+            subject,
+            Refusal { action, message: message.clone(), until, delay, is_unreportable: false, inputs },
+        );
+        Some(steps::warning(object.filter(|_| is_new)?, WaitReason::WriteRefused.as_str(), message))
+    }
+}
+
+/// Returns the metadata of plan and run, without the fields that a status write changes.
+fn inputs(subject: &Subject, view: &UpgradeView) -> [Option<ObjectMeta>; 2] {
+    let run = if let Subject::Run(name) = subject { view.run(name) } else { None };
+    [view.plan.as_ref().map(|plan| &plan.metadata), run.map(|run| &run.metadata)]
+        .map(|metadata| Some(ObjectMeta { resource_version: None, managed_fields: None, ..metadata?.clone() }))
+}
+
+impl RunMemory {
+    /// Returns the listed bindings that change faster than the cache follows (U48).
+    pub(super) fn contended(&self, run: &UpgradeRun) -> Vec<Key<ResourceBinding>> {
+        let listed = run.stored().rollout_groups.iter().flat_map(|group| &group.starting);
+        let contended = listed.filter_map(|resource| {
+            let attempts = self.entries.get(resource).filter(|attempts| attempts.conflicts >= CONTENDED)?;
+            Some(Key::new(&*resource.namespace, &*attempts.binding))
+        });
+        contended.collect()
+    }
+
+    /// Records the result of a start or a fence, and returns the message if the entry is refused for the first time.
+    fn note(&mut self, resource: &ResourceRef, report: &Report<Upgrades>) -> Option<String> {
+        let Task::Write(write) = &report.step.task else { return None };
+        let (is_fence, now) = (matches!(report.step.action, UpgradeAction::Fence(..)), to_the_second(report.at));
+        let earlier = self.failed_fences.remove(&resource.namespace);
+        let Some(failure) = report.failure() else {
+            if !is_fence {
+                self.reopen(resource);
+            }
+            return None;
+        };
+        let attempts = self.entries.entry(resource.clone()).or_default();
+        attempts.binding.clone_from(&write.target.name);
+        attempts.conflicts += u32::from(matches!(failure, Failure::Conflict(_)));
+        let (message, is_final) = match failure {
+            Failure::Uncertain { message, .. } if is_fence => {
+                let first = earlier.map_or(now, |earlier| earlier.first);
+                let failed = FailedFence { first, last: now, message: message.clone() };
+                return self.failed_fences.insert(resource.namespace.clone(), failed).and(None);
+            }
+            _ if is_fence => return None,
+            Failure::Refused { server_message, .. } => (&**server_message, true),
+            Failure::Uncertain { message, outage: false, .. } => (&**message, attempts.failed.is_some()),
+            // Each retry has five attempts again, so that it reaches the live read.
+            Failure::Conflict(_) if attempts.conflicts.is_multiple_of(MAX_CONFLICTS) => {
+                ("its binding changed during each of five attempts", true)
+            }
+            _ => return None,
+        };
+        let message = steps::one_line(message, steps::MAX_MESSAGE);
+        attempts.failed = Some((now, message.clone()));
+        (is_final && !std::mem::replace(&mut attempts.is_refused, true)).then_some(message)
+    }
+
+    /// Forgets an entry that was started, and all of its namespace if that was closed (U101).
+    fn reopen(&mut self, started: &ResourceRef) {
+        let first = ResourceRef { namespace: started.namespace.clone(), name: String::new() };
+        let neighbours = self.entries.range(first..).take_while(|(other, _)| other.namespace == started.namespace);
+        if neighbours.filter(|(_, attempts)| attempts.failed.is_some()).count() >= CLOSES_NAMESPACE {
+            self.entries.retain(|other, _| other.namespace != started.namespace);
+        }
+        self.entries.remove(started);
+    }
+}

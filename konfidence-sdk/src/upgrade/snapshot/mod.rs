@@ -1,0 +1,163 @@
+//! The resource snapshot: the frozen plan and the entries of its groups (U21 to U30).
+
+pub(super) mod shards;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use konfidence_types::kratix::{LATEST, NOT_SET, ResourceBinding};
+use konfidence_types::upgrade::{ResourceRef, RolloutGroup};
+use kube::core::ResourceExt;
+use serde::{Deserialize, Serialize};
+
+use super::fleet::{Fleet, acted};
+use super::plan::{GroupRules, ValidPlan};
+use super::run::Stored;
+
+/// The newest format of a frozen plan that this version understands (U109).
+const FORMAT: u64 = 1;
+
+#[derive(Debug)]
+pub(super) struct Snapshot {
+    pub(super) plan: FrozenPlan,
+    pub(super) groups: Vec<Group>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct FrozenPlan {
+    format: u64,
+    pub(super) uid: String,
+    generation: i64,
+    pub(super) promise: String,
+    pub(super) to: String,
+    groups: Vec<RolloutGroup>,
+}
+
+#[derive(Debug)]
+pub(super) struct Group {
+    pub(super) rules: GroupRules,
+    /// Ordered by namespace and name.
+    pub(super) entries: Vec<Entry>,
+}
+
+impl Group {
+    pub(super) fn name(&self) -> &str {
+        &self.rules.spec.name
+    }
+
+    pub(super) fn entry(&self, resource: &ResourceRef) -> Option<&Entry> {
+        self.entries.get(self.entries.binary_search_by(|entry| entry.resource.cmp(resource)).ok()?)
+    }
+
+    pub(super) fn tolerance(&self) -> usize {
+        self.rules.tolerance(self.entries.len())
+    }
+}
+
+/// A resource and its versions when the snapshot was taken.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Entry {
+    #[serde(flatten)]
+    pub(super) resource: ResourceRef,
+    pub(super) last_applied_version: String,
+    pub(super) spec_version: String,
+}
+
+/// Why a binding of the Promise is in no group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Ignored {
+    Unreadable,
+    NotSelected,
+    Floating,
+    Unversioned,
+    NotApplied,
+    AtTarget,
+    OtherVersion,
+    MovingElsewhere,
+    RolledBack,
+    Contested,
+}
+
+impl Ignored {
+    pub(super) fn text(self) -> &'static str {
+        match self {
+            Self::Unreadable => "unreadable",
+            Self::NotSelected => "selected by no group",
+            Self::Floating => "following latest",
+            Self::Unversioned => "without a version",
+            Self::NotApplied => "not applied yet",
+            Self::AtTarget => "already at the target",
+            Self::OtherVersion => "not at a version of from",
+            Self::MovingElsewhere => "moving to another version",
+            Self::RolledBack => "rolled back",
+            Self::Contested => "contested by another plan",
+        }
+    }
+}
+
+pub(super) type IgnoredBindings = BTreeMap<Ignored, Vec<ResourceRef>>;
+
+impl Snapshot {
+    /// Assigns the bindings to the groups (U24). `rivals` is given for a scheduled run, and `None` for a manual one.
+    pub(super) fn take(plan: &ValidPlan, fleet: &Fleet, rivals: Option<&[Arc<ValidPlan>]>) -> (Self, IgnoredBindings) {
+        let mut groups: Vec<_> =
+            plan.groups.iter().cloned().map(|rules| Group { rules, entries: Vec::new() }).collect();
+        let mut ignored = IgnoredBindings::new();
+        for seen in fleet.of_promise(plan.promise()) {
+            let Some(binding) = seen.readable() else {
+                ignored.entry(Ignored::Unreadable).or_default().push(seen.resource());
+                continue;
+            };
+            let (obstacle, mut is_taken) = (obstacle(plan, binding, rivals), false);
+            for group in &mut groups {
+                let is_wanted = obstacle.is_none() || is_verified(&group.rules, binding, plan.to());
+                if is_wanted && group.rules.selects(binding.labels(), is_taken) {
+                    is_taken = true;
+                    group.entries.push(Entry {
+                        resource: seen.resource(),
+                        last_applied_version: binding.applied_version().into(),
+                        spec_version: binding.spec.version.clone(),
+                    });
+                }
+            }
+            if let Some(obstacle) = obstacle.filter(|_| !is_taken) {
+                ignored.entry(obstacle).or_default().push(seen.resource());
+            }
+        }
+        let frozen = FrozenPlan {
+            format: FORMAT,
+            uid: plan.object.id().into(),
+            generation: plan.object.metadata.generation.unwrap_or_default(),
+            promise: plan.promise().into(),
+            to: plan.to().into(),
+            groups: plan.object.spec.rollout_groups.clone(),
+        };
+        (Self { plan: frozen, groups }, ignored)
+    }
+}
+
+/// Returns why the plan does not upgrade a binding (U22, U23, U63, U107).
+fn obstacle(plan: &ValidPlan, binding: &ResourceBinding, rivals: Option<&[Arc<ValidPlan>]>) -> Option<Ignored> {
+    let to = plan.to();
+    Some(match (binding.applied_version(), &*binding.spec.version) {
+        _ if !plan.selects(binding.labels()) => Ignored::NotSelected,
+        (_, LATEST) => Ignored::Floating,
+        (NOT_SET, _) => Ignored::Unversioned,
+        ("", _) => Ignored::NotApplied,
+        (applied, _) if applied == to => Ignored::AtTarget,
+        (applied, _) if !plan.leaves(applied) => Ignored::OtherVersion,
+        (_, wanted) if wanted != to && !plan.leaves(wanted) => Ignored::MovingElsewhere,
+        _ if rivals?.iter().any(|rival| rival.selects(binding.labels())) => Ignored::Contested,
+        (_, wanted) if wanted != to && acted(binding, to).is_some() => Ignored::RolledBack,
+        _ => return None,
+    })
+}
+
+/// Returns whether a binding that is already at the target has to prove its health in this group (U94).
+fn is_verified(rules: &GroupRules, binding: &ResourceBinding, to: &str) -> bool {
+    rules.health_timeout.is_some()
+        && binding.applied_version() == to
+        && [to, LATEST].contains(&&*binding.spec.version)
+        && rules.spec.verify_at_target.unwrap_or_else(|| acted(binding, to).is_some())
+}
