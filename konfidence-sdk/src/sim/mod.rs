@@ -38,6 +38,7 @@
 //! ```
 
 mod kernel;
+pub mod kratix;
 pub mod landscape;
 pub mod promotion;
 #[cfg(test)]
