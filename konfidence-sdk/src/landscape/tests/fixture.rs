@@ -84,7 +84,13 @@ impl Fixture {
 
     /// Reconciles `key`, and shows the writes to the simulator's checker.
     async fn reconcile_checked(&mut self, key: Key<Landscape>) {
-        let pass = Pass { key: 0, since: self.server.engine().revision() };
+        let pass = Pass {
+            cached_since: 0,
+            controller: 0,
+            sent_at: jiff::Timestamp::UNIX_EPOCH,
+            key: 0,
+            since: self.server.engine().revision(),
+        };
         let mut checker = LandscapeChecker { store: self.server.clone(), keys: vec![key.clone()] };
         let outcome = self.reconcile(&key).await.ok();
         assert_eq!(outcome.and_then(|it| it.wake_up), None, "healed by watch, no timer (R62)");

@@ -13,6 +13,9 @@ pub trait Checker: Send {
     /// Checks one write. It is called for every write of every author, in the order of the server.
     fn changed(&mut self, write: &Observed<'_>) -> Result<(), Violation>;
 
+    /// Notes that a controller's write of the object that has this `resourceVersion` failed.
+    fn failed(&mut self, _resource_version: &str) {}
+
     /// Checks the store after the faults have stopped and the world has come to rest.
     fn at_rest(&mut self, _store: &MemoryStore, _now: Timestamp) -> Result<(), Violation> {
         Ok(())
@@ -59,6 +62,12 @@ pub struct Pass {
     pub key: usize,
     /// The revision of the store when it began. None of its live reads is older.
     pub since: u64,
+    /// The last revision that all caches showed when it began. None of its cached reads is older.
+    pub cached_since: u64,
+    /// The number of its controller.
+    pub controller: usize,
+    /// When it sent the request, by the controller's clock. The request may arrive any time later.
+    pub sent_at: Timestamp,
 }
 
 /// A statement of the specification that does not hold.

@@ -11,7 +11,7 @@ use super::kinds::Watched;
 use super::meter::Part;
 use super::states::{Mixer, States};
 use super::view::{Cache, Pending, Task};
-use super::{Cluster, Disturbance, InjectedFault, SimStore};
+use super::{Cluster, Disturbance, InjectedFault, Pass, SimStore};
 use crate::clock::{Clock, ManualClock};
 use crate::event::RecordedEvents;
 use crate::kernel::{self, Domain, Interrupted, NoObserver, Outcome, Ports, StoreOver};
@@ -23,8 +23,7 @@ const MAX_REPEATED_AGE: u64 = 60;
 const BACK_OFF: SignedDuration = SignedDuration::from_mins(5);
 
 type Ended = Result<Outcome, Interrupted>;
-/// A reconcile, and the revision at which it began.
-type Reconcile<D> = (Task<(Ended, <D as Domain>::Memory)>, u64);
+type Reconcile<D> = (Task<(Ended, <D as Domain>::Memory)>, Pass);
 
 /// A clock that is wrong by a fixed amount.
 #[derive(Clone)]
@@ -153,8 +152,9 @@ impl<D: Domain<Store: StoreOver<SimStore>>> Controller<D> {
         self.queue.is_empty() && self.tasks.is_empty() && (0..self.kinds.len()).all(is_current)
     }
 
-    /// Takes `key` from the queue, and runs its reconcile up to the first request.
-    pub(super) fn begin(&mut self, key: &D::Key, events: &RecordedEvents) -> Option<()> {
+    /// Takes `key` from the queue, and runs its reconcile up to the first request. `numbers` are those of the
+    /// controller and of the key.
+    pub(super) fn begin(&mut self, key: &D::Key, numbers: (usize, usize), events: &RecordedEvents) -> Option<()> {
         let owned = (!self.tasks.contains_key(key)).then(|| self.queue.take(key))??;
         self.wake_ups.remove(key);
         let (domain, clock, events) = (Arc::clone(&self.domain), self.clock.clone(), events.clone());
@@ -167,7 +167,11 @@ impl<D: Domain<Store: StoreOver<SimStore>>> Controller<D> {
             })
         });
         let polled = task.poll();
-        self.tasks.insert(key.clone(), (task, self.cache.cluster.revision()));
+        let since = self.cache.cluster.revision();
+        let unseen = (0..self.kinds.len()).filter_map(|kind| self.next_event(kind));
+        let cached_since = unseen.map(|event| event.revision - 1).min().unwrap_or(since);
+        let pass = Pass { key: numbers.1, since, cached_since, controller: numbers.0, sent_at: self.clock.now() };
+        self.tasks.insert(key.clone(), (task, pass));
         self.finish(key, polled);
         Some(())
     }
@@ -185,7 +189,9 @@ impl<D: Domain<Store: StoreOver<SimStore>>> Controller<D> {
         request: &Pending,
         fault: Option<InjectedFault>,
     ) -> Option<(Option<String>, Option<Ended>)> {
-        let (polled, error) = self.tasks.get_mut(key)?.0.turn(fault);
+        let (task, pass) = self.tasks.get_mut(key)?;
+        let (polled, error) = task.turn(fault);
+        pass.sent_at = self.clock.now();
         if let Some(kind) = request.watched.filter(|_| request.verb.is_write() && error.is_none()) {
             self.written[kind] = self.cache.cluster.revision();
         }

@@ -111,6 +111,8 @@ pub struct FaultProfile {
     pub collect: u32,
     /// A user acts.
     pub act: u32,
+    /// A controller makes many requests at once: for domains whose races lie far from the beginning.
+    pub sprint: u32,
 }
 
 impl FaultProfile {
@@ -129,6 +131,7 @@ impl FaultProfile {
         time: 1,
         collect: 2,
         act: 3,
+        sprint: 0,
     };
 
     /// Draws a profile in which some faults are off, so that rare ones coincide without frequent ones in between.
@@ -150,6 +153,7 @@ impl FaultProfile {
             time: of(&[0, 1, 3, 6]),
             collect: of(&[0, 1, 4]),
             act: of(&[1, 3, 8]),
+            sprint: 0,
         }
     }
 }

@@ -19,6 +19,7 @@ enum Choice {
     Collect,
     Act,
     Tick,
+    Sprint,
 }
 
 /// Proposes the next step, which need not be possible.
@@ -40,6 +41,7 @@ pub(in crate::sim) fn propose<P: Plug>(
         (Choice::Collect, faults.collect),
         (Choice::Act, faults.act),
         (Choice::Tick, if world.is_tick_due() { faults.begin } else { 0 }),
+        (Choice::Sprint, faults.sprint),
     ];
     let choice = random.weighted(choices.into_iter()).unwrap_or(Choice::Turn);
     let controller = random.below(world.controllers.len());
@@ -82,6 +84,8 @@ pub(in crate::sim) fn propose<P: Plug>(
             Some(action) => SimStep::Act { action, key, pick: random.below(1000) },
             None => SimStep::CollectGarbage,
         },
+        Choice::Sprint if random.one_in(2) => SimStep::Sprint { controller, kind: kind(random) },
+        Choice::Sprint => SimStep::Sprint { controller, kind: world.kinds.len() },
         Choice::Tick => SimStep::Tick { pick: random.below(1000) },
     }
 }

@@ -6,6 +6,8 @@ use super::{Author, Checker, Plug, SimStep, UserOperation, Violation, World, vio
 
 /// Maximum number of rounds at one instant.
 const MAX_ROUNDS: usize = 3000;
+/// Maximum number of rounds of a sprint.
+const MAX_SPRINT: usize = 100;
 
 impl<P: Plug> World<P> {
     pub(super) fn settle(&mut self, healthy: usize) -> Result<(), Violation> {
@@ -78,23 +80,46 @@ impl<P: Plug> World<P> {
             self.step(&SimStep::CollectGarbage)?;
             self.step(&SimStep::Tick { pick: round })?;
             for controller in 0..self.controllers.len() {
-                if self.controllers[controller].is_paused {
-                    continue;
-                }
-                for kind in 0..self.kinds.len() {
-                    while self.step(&SimStep::Deliver { controller, kind, queued: true })? {}
-                }
-                for key in 0..self.keys.len() {
-                    self.step(&SimStep::Begin { controller, key })?;
-                    self.step(&SimStep::Read { controller, key })?;
-                    self.step(&SimStep::Turn { controller, key, fault: None })?;
-                }
+                self.round(controller, None)?;
             }
             if self.controllers.iter().all(|it| it.is_paused || it.is_idle()) && !self.is_tick_due() {
                 return Ok(());
             }
         }
         violates(P::LIVENESS, format!("after {MAX_ROUNDS} rounds without a fault the controllers are still busy"))
+    }
+
+    /// Performs [`SimStep::Sprint`].
+    pub(super) fn sprint(&mut self, controller: usize, kind: usize) -> Result<bool, Violation> {
+        let before = self.statistics.steps;
+        let resumes = self.step(&SimStep::Continue { controller })?;
+        for round in 0..MAX_SPRINT {
+            if self.controllers.get(controller).is_none_or(|it| it.is_paused || it.is_idle()) {
+                break;
+            }
+            self.round(controller, ((round > 0 || !resumes) && kind < self.kinds.len()).then_some(kind))?;
+        }
+        Ok(self.statistics.steps > before)
+    }
+
+    /// Brings the caches of a controller up to date, and lets each of its reconciles make one request to the server.
+    fn round(&mut self, controller: usize, pause_before: Option<usize>) -> Result<(), Violation> {
+        for kind in 0..self.kinds.len() {
+            while self.step(&SimStep::Deliver { controller, kind, queued: true })? {}
+        }
+        for key in 0..self.keys.len() {
+            self.step(&SimStep::Begin { controller, key })?;
+            self.step(&SimStep::Read { controller, key })?;
+            if let Some(kind) = pause_before
+                && self
+                    .pending(controller, key)
+                    .is_some_and(|it| it.verb.is_write() && it.kind == self.kinds[kind].name)
+            {
+                self.step(&SimStep::Pause { controller })?;
+            }
+            self.step(&SimStep::Turn { controller, key, fault: None })?;
+        }
+        Ok(())
     }
 
     /// Checks a world at rest: a resync writes nothing, and [`Checker::at_rest`] holds.

@@ -19,6 +19,9 @@ pub enum SimStep<A> {
     Turn { controller: usize, key: usize, fault: Option<InjectedFault> },
     /// The reconcile makes all cached reads up to its next write or live read.
     Read { controller: usize, key: usize },
+    /// A controller runs with current caches and without faults until it is idle, or pauses before a write of `kind`, if
+    /// there is such a kind. A paused one continues, and makes its pending request in any case.
+    Sprint { controller: usize, kind: usize },
     /// A cache advances by one change. Unless `queued`, the event is lost on its way to the queue.
     Deliver { controller: usize, kind: usize, queued: bool },
     /// The change that was delivered `back` changes ago is delivered again.
@@ -55,6 +58,7 @@ impl<A: Clone> SimStep<A> {
             Self::Begin { controller, .. }
             | Self::Turn { controller, .. }
             | Self::Read { controller, .. }
+            | Self::Sprint { controller, .. }
             | Self::Deliver { controller, .. }
             | Self::Repeat { controller, .. }
             | Self::Relist { controller, .. }

@@ -27,10 +27,10 @@ pub(super) struct Pending {
     pub(super) verb: Verb,
     /// The index of the kind, if it is watched.
     pub(super) watched: Option<usize>,
-    kind: Cow<'static, str>,
+    pub(super) kind: Cow<'static, str>,
     name: Arc<str>,
     /// The version that a conditional write expects.
-    expected: Option<Arc<str>>,
+    pub(super) expected: Option<Arc<str>>,
 }
 
 /// Leaves out the version, which never recurs.

@@ -40,6 +40,8 @@ pub struct World<P: Plug> {
     pub(super) statistics: Statistics<P::Action>,
     /// Maximum number of steps.
     pub(super) limit: u64,
+    /// Number of writes of controllers after which the author of the last one crashes; 0: never.
+    pub(in crate::sim) crash_after: usize,
     /// The visited states, if they are counted.
     pub(super) states: Option<States>,
     /// By controller: the hash of its state, unless that may have changed.
@@ -72,6 +74,7 @@ impl<P: Plug> World<P> {
             trace: Trace::default(),
             statistics: Statistics::default(),
             limit: u64::MAX,
+            crash_after: 0,
             hashes: vec![None; scenario.controllers],
             states,
             scenario,
@@ -143,6 +146,7 @@ impl<P: Plug> World<P> {
     pub fn step(&mut self, step: &SimStep<P::Action>) -> Result<bool, Violation> {
         let (author, pass) = match *step {
             SimStep::Settle { healthy } => return self.settle(healthy).map(|()| true),
+            SimStep::Sprint { controller, kind } => return self.sprint(controller, kind),
             SimStep::Turn { controller, key, .. } => (Author::Controller, self.pass(controller, key)),
             SimStep::UserTurn { .. } => (Author::Operation, None),
             SimStep::Tick { .. } => (Author::Foreign, None),
@@ -166,11 +170,17 @@ impl<P: Plug> World<P> {
             self.check(author, pass.as_ref())?;
         }
         self.count_state(step.controller());
+        if let Some(Pass { controller, .. }) = pass.filter(|_| writes > 0 && self.crash_after > 0) {
+            self.crash_after -= 1;
+            if self.crash_after == 0 {
+                self.step(&SimStep::Crash { controller, ages: Vec::new() })?;
+            }
+        }
         Ok(true)
     }
 
     fn pass(&self, controller: usize, key: usize) -> Option<Pass> {
-        Some(Pass { key, since: self.controllers.get(controller)?.tasks.get(self.keys.get(key)?)?.1 })
+        Some(self.controllers.get(controller)?.tasks.get(self.keys.get(key)?)?.1)
     }
 
     /// Shows the checker the new writes, of watched kinds and others.
@@ -213,9 +223,10 @@ impl<P: Plug> World<P> {
     fn perform(&mut self, step: &SimStep<P::Action>) -> Option<()> {
         match *step {
             SimStep::Begin { controller, key } => {
+                let numbers = (controller, key);
                 let (process, key) =
                     (self.controllers.get_mut(controller).filter(|it| !it.is_paused)?, self.keys.get(key)?);
-                process.begin(key, &self.events)?;
+                process.begin(key, numbers, &self.events)?;
                 self.trace.line(|| format!("{} reconciles {key}{}", name(controller), process.describe_lag()));
             }
             SimStep::Turn { controller, key, fault } => {
@@ -332,6 +343,9 @@ impl<P: Plug> World<P> {
         }
         let fault = fault.filter(|it| is_live && it.fault.is_possible(request.verb));
         let (error, ended) = process.turn(key, request, fault)?;
+        if let (Some(version), Some(_)) = (&request.expected, &error) {
+            self.checker.failed(version);
+        }
         self.statistics.note_request(fault);
         if is_live {
             self.trace.line(|| describe(who, request, fault, error));
