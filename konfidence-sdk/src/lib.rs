@@ -19,6 +19,9 @@
 //! and the time to an ordered plan, and the [`kernel`] does the plan's steps in order and stops at the first conflict.
 //! **Any prefix of a plan is a legal state**, so a crash between two writes needs no repair.
 
+#[macro_use]
+mod ablation;
+
 pub mod clock;
 pub mod condition;
 pub mod event;

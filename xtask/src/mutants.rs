@@ -10,7 +10,7 @@ use crate::{TaskError, TaskResult};
 /// Folder of the decisions.
 const FOLDER: &str = "konfidence-sdk/src/promotion/decide";
 /// Filters of the tests that run for each mutant: those of the rules, and the scripts of the ablations.
-const TESTS: [&str; 2] = ["promotion::", "sim::tests::ablation::each"];
+const TESTS: [&str; 2] = ["promotion::", "sim::tests::ablation::promotion::each"];
 
 /// Runs cargo-mutants on these files of the folder, or on all of them.
 pub(crate) fn run(root: &Path, files: &[String]) -> TaskResult {

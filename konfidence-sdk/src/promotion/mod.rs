@@ -92,9 +92,8 @@
 //! | Waiting, Ready, Blocked | Rejected | `reject` | P18 |
 //! | terminal | gone | `Delete` | P43, P44 |
 
-#[macro_use]
-pub(crate) mod ablation;
-
+#[cfg(test)]
+mod ablation;
 mod affected;
 mod decide;
 mod domain;

@@ -1,6 +1,6 @@
 //! Necessity of every trigger: without resyncs, a change that queues no key leaves work undone.
 
-use crate::promotion::ablation::{Ablation, with_ablation};
+use crate::ablation::{Ablation, with_ablation};
 use crate::sim::kernel::run::drive;
 use crate::sim::promotion::UserAction;
 use crate::sim::{Scenario, SimStep, Violation, World};

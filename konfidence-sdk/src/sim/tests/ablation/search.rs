@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::Case;
 use super::scripts::Script;
-use crate::sim::FaultProfile;
-use crate::sim::kernel::random::Random;
+use super::{Ablated, Case};
 use crate::sim::kernel::run::{drive, drive_only};
 use crate::sim::kernel::shrink::shrink;
 
@@ -16,16 +14,16 @@ const MAX_WORLDS: u64 = 4000;
 /// Number of worlds between two reports of progress.
 const BATCH: u64 = 100;
 
-pub(super) fn find(case: &Case) -> Option<Script> {
+pub(super) fn find<P: Ablated>(case: &Case<P>) -> Option<Script<P>> {
     let mut violated = BTreeMap::<&str, u32>::new();
     for (seed, length) in (0..MAX_WORLDS).zip(LENGTHS.into_iter().cycle()) {
         if seed % BATCH == 0 {
             eprintln!("{}: searching from seed {seed}; violated so far: {violated:?}", case.name());
         }
         let mut varied = case.clone();
-        varied.scenario.faults = FaultProfile::random(&mut Random::new(seed));
+        varied.scenario.faults = P::faults(seed);
         // Settling hides many requests in one step, so it is tried late unless the statement is known to need it.
-        let settles = matches!(case.violates, "S6" | "P50") || seed >= BATCH && seed % 5 == 0;
+        let settles = P::AT_REST.contains(&case.violates) || seed >= BATCH && seed % 5 == 0;
         let run = if settles { drive } else { drive_only };
         let (steps, Some(violation)) = varied.with_defect(|world| run(world, seed, length)) else { continue };
         *violated.entry(violation.statement).or_default() += 1;

@@ -1,18 +1,48 @@
-//! The table of ablations: what is disabled, in which scenario, and which statement that violates.
+//! Ablations of the promotion protocol: what is disabled, in which scenario, and which statement that violates.
 
 #![allow(clippy::enum_glob_use, reason = "one line for each case")]
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use jiff::SignedDuration;
 
-use super::{Case, Defect};
-use crate::promotion::ablation::Ablation::{self, *};
-use crate::sim::Scenario;
+use super::{Ablated, Defect, replay_all};
+use crate::ablation::Ablation::{self, *};
+use crate::sim::kernel::random::Random;
 use crate::sim::promotion::Bug::{self, *};
 use crate::sim::promotion::Flows;
 use crate::sim::promotion::UserAction::{self, *};
+use crate::sim::{FaultProfile, Scenario};
+
+type Case = super::Case<Flows>;
+
+impl Ablated for Flows {
+    const HEAD: &str = "\
+## Promotions
+
+R1 to R14 are the rules of the protocol, T1 to T19 its known traces, S1 to S6 the statements of safety and liveness; P
+with a number is any other statement of the specification.";
+    const EXAMPLES: &[&str] = &["SupersedesNothing S1", "NoFence S2", "NoR11a P13"];
+    const KINDS: &[&str] = &["Promotion", "Config", "Stage", "Landscape", "Template", "Namespace"];
+    const ACTIONS: &[UserAction] = UserAction::ALL;
+    const AT_REST: &[&str] = &["S6", "P50"];
+
+    fn cases() -> Vec<Case> {
+        all()
+    }
+
+    fn faults(seed: u64) -> FaultProfile {
+        FaultProfile::random(&mut Random::new(seed))
+    }
+
+    fn ignore(checker: &mut Self::Checker, statement: Option<&'static str>) {
+        checker.ignored = statement;
+    }
+}
 
 /// Returns all cases, by rule. A row is the defect, the rule, the violated statement and a description.
-pub(super) fn all() -> Vec<Case> {
+fn all() -> Vec<Case> {
     vec![
         bug(Overlay, "R1 T2", "S1", "own writes are laid over an older view").with(HandMake),
         rule(AnyOwnerIsCertain, "R2 T4", "S1", "another owner's uid causes no live check").recreated().with(HandMake),
@@ -72,7 +102,14 @@ fn rule(ablation: Ablation, rule: &'static str, violates: &'static str, descript
 }
 
 fn bug(bug: Bug, rule: &'static str, violates: &'static str, description: &'static str) -> Case {
-    Case { defect: Defect::Server(bug), rule, violates, description, scenario: scenario("automatic"), ignored: None }
+    Case {
+        defect: Defect::Server(Arc::new(bug)),
+        rule,
+        violates,
+        description,
+        scenario: scenario("automatic"),
+        ignored: None,
+    }
 }
 
 fn scenario(name: &str) -> Scenario<Flows> {
@@ -85,12 +122,6 @@ impl Case {
     /// Starts over with the flows of another scenario of [`Scenario::all`].
     fn within(self, name: &str) -> Self {
         Self { scenario: scenario(name), ..self }
-    }
-
-    /// Lets users take `action` as well.
-    fn with(mut self, action: UserAction) -> Self {
-        self.scenario.actions.push((action, 2));
-        self
     }
 
     fn recreated(self) -> Self {
@@ -114,8 +145,24 @@ impl Case {
         self.scenario.plug.counts_exactly = true;
         self
     }
+}
 
-    fn ignoring(self, statement: &'static str) -> Self {
-        Self { ignored: Some(statement), ..self }
+/// Rules: R1, R2, R3, R4, R5, R6, R7, R8, R9, R10, R11, R12, R13, R14, P23, P53.
+/// Traces: T1, T2, T3, T4, T5, T6, T7, T8, T8b, T9, T10, T11, T12, T13, T14, T15, T16, T17, T18, T19.
+#[test]
+fn each_ablation_violates_its_statement() {
+    replay_all::<Flows>();
+}
+
+#[test]
+fn every_rule_trace_and_guarantee_has_a_case() {
+    let cases = all();
+    let codes = |letter: char, last: u32| (1..=last).map(move |number| format!("{letter}{number}"));
+    let disabled: BTreeSet<_> = cases.iter().flat_map(|case| case.rule.split(' ')).collect();
+    for code in codes('R', 14).chain(codes('T', 19)).chain(["T8b".to_owned()]) {
+        assert!(disabled.contains(code.as_str()), "{code} has no case");
+    }
+    for code in codes('S', 6) {
+        assert!(cases.iter().any(|case| case.violates == code), "no case violates {code}");
     }
 }

@@ -1,0 +1,137 @@
+//! Rule ablation: rules disabled one at a time, so that tests can show what each of them prevents.
+//!
+//! A hook is the first line of the function that is the rule. Outside the tests of this crate it expands to nothing.
+//!
+//! ```text
+//! ablate!(NoFloor => return false);
+//! ```
+//!
+//! The simulator's tests run every ablation; `docs/rule-ablation.md` lists the results.
+
+#[cfg(not(test))]
+macro_rules! ablate {
+    ($($hook:tt)*) => {};
+}
+
+#[cfg(test)]
+macro_rules! ablate {
+    ($($ablation:ident)|+ => $instead:expr) => {
+        if $($crate::ablation::Ablation::$ablation.is_active())||+ {
+            $instead;
+        }
+    };
+}
+
+#[cfg(test)]
+pub(crate) use enabled::*;
+
+#[cfg(test)]
+mod enabled {
+    use std::cell::Cell;
+
+    /// Which rule is broken, and how.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) enum Ablation {
+        /// R2: another owner's uid causes no live check.
+        AnyOwnerIsCertain,
+        /// R3: a lower promotion whose target resolves overtakes a higher one whose target does not.
+        LowerOvertakesBlocked,
+        /// R4: lower promotions are left alone.
+        SupersedesNothing,
+        /// R4: lower promotions are superseded after the start.
+        SupersedesAfterStart,
+        /// R4: something else starts while one is in progress.
+        StartsBesideOneInProgress,
+        /// R5: what was executed is no floor.
+        NoFloor,
+        /// R5: an equal number is above the floor.
+        EqualIsAboveFloor,
+        /// R6: a resumption does not write the promotion.
+        NoAttempt,
+        /// R6: a resumption looks for a fence on the Stage instead of writing the promotion.
+        ReadsTheFence,
+        /// R7: no fence.
+        NoFence,
+        /// R7: the fence comes after the failure.
+        FencesAfterFailing,
+        /// R7: the fence's value does not name the version of the promotion.
+        FenceNamesNoVersion,
+        /// R7: a Stage that the view does not show is absent.
+        TrustsCachedAbsence,
+        /// R8: the deadline is checked before the record.
+        DeadlineFirst,
+        /// R8: the name of the promotion on the Stage is evidence.
+        NameIsEvidence,
+        /// R9: an execution continues at the Stage that resolves now.
+        ResolvesAgain,
+        /// R9: the start does not store its Stage.
+        StartStoresNoStage,
+        /// P53: a stored reference is followed wherever it leads.
+        FollowsAnyReference,
+        /// R10: a name that is taken is tried again.
+        TakenNameIsTriedAgain,
+        /// R10: hand-made promotions hold no numbers.
+        HandMadeHoldNoNumber,
+        /// R11(a): the Stage's record need not name the newest success.
+        NoR11a,
+        /// R8, R11(a): a record that another config of this name left is none.
+        ForeignRecordIsNone,
+        /// R11(b): the numbers need not agree.
+        NoR11b,
+        /// R11(c): the newest member may be superseded.
+        NoR11c,
+        /// R12: nothing is stored before the first creation.
+        NoNumberBase,
+        /// R13: no view of the source is too old.
+        AnySourceIsNew,
+        /// R13: no view of the config is too old.
+        AnyConfigIsNew,
+        /// R14: clean-up does not wait for the number.
+        CleansUpBeforeStoring,
+        /// R14: the stored number follows the members down.
+        NumberFalls,
+        /// S4: the gate is not checked.
+        GateIsOpen,
+        /// S4: the Stage gets what the source holds now.
+        WritesCurrentVector,
+        /// S6: an execution is neither resumed nor retired.
+        NeverResumes,
+        /// P6: a changed config affects no key.
+        ConfigAffectsNothing,
+        /// P6: a changed promotion affects no key.
+        PromotionAffectsNothing,
+        /// P6: a changed template affects no key.
+        TemplateAffectsNothing,
+        /// P3: a changed Landscape affects no key.
+        LandscapeAffectsNothing,
+        /// P1: a changed namespace affects no key.
+        NamespaceAffectsNothing,
+        /// P6: a changed Stage affects no config whose source it is.
+        StageAffectsNoFollower,
+        /// P6: a changed Stage affects no config whose target it is.
+        StageAffectsNoTarget,
+    }
+
+    thread_local! {
+        static ACTIVE: Cell<Option<Ablation>> = const { Cell::new(None) };
+    }
+
+    impl Ablation {
+        pub(crate) fn is_active(self) -> bool {
+            ACTIVE.get() == Some(self)
+        }
+    }
+
+    /// Runs `body` with `ablation` active in every decision of this thread.
+    pub(crate) fn with_ablation<T>(ablation: Option<Ablation>, body: impl FnOnce() -> T) -> T {
+        /// Restores on a panic too: the thread may run another test.
+        struct Restore(Option<Ablation>);
+        impl Drop for Restore {
+            fn drop(&mut self) {
+                ACTIVE.set(self.0);
+            }
+        }
+        let _restore = Restore(ACTIVE.replace(ablation));
+        body()
+    }
+}
