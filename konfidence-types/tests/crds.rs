@@ -14,15 +14,18 @@ fn crd(kind: &str) -> CustomResourceDefinition {
 }
 
 #[test]
-fn kinds_are_namespaced_and_of_one_group_version_category() {
+fn u1_kinds_have_their_group_scope_and_categories() {
     let mut names = BTreeSet::new();
     for crd in crds::all() {
         let [version] = crd.spec.versions.as_slice() else { panic!("{} has several versions", crd.spec.names.kind) };
-        assert_eq!((crd.spec.group.as_str(), version.name.as_str()), (GROUP, VERSION));
-        assert_eq!(crd.spec.scope, "Namespaced");
+        let expected = match crd.spec.names.plural.as_str() {
+            "upgradeplans" | "upgraderuns" => ["platform.syntasso.io", "v1alpha1", "Cluster"],
+            _ => [GROUP, VERSION, "Namespaced"],
+        };
+        assert_eq!([&crd.spec.group, &version.name, &crd.spec.scope], expected);
         assert_eq!(crd.spec.names.categories.unwrap(), ["konfidence", "kden"]);
         assert!(version.subresources.as_ref().unwrap().status.is_some());
-        for name in crd.spec.names.short_names.unwrap() {
+        for name in crd.spec.names.short_names.unwrap_or_default() {
             assert!(names.insert(name.clone()), "two kinds have the short name {name}");
         }
     }
@@ -56,6 +59,7 @@ fn c3_live_lists_are_narrowed_by_fields() {
     for (kind, selectable) in [
         ("VectorPromotion", &[".spec.vectorPromotionConfigName", ".status.state"] as &[_]),
         ("Landscape", &[".status.namespace"]),
+        ("UpgradeRun", &[".spec.upgradePlanRef.name"]),
     ] {
         let fields = crd(kind).spec.versions[0].selectable_fields.clone().unwrap();
         let fields: Vec<_> = fields.iter().map(|field| field.json_path.as_str()).collect();
@@ -79,8 +83,9 @@ fn fields_are_described_and_absent_rather_than_null() {
     for crd in crds::all() {
         for_each(&schema(&crd), &mut |path, node| {
             let field = format!("{} {path}", crd.spec.names.kind);
-            // `status` itself is the derive's, and `null` there means the same as none.
-            assert!(node["nullable"].is_null() || path == "status", "{field} may be null");
+            // The derive makes these nullable, and `null` there means the same as none.
+            let is_derived = path == "status" || node["x-kubernetes-int-or-string"] == true;
+            assert!(node["nullable"].is_null() || is_derived, "{field} may be null");
             let described = node["description"].is_string() || path.is_empty() || path.ends_with("[]");
             assert!(described, "{field} has no description");
         });

@@ -14,6 +14,7 @@ mod landscape;
 mod references;
 mod stage;
 mod stored_before;
+mod upgrade;
 mod vector_promotion;
 mod vector_promotion_config;
 mod vector_template;
