@@ -19,11 +19,11 @@ mod tests;
 pub use local::instant_of;
 pub use window::{Window, Windows};
 
-use croner::Cron;
 use croner::parser::CronParser;
-use jiff::Timestamp;
-use jiff::civil::DateTime;
+use croner::{Cron, CronDateTime};
+use jiff::civil::{Date, DateTime};
 use jiff::tz::{AmbiguousOffset, TimeZone};
+use jiff::{Timestamp, ToSpan};
 
 use self::local::Local;
 
@@ -72,9 +72,16 @@ impl Schedule {
         }
         let parser = CronParser::builder().sloppy_ranges(true).build();
         let cron = parser.parse(expression).map_err(|cause| error(format!("is invalid: {cause}")))?;
-        let schedule = Self { cron, zone };
-        schedule.next_after(Timestamp::UNIX_EPOCH).ok_or_else(|| error("never fires".into()))?;
-        Ok(schedule)
+        // A leap year has every date. The library's own search would give up only after 3,000 years.
+        let fires_on = |date: Date| {
+            let [month, day] = [date.month(), date.day()].map(|part| part.unsigned_abs().into());
+            cron.pattern.month_match(month).unwrap_or(false)
+                && cron.pattern.day_match(2000, month, day, Local(date.into()).civil_weekday()).unwrap_or(false)
+        };
+        if !Date::constant(2000, 1, 1).series(1.day()).take(366).any(fires_on) {
+            return Err(error("never fires".into()));
+        }
+        Ok(Self { cron, zone })
     }
 
     /// Returns the earliest trigger strictly after `time`.

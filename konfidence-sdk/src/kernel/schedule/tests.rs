@@ -76,3 +76,28 @@ fn the_search_ends_if_no_window_opens() {
     assert_eq!((verdict.is_open(), verdict.until()), (false, None));
     assert!(Windows::default().verdict(now).is_open());
 }
+
+#[test]
+fn frequent_windows_do_not_hide_a_distant_opening() {
+    let each_minute = Window { schedule: schedule("* * * * *"), duration: SignedDuration::from_secs(30) };
+    let windows = Windows { allow: vec![each_minute; 31], deny: vec![window("0 0 1 12 *", 30 * 24)] };
+    assert_eq!(windows.next_change(at("12-01T12:00Z")), Some(at("12-31T00:00+01")));
+}
+
+proptest::proptest! {
+    #[test]
+    fn the_next_change_is_the_first_hour_that_differs(
+        shapes in proptest::collection::vec((proptest::bool::ANY, 0..24, 1..12_i64), 0..5),
+    ) {
+        let mut windows = Windows::default();
+        for (allows, hour, hours) in shapes {
+            let list = if allows { &mut windows.allow } else { &mut windows.deny };
+            list.push(window(&format!("0 {hour} * 8,9 *"), hours));
+        }
+        let now = at("09-01T12:00Z");
+        let mut hours = (1..=24).map(|hours| now + SignedDuration::from_hours(hours));
+        if let Some(change) = hours.find(|time| windows.is_open(*time) != windows.is_open(now)) {
+            proptest::prop_assert_eq!(windows.next_change(now), Some(change));
+        }
+    }
+}

@@ -26,6 +26,45 @@ impl Window {
     }
 }
 
+/// A period that is wholly within windows or wholly outside them.
+#[derive(Clone, Copy)]
+struct Stretch {
+    is_within: bool,
+    until: Timestamp,
+}
+
+impl Stretch {
+    const ALWAYS: Self = Self { is_within: true, until: Timestamp::MAX };
+}
+
+/// A position in several windows. A schedule is searched only when its own stretch ends, so the cost of a search is
+/// the number of boundaries and not that times the number of windows.
+struct Cursor<'a> {
+    windows: Vec<(&'a Window, Stretch)>,
+    boundaries: usize,
+}
+
+impl<'a> Cursor<'a> {
+    fn new(windows: &'a [Window]) -> Self {
+        let unknown = Stretch { is_within: false, until: Timestamp::MIN };
+        Self { windows: windows.iter().map(|window| (window, unknown)).collect(), boundaries: 0 }
+    }
+
+    /// Moves forward to `time`, and returns the stretch of all windows together.
+    fn advance(&mut self, time: Timestamp) -> Stretch {
+        for (window, stretch) in self.windows.iter_mut().filter(|(_, stretch)| stretch.until <= time) {
+            let end = window.end(time);
+            let until = end.or_else(|| window.schedule.next_after(time)).unwrap_or(Timestamp::MAX);
+            *stretch = Stretch { is_within: end.is_some(), until };
+            self.boundaries += 1;
+        }
+        let stretches = || self.windows.iter().map(|(_, stretch)| *stretch);
+        (stretches().filter(|stretch| stretch.is_within).max_by_key(|stretch| stretch.until))
+            .or_else(|| stretches().min_by_key(|stretch| stretch.until))
+            .unwrap_or(Stretch { is_within: false, ..Stretch::ALWAYS })
+    }
+}
+
 /// The windows that allow or deny changes. Without any, changes are always allowed.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Windows {
@@ -50,12 +89,24 @@ impl Windows {
 
     /// Returns the next instant at which [`is_open`](Self::is_open) changes, within 400 days and 10,000 boundaries.
     pub fn next_change(&self, now: Timestamp) -> Option<Timestamp> {
-        let boundary = |time: &Timestamp| self.next_boundary(*time);
         let is_open = self.is_open(now);
-        std::iter::successors(boundary(&now), boundary)
-            .take(MAX_BOUNDARIES)
-            .take_while(|time| time.duration_since(now) <= HORIZON)
-            .find(|time| self.is_open(*time) != is_open)
+        let [mut allow, mut deny] = [&self.allow, &self.deny].map(|windows| Cursor::new(windows));
+        let mut time = now;
+        while time.duration_since(now) <= HORIZON && allow.boundaries + deny.boundaries < MAX_BOUNDARIES {
+            let allowed = if self.allow.is_empty() { Stretch::ALWAYS } else { allow.advance(time) };
+            let denied = deny.advance(time);
+            if (allowed.is_within && !denied.is_within) != is_open {
+                return Some(time);
+            }
+            let next = match (allowed.is_within, denied.is_within) {
+                (true, false) => allowed.until.min(denied.until),
+                (true, true) => denied.until,
+                (false, false) => allowed.until,
+                (false, true) => allowed.until.max(denied.until),
+            };
+            time = Some(next).filter(|next| *next > time)?;
+        }
+        None
     }
 
     /// Evaluates the windows as a gate, with the reason `WaitingForWindow`.
