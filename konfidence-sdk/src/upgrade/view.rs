@@ -263,7 +263,10 @@ impl UpgradeView {
         let owners = run.owner_references().iter();
         let owners = owners.filter(|owner| owner.kind == UpgradePlan::kind(&()) && owner.name == plan.name());
         let mut uids = owners.map(|owner| &owner.uid).chain(self.snapshot(run).map(|snapshot| &snapshot.plan.uid));
-        (uids.all(|uid| uid == plan.id()) && !run.is_restored()).then_some(plan)
+        // A run with a snapshot had an owner. Once it has ended, its frozen plan is not read and cannot show which.
+        let has_ended = run.is_terminal() || run.is_at_rest();
+        let is_orphan = has_ended && run.stored().snapshot_hash.is_some() && uids.clone().next().is_none();
+        (uids.all(|uid| uid == plan.id()) && !is_orphan && !run.is_restored()).then_some(plan)
     }
 
     /// Returns whether the run is a scheduled one that its plan has not recorded, and so does nothing (U102).
