@@ -66,7 +66,8 @@ impl InvalidPlan {
 
     fn zone(&mut self, path: &str, name: Option<&String>) -> TimeZone {
         let found = name.filter(|name| !name.is_empty()).and_then(|name| {
-            let zone = TimeZone::get(name).ok().filter(|zone| !zone.is_unknown() && name != "localtime");
+            let zone =
+                TimeZone::get(name).ok().filter(|zone| !zone.is_unknown() && !name.eq_ignore_ascii_case("localtime"));
             let problem = || format!("{name:?} is not a time zone; use an IANA name such as Europe/Lisbon");
             self.check(format_args!("{path}.timeZone"), zone.ok_or_else(problem))
         });
