@@ -25,6 +25,11 @@ impl RunDraft<'_, '_> {
         revision: &PromiseRevision,
     ) -> Checked<()> {
         self.status.state = Some(RunState::Pending.into());
+        // A taken name needs a user, so the wait for another run must not hide it (U110).
+        let was_taken = stored.is_none() && self.notes.has_reason(Waiting, WaitReason::SnapshotNameTaken);
+        if was_taken && self.is_name_taken(&self.deciding.config_maps(self.run)?, 1) {
+            return Ok(());
+        }
         let rolls = !self.run.is_suspended();
         if rolls && !self.is_next()? {
             return Ok(());

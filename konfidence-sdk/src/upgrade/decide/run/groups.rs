@@ -26,6 +26,8 @@ pub(super) struct Tally<'t> {
     succeeded: usize,
     skipped: usize,
     absent: Vec<&'t ResourceRef>,
+    /// The absent entries that a recent live list still showed.
+    pub(super) unconfirmed: Vec<&'t ResourceRef>,
     failed: Vec<(&'t ResourceRef, Failed<'t>)>,
     pub(super) unreadable: Vec<&'t ResourceRef>,
     pub(super) waiting: Vec<(&'t ResourceRef, Start<'t>)>,
@@ -158,33 +160,32 @@ impl<'a> RunDraft<'a, '_> {
         }
         let closes = tally.waiting.is_empty() && tally.in_flight.is_empty() && tally.unreadable.is_empty();
         if closes || count(tally.skipped + tally.absent.len()) > self.group(index).skipped {
-            tally.skipped += self.confirm_absent(&snapshot.plan.promise, &tally.absent)?;
-        } else {
-            tally.skipped += tally.absent.len();
+            tally.unconfirmed = self.confirm_absent(&snapshot.plan.promise, &tally.absent)?;
         }
+        tally.skipped += tally.absent.len() - tally.unconfirmed.len();
         Ok(tally)
     }
 
-    /// Returns how many of the `absent` bindings a live list has confirmed. The others stay pending until the next (U31).
-    fn confirm_absent(&mut self, promise: &str, absent: &[&ResourceRef]) -> Checked<usize> {
+    /// Returns the `absent` bindings that no live list has confirmed. They stay pending until the next (U31).
+    fn confirm_absent<'t>(&mut self, promise: &str, absent: &[&'t ResourceRef]) -> Checked<Vec<&'t ResourceRef>> {
         let everywhere = BindingScope::Promise(promise.into());
         let namespaces: Vec<_> = absent.chunk_by(|one, other| one.namespace == other.namespace).collect();
         let at_once = namespaces.len() > MAX_NAMESPACES || self.view.listed_live.contains(&everywhere);
-        let mut confirmed = absent.len();
+        let mut unconfirmed = Vec::new();
         for resources in namespaces {
             let scope =
                 if at_once { everywhere.clone() } else { BindingScope::Namespace(resources[0].namespace.clone()) };
             match self.deciding.facts.memory.listings.get(&scope) {
                 Some((until, listed)) if self.now < *until && !self.view.listed_live.contains(&scope) => {
-                    for _ in resources.iter().filter(|resource| listed.get(promise, resource).is_some()) {
-                        confirmed -= 1;
+                    for resource in resources.iter().filter(|resource| listed.get(promise, resource).is_some()) {
+                        unconfirmed.push(*resource);
                         self.deciding.plan.wake_at(*until);
                     }
                 }
                 _ => self.deciding.confirm(UpgradeCheck::Bindings(scope))?,
             }
         }
-        Ok(confirmed)
+        Ok(unconfirmed)
     }
 
     /// Stores the counts of a group, and returns whether all its entries are accounted for.

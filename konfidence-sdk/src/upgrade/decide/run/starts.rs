@@ -64,6 +64,9 @@ impl RunDraft<'_, '_> {
         if !tally.unreadable.is_empty() && !is_superseded {
             parts.push(format!("correct or skip the unreadable bindings of {}", some_of(&tally.unreadable)));
         }
+        if !tally.unconfirmed.is_empty() {
+            parts.push(format!("confirming the deletion of {}", some_of(&tally.unconfirmed)));
+        }
         if !parts.is_empty() && !has_more {
             self.wait(WaitReason::InFlight, format!("Group \"{}\": {}", group.name(), parts.join("; ")));
         }
@@ -160,9 +163,10 @@ impl RunDraft<'_, '_> {
         });
         status.starting_at = Some(MicroTime(earliest.unwrap_or(now).max(now)));
 
-        let closing = windows.next_boundary(now).filter(|boundary| !windows.is_open(*boundary));
-        let latest =
-            after(now, self.view.settings.start_within).min(closing.map_or(Timestamp::MAX, |at| after(at, -TICK)));
+        let deadline = after(now, self.view.settings.start_within);
+        let boundaries = std::iter::successors(windows.next_boundary(now), |time| windows.next_boundary(*time));
+        let closing = boundaries.take_while(|time| *time <= deadline).find(|time| !windows.is_open(*time));
+        let latest = closing.map_or(deadline, |closing| after(closing, -TICK));
         self.permitted.push(steps::confirm(rollout.revision).continuing());
         // A binding that failed may hang again, and must not keep the others from being sent.
         let mut ordered = chosen.to_vec();
