@@ -46,6 +46,13 @@ pub(crate) struct Dev {
     #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::AnyPath)]
     kubeconfig: Option<PathBuf>,
 
+    /// Serve the resource bindings and promise revisions of Kratix, and simulate the upgrades of their resources
+    ///
+    /// An upgrade succeeds after three seconds, unless an annotation of the binding says otherwise, such as
+    /// `simulated.konfidence.cloud/attempts: "20s fails: the oven is cold; 5s succeeds"`.
+    #[arg(long)]
+    simulate_kratix: bool,
+
     #[command(flatten)]
     clock: ClockArgs,
 }
@@ -57,14 +64,18 @@ impl Dev {
         if let Some(path) = &self.kubeconfig {
             kubeconfig::check(path)?;
         }
+        let setup = Setup {
+            accept_hosts: &self.accept_hosts,
+            data_dir: self.data_dir.as_deref(),
+            clock: self.clock.clock(),
+            simulate_kratix: self.simulate_kratix,
+        };
         // Nothing is served before all manifests are valid.
         let manifests = tokio::select! {
             biased;
             () = stop.requested() => return Ok(()),
-            checked = manifest::read_and_check(&self.apply) => checked?,
+            checked = manifest::read_and_check(&self.apply, &setup) => checked?,
         };
-        let setup =
-            Setup { accept_hosts: &self.accept_hosts, data_dir: self.data_dir.as_deref(), clock: self.clock.clock() };
         let (embedded, mut parts) = Embedded::start(&self.listen, &setup).await?;
         let ended = tokio::select! {
             biased;

@@ -10,14 +10,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use konfidence_apiserver::{ApiServer, HostPattern, persist};
+use jiff::SignedDuration;
+use k8s_openapi::api::core::v1::Namespace;
+use konfidence_apiserver::{ApiServer, Builder, HostPattern, persist};
 use konfidence_kube::health::Health;
 use konfidence_kube::process::Process;
 use konfidence_sdk::clock::{Clock, ScaledClock, SystemClock};
 use konfidence_sdk::landscape::Landscapes;
 use konfidence_sdk::promotion::Promotions;
+use konfidence_sdk::sim::kratix::{self, Kratix};
 use konfidence_sdk::store::engine::{Options, seeded};
-use kube::Client;
+use konfidence_sdk::upgrade::Upgrades;
+use kube::api::{ObjectMeta, PostParams};
+use kube::{Api, Client};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::task::{AbortHandle, JoinHandle};
@@ -30,6 +35,9 @@ const POLL: Duration = Duration::from_millis(5);
 
 /// Timeout for the controllers to finish reconciles in progress; the next run completes the rest.
 const GRACE: Duration = Duration::from_secs(3);
+
+/// Minimum real time for the starts of one decision (U99). At a speed of 3600 their 30 s would be over in 8 ms.
+const MIN_START_WITHIN: SignedDuration = SignedDuration::from_secs(10);
 
 /// Whether parts of this process are being stopped.
 static STOPPING: AtomicBool = AtomicBool::new(false);
@@ -54,6 +62,31 @@ pub(crate) struct Setup<'a> {
     pub(crate) data_dir: Option<&'a Path>,
     /// Replaces the system clock.
     pub(crate) clock: Option<Arc<ScaledClock>>,
+    /// Whether the kinds of Kratix are served, with a simulated Kratix.
+    pub(crate) simulate_kratix: bool,
+}
+
+impl Setup<'_> {
+    /// Returns the builder of a server with the kinds that are served from the start.
+    pub(crate) fn server(&self) -> Builder {
+        let server = ApiServer::builder().our_kinds();
+        if self.simulate_kratix { server.crds(kratix::definitions()) } else { server }
+    }
+
+    /// Returns the controllers, after creating the namespace that they need.
+    async fn controllers(&self, client: Client, clock: Arc<dyn Clock>) -> Result<Process, Failure> {
+        let mut upgrades = Upgrades::default();
+        let settings = &mut upgrades.settings;
+        settings.start_within = settings.start_within.max(clock.clock_time(MIN_START_WITHIN));
+        let namespaces = Api::<Namespace>::all(client.clone());
+        if namespaces.get_opt(&settings.namespace).await?.is_none() {
+            let metadata = ObjectMeta { name: Some(settings.namespace.clone()), ..ObjectMeta::default() };
+            namespaces.create(&PostParams::default(), &Namespace { metadata, ..Namespace::default() }).await?;
+        }
+        let process = Process::new(client).with_clock(clock);
+        let process = process.with(Promotions::default()).with(Landscapes::default()).with(upgrades);
+        Ok(if self.simulate_kratix { process.with(Kratix::default()) } else { process })
+    }
 }
 
 /// A running server with its controllers.
@@ -143,7 +176,7 @@ impl Embedded {
         let address = listener.local_addr().map_err(Failure::other)?;
         let named = HostPattern::exactly(listen.rsplit_once(':').map_or(listen, |(host, _)| host));
         let hosts = setup.accept_hosts.iter().cloned().chain(named.ok());
-        let mut server = ApiServer::builder().our_kinds().accept_hosts(hosts);
+        let mut server = setup.server().accept_hosts(hosts);
         let mut clock: Arc<dyn Clock> = Arc::new(SystemClock);
         if let Some(own) = &setup.clock {
             server = server.clock(own.clone());
@@ -157,14 +190,13 @@ impl Embedded {
         }
         let server = server.build().map_err(Failure::other)?;
         server.engine().committed().await.map_err(Failure::other)?;
+        let process = setup.controllers(in_process(&server), clock).await?;
         let (ended, parts) = channel(2);
         let mut parts = Parts(parts);
         let serving = Part::start("the server", ended.clone(), |stop| {
             let server = server.clone();
             async move { server.serve(listener, stop.cancelled_owned()).await }
         });
-        let process =
-            Process::new(in_process(&server)).with_clock(clock).with(Promotions::default()).with(Landscapes::default());
         let health = process.health().clone();
         let controllers = Part::start("the controllers", ended, |stop| async move {
             process.run(&stop).await;

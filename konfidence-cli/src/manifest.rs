@@ -7,15 +7,15 @@ use std::pin::pin;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Namespace;
-use konfidence_apiserver::ApiServer;
+use konfidence_types::kratix::ResourceBinding;
 use kube::api::{Patch, PatchParams};
 use kube::core::{DynamicObject, GroupVersionKind, ObjectMeta};
 use kube::discovery::{self, Scope};
 use kube::runtime::wait::await_condition;
-use kube::{Api, Client, ResourceExt};
+use kube::{Api, Client, Resource, ResourceExt};
 use serde_json::{Map, Value};
 
-use crate::embedded::in_process;
+use crate::embedded::{Setup, in_process};
 use crate::failure::{Failure, first_line, one_line};
 use crate::format::complain;
 
@@ -46,7 +46,7 @@ enum Refusal {
 }
 
 /// Reads the manifests of `paths` and applies them to a temporary server to validate them.
-pub(crate) async fn read_and_check(paths: &[PathBuf]) -> Result<Vec<Manifest>, Failure> {
+pub(crate) async fn read_and_check(paths: &[PathBuf], setup: &Setup<'_>) -> Result<Vec<Manifest>, Failure> {
     let paths = paths.to_vec();
     // Reading blocks for ever on a pipe without a writer; signals are handled meanwhile.
     let texts = tokio::task::spawn_blocking(move || read_all(&paths)).await.map_err(Failure::other)??;
@@ -55,7 +55,7 @@ pub(crate) async fn read_and_check(paths: &[PathBuf]) -> Result<Vec<Manifest>, F
         manifests.extend(parse(&file.display().to_string(), &text)?);
     }
     if !manifests.is_empty() {
-        check(&manifests).await?;
+        check(&manifests, setup).await?;
     }
     Ok(manifests)
 }
@@ -119,8 +119,8 @@ pub(crate) async fn apply(client: &Client, manifests: &[Manifest]) -> Result<(),
 }
 
 /// Applies all manifests to a temporary server, in which every namespace exists.
-async fn check(manifests: &[Manifest]) -> Result<(), Failure> {
-    let server = ApiServer::builder().our_kinds().build().map_err(Failure::other)?;
+async fn check(manifests: &[Manifest], setup: &Setup<'_>) -> Result<(), Failure> {
+    let server = setup.server().build().map_err(Failure::other)?;
     let client = in_process(&server);
     for manifest in manifests {
         match manifest.apply(&client).await {
@@ -149,7 +149,9 @@ impl Manifest {
         let GroupVersionKind { group, version, kind } = &self.kind;
         let of = if group.is_empty() { version.clone() } else { format!("{group}/{version}") };
         let (resource, capabilities) = discovery::pinned_kind(client, &self.kind).await.map_err(|_| {
-            Refusal::Other(Failure::Other(format!("{}: this server has no kind {kind} of {of}", self.origin)))
+            let is_of_kratix = *group == ResourceBinding::group(&());
+            let remedy = if is_of_kratix { ": add --simulate-kratix, or apply its definition first" } else { "" };
+            Refusal::Other(Failure::Other(format!("{}: this server has no kind {kind} of {of}{remedy}", self.origin)))
         })?;
         let api: Api<DynamicObject> = if capabilities.scope == Scope::Cluster {
             Api::all_with(client.clone(), &resource)
@@ -250,6 +252,7 @@ fn manifest(origin: String, object: Value) -> Result<Manifest, Failure> {
 
 #[cfg(test)]
 mod tests {
+    use konfidence_apiserver::ApiServer;
     use konfidence_types::{Stage, VectorPromotionConfig};
 
     use super::*;
@@ -259,7 +262,7 @@ mod tests {
     }
 
     fn server() -> (ApiServer, Client) {
-        let server = ApiServer::builder().our_kinds().build().expect("a server");
+        let server = Setup::default().server().build().expect("a server");
         let client = in_process(&server);
         (server, client)
     }
@@ -267,7 +270,7 @@ mod tests {
     #[tokio::test]
     async fn manifests_of_the_repository_are_valid_and_defaulted() {
         let folders = [repository().join("examples/three-stages"), repository().join("deploy/crds")];
-        let manifests = read_and_check(&folders).await.expect("valid");
+        let manifests = read_and_check(&folders, &Setup::default()).await.expect("valid");
         let kinds = |wanted: &str| manifests.iter().filter(|manifest| manifest.kind.kind == wanted).count();
         assert_eq!((kinds("Stage"), kinds("VectorPromotionConfig"), kinds("CustomResourceDefinition")), (3, 3, 5));
 
