@@ -13,6 +13,7 @@
 //! | `cargo xtask apiserver build\|up\|down` | builds, starts or stops a real kube-apiserver with etcd |
 //! | `cargo xtask explore [--steps N] [--scenario NAME]` | explores every interleaving of small worlds |
 //! | `cargo xtask bench apiserver` | measures the embedded API server and a real one |
+//! | `cargo xtask bench upgrade [--server real]` | measures the upgrade of 10,000 resources |
 //! | `cargo xtask test` | runs all checks and searches above, format, lints, docs, tests, the demo and the examples |
 
 mod ablation;
@@ -31,7 +32,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{Parser, Subcommand};
 
 /// Message of a task that failed.
 #[derive(Debug, thiserror::Error)]
@@ -111,19 +112,14 @@ enum Task {
         arguments: Vec<OsString>,
     },
     /// Run a benchmark
+    #[command(disable_help_flag = true)]
     Bench {
-        /// What to measure
-        subject: Subject,
+        /// `apiserver` or `upgrade`, and its options; `--help` lists them
+        #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
     },
     /// Run every check and every test
     Test,
-}
-
-/// Subject of a benchmark.
-#[derive(Clone, Copy, ValueEnum)]
-enum Subject {
-    /// The embedded API server beside a real one
-    Apiserver,
 }
 
 fn main() -> ExitCode {
@@ -142,7 +138,7 @@ fn main() -> ExitCode {
         Task::Statements => statements::check(&root),
         Task::Apiserver { task } => apiserver::run(&task),
         Task::Explore { arguments } => program::run(&root, "search", "exhaustive", &arguments),
-        Task::Bench { subject: Subject::Apiserver } => program::run(&root, "release", "bench", &[]),
+        Task::Bench { arguments } => program::run(&root, "release", "bench", &arguments),
         Task::Test => test::run(&root),
     };
     match done {

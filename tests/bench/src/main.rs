@@ -11,51 +11,61 @@
 //!          rounds in turn: each measures every load on every target; the median counts
 //! ```
 //!
-//! Both servers run without controllers.
+//! Both servers run without controllers. The other benchmark is [`upgrade`].
 
 mod client;
 mod load;
 mod report;
 mod serve;
 mod target;
+mod upgrade;
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
+use clap::Parser;
 use target::{Kind, Target};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Number of measurements of each load, of which the median is reported.
-const ROUNDS: usize = 5;
 /// Number of objects with which memory is measured.
 const OBJECTS: u64 = 10_000;
 
 /// Reason why the measurement failed.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-struct BenchError(String);
+type BenchError = Box<dyn std::error::Error + Send + Sync>;
 
 type BenchResult<T = ()> = Result<T, BenchError>;
 
 fn failed(what: &str) -> impl Fn(&dyn std::fmt::Display) -> BenchError {
-    move |why| BenchError(format!("{what}: {why}"))
+    move |why| format!("{what}: {why}").into()
+}
+
+/// Benchmarks of Konfidence
+#[derive(Parser)]
+enum Cli {
+    /// The embedded API server beside a real one
+    Apiserver {
+        /// Number of measurements of each load, of which the median is reported
+        #[arg(long, default_value_t = 5)]
+        rounds: usize,
+    },
+    /// The upgrade of a fleet against the simulated Kratix
+    Upgrade(upgrade::Options),
+    #[command(hide = true)]
+    Serve { kind: String, directory: Option<PathBuf> },
+    #[command(hide = true)]
+    Measured(upgrade::Measured),
 }
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let done = match arguments.as_slice() {
-        [] => run(ROUNDS).await,
-        ["--rounds", rounds] => match rounds.parse() {
-            Ok(rounds) => run(rounds).await,
-            Err(error) => Err(BenchError(format!("--rounds takes a number: {error}"))),
-        },
-        ["serve", "floor"] => serve::floor().await,
-        ["serve", "memory"] => serve::embedded(None).await,
-        ["serve", "durable", directory] => serve::embedded(Some(directory.as_ref())).await,
-        _ => Err(BenchError("usage: bench [--rounds N]".into())),
+    let done = match Cli::parse() {
+        Cli::Apiserver { rounds } => run(rounds).await,
+        Cli::Upgrade(options) => upgrade::run(&options).await,
+        Cli::Serve { kind, .. } if kind == Kind::Floor.name() => serve::floor().await,
+        Cli::Serve { directory, .. } => serve::embedded(directory.as_deref()).await,
+        Cli::Measured(measured) => measured.run().await,
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

@@ -26,14 +26,11 @@ impl Report {
     }
 
     fn median(&self, load: Load, kind: Kind) -> Option<f64> {
-        let mut rates = self.rates.get(&(load, kind))?.clone();
-        rates.sort_by(f64::total_cmp);
-        rates.get(rates.len() / 2).copied()
+        median(self.rates.get(&(load, kind))?.clone())
     }
 
     pub(crate) fn print(&self, objects: u64) {
         let mut table = Table::new();
-        table.load_style(ASCII_MARKDOWN);
         table.set_header(["", "floor", "memory", "durable", "real", "memory : real", "durable : real"]);
         for load in Load::ALL {
             let [floor, memory, durable, real] = Kind::ALL.map(|kind| self.median(load, kind));
@@ -66,15 +63,27 @@ impl Report {
                 ratio(durable, real),
             ]);
         }
-        for column in table.column_iter_mut().skip(1) {
-            column.set_cell_alignment(CellAlignment::Right);
-        }
-        println!("{table}");
+        print(table);
         println!(
             "Medians of alternating rounds; memory is resident, with {objects} objects, of etcd and kube-apiserver together. \
              `durable` and `real` sync the disk before they respond. `floor` does nothing: it shows the cost of the client."
         );
     }
+}
+
+/// Returns the median, unless there are no values.
+pub(crate) fn median(mut values: Vec<f64>) -> Option<f64> {
+    values.sort_by(f64::total_cmp);
+    values.get(values.len() / 2).copied()
+}
+
+/// Prints a table of numbers as Markdown.
+pub(crate) fn print(mut table: Table) {
+    table.load_style(ASCII_MARKDOWN);
+    for column in table.column_iter_mut().skip(1) {
+        column.set_cell_alignment(CellAlignment::Right);
+    }
+    println!("{table}\n");
 }
 
 fn ratio(ours: Option<f64>, real: Option<f64>) -> String {

@@ -53,7 +53,8 @@ async fn listen() -> BenchResult<TcpListener> {
     Ok(listener)
 }
 
-async fn parent_ends() {
+/// Waits until the standard input is closed.
+pub(crate) async fn parent_ends() {
     // The read ends when the process that measures does: it sends nothing.
     let _ = tokio::task::spawn_blocking(|| std::io::stdin().read_line(&mut String::new())).await;
 }

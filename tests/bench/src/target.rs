@@ -3,6 +3,7 @@
 use std::process::Stdio;
 use std::sync::Arc;
 
+use clap::ValueEnum;
 use kube::client::ConfigExt;
 use real_apiserver::{Disk, Role, Server, has_go};
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -11,8 +12,9 @@ use tokio::process::{Child, Command};
 use crate::{BenchResult, failed};
 
 /// A kind of server, which is a column of the table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum Kind {
+    #[value(skip)]
     Floor,
     Memory,
     Durable,
@@ -65,11 +67,7 @@ impl Target {
             }
             let server = tokio::task::spawn_blocking(|| Server::start(Disk::Synced)).await;
             let server = server.map_err(|error| broken(&error))?.map_err(|error| broken(&error))?;
-            let kubeconfig = kube::config::Kubeconfig::read_from(server.kubeconfig(Role::Admin));
-            let kubeconfig = kubeconfig.map_err(|error| broken(&error))?;
-            let options = kube::config::KubeConfigOptions::default();
-            let config = kube::Config::from_custom_kubeconfig(kubeconfig, &options).await;
-            let config = config.map_err(|error| broken(&error))?;
+            let config = config(&server.kubeconfig(Role::Admin).to_string_lossy()).await?;
             let mut tls = config.rustls_client_config().map_err(|error| broken(&error))?;
             tls.alpn_protocols = vec![b"http/1.1".to_vec()];
             let address = Address {
@@ -108,14 +106,35 @@ impl Target {
         let broken = failed("memory");
         match &self.process {
             Process::Real(server) => Ok(server.resident_memory().map_err(|error| broken(&error))?.into_iter().sum()),
-            Process::Ours { child, .. } => {
-                let process = child.id().ok_or_else(|| broken(&"the server has ended"))?;
-                let status =
-                    std::fs::read_to_string(format!("/proc/{process}/status")).map_err(|error| broken(&error))?;
-                let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-                let kilobytes = line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<u64>().ok());
-                kilobytes.map(|kilobytes| kilobytes * 1024).ok_or_else(|| broken(&"VmRSS is missing"))
-            }
+            Process::Ours { child, .. } => memory(child.id().ok_or_else(|| broken(&"the server has ended"))?, "VmRSS:"),
         }
     }
+
+    /// Returns the argument of [`config`] for this server.
+    pub(crate) fn location(&self) -> String {
+        match &self.process {
+            Process::Real(server) => server.kubeconfig(Role::Admin).display().to_string(),
+            Process::Ours { .. } => format!("http://{}", self.address.authority),
+        }
+    }
+}
+
+/// Returns the configuration of a client from a URL or the path of a kubeconfig.
+pub(crate) async fn config(location: &str) -> BenchResult<kube::Config> {
+    if location.starts_with("http://") {
+        return Ok(kube::Config::new(location.parse()?));
+    }
+    let kubeconfig = kube::config::Kubeconfig::read_from(location)?;
+    let mut config =
+        kube::Config::from_custom_kubeconfig(kubeconfig, &kube::config::KubeConfigOptions::default()).await?;
+    // kube would take a proxy from the environment, also for this machine.
+    config.proxy_url = None;
+    Ok(config)
+}
+
+/// Returns a size from the status of a process, in bytes.
+pub(crate) fn memory(process: u32, field: &str) -> BenchResult<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
+    let line = status.lines().find_map(|line| line.strip_prefix(field)).ok_or_else(|| format!("{field} is missing"))?;
+    Ok(line.trim().trim_end_matches(" kB").parse::<u64>()? * 1024)
 }
