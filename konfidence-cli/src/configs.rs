@@ -26,7 +26,7 @@ impl ConfigArgs {
         let (cluster, key) = self.connect().await?;
         let done = cluster.promotions().suspend(&key).await?;
         let change = if done.changed { "suspended" } else { "was suspended already" };
-        self.result.report(&*done.config, format!("config {key} {change}"))
+        self.result.report(&*done.object, format!("config {key} {change}"))
     }
 
     /// Runs `konfidence resume`.
@@ -34,7 +34,7 @@ impl ConfigArgs {
         let (cluster, key) = self.connect().await?;
         let done = cluster.promotions().resume(&key).await?;
         let change = if done.changed { "resumed" } else { "was not suspended" };
-        self.result.report(&*done.config, format!("config {key} {change}"))
+        self.result.report(&*done.object, format!("config {key} {change}"))
     }
 
     /// Runs `konfidence release`.

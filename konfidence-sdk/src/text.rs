@@ -1,4 +1,4 @@
-//! Escaping of untrusted text for terminals.
+//! Text for users: escaping for terminals, and long lists.
 
 use std::fmt::{self, Write};
 
@@ -49,6 +49,24 @@ fn needs_escaping(letter: char) -> bool {
             | '\u{2800}' | '\u{3164}' | '\u{fe00}'..='\u{fe0f}' | '\u{feff}' | '\u{ffa0}' | '\u{fff0}'..='\u{fffb}'
             | '\u{13430}'..='\u{13440}' | '\u{16fe4}' | '\u{1bca0}'..='\u{1bca3}' | '\u{1d159}'
             | '\u{1d173}'..='\u{1d17a}' | '\u{e0000}'..='\u{e0fff}')
+}
+
+/// Maximum number of items that a text lists, so that it stays readable with hundreds.
+const MAX_LISTED: usize = 10;
+
+/// Joins `items`, replacing the end of a long list by a count.
+pub(crate) fn list<T: fmt::Display>(items: &[T], separator: &str) -> String {
+    first_of(items, if items.len() > MAX_LISTED { MAX_LISTED - 1 } else { MAX_LISTED }, separator)
+}
+
+/// Lists the first `shown` items and counts the others.
+pub(crate) fn first_of(items: impl IntoIterator<Item = impl fmt::Display>, shown: usize, separator: &str) -> String {
+    let mut items = items.into_iter();
+    let first = items.by_ref().take(shown).map(|item| item.to_string()).collect::<Vec<_>>().join(separator);
+    match items.count() {
+        0 => first,
+        more => format!("{first}{separator}and {more} more"),
+    }
 }
 
 #[cfg(test)]

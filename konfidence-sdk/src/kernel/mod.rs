@@ -42,6 +42,7 @@ mod reconcile;
 mod runner;
 pub mod schedule;
 mod step;
+mod stored;
 mod write;
 
 #[cfg(test)]
@@ -56,9 +57,11 @@ pub(crate) use explain::dry_run;
 pub use explain::{Explain, Fact, FactState, explain};
 pub use failure::{Failure, OnFailure, Report, Then};
 pub use kinds::{Affects, CacheScope, Changed, Keys, KindTable, KindUse, KindVisitor, keys};
-pub use operation::{Amended, Judged, amend, operate};
+pub use operation::{Amended, Edited, Judged, amend, operate};
+pub(crate) use operation::{OperationError, edit, ensure_stored, found};
 pub use read::{Reader, Seen};
 pub use reconcile::{Budget, Interrupted, NoObserver, Observer, Outcome, Reconciler, reconcile};
 pub use runner::{Runner, WatchOver};
 pub use step::{Answered, Step, Task};
+pub(crate) use stored::not_stored;
 pub use write::{Expected, Guard, Op, Target, VersionBook, Write, Written};

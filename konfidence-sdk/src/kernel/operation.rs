@@ -5,7 +5,8 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::read::Seen;
-use crate::store::{Key, Object, ObjectStore, Patch, StoreError, Version};
+use super::stored::not_stored;
+use crate::store::{Key, Object, ObjectRef, ObjectStore, Patch, StoreError, Version};
 
 /// Maximum number of attempts. Controllers write an object a handful of times in its life.
 const ATTEMPTS: usize = 16;
@@ -99,4 +100,50 @@ where
         Ok(written.map(|object| Amended { object: Some(object), written: Some(merge) }))
     })
     .await
+}
+
+/// Result of an idempotent operation on an object that exists.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Edited<K> {
+    /// The object after the operation.
+    pub object: Arc<K>,
+    /// Whether the operation had to write.
+    pub changed: bool,
+}
+
+/// The error type of a domain's operations.
+pub(crate) trait OperationError: From<StoreError> {
+    /// Returns the error for a write whose response lacks `field`.
+    fn not_stored(object: ObjectRef, field: String) -> Self;
+}
+
+/// Amends an object that has to exist, and checks that the response has all that was written.
+pub(crate) async fn edit<K: Object, S: ObjectStore<K> + ?Sized, R: OperationError>(
+    store: &S,
+    key: &Key<K>,
+    not_found: impl Fn() -> R,
+    judge: impl Fn(&K) -> Result<Judged, R>,
+) -> Result<Edited<K>, R> {
+    let Amended { object, written } = amend(store, key, |seen| judge(found(seen, &not_found)?)).await?;
+    let object = ensure_stored::<K, R>(object.ok_or_else(not_found)?, written.as_ref())?;
+    Ok(Edited { object, changed: written.is_some() })
+}
+
+/// Returns the object, or an error if it is absent or does not parse.
+pub(crate) fn found<K, R: From<StoreError>>(seen: &Seen<K>, not_found: impl FnOnce() -> R) -> Result<&Arc<K>, R> {
+    match seen {
+        Seen::Found(object) => Ok(object),
+        Seen::Unreadable(unreadable) => Err(StoreError::Unreadable(unreadable.clone()).into()),
+        Seen::Absent | Seen::NotServed => Err(not_found()),
+    }
+}
+
+/// Returns `written`, or an error if it lacks a part of what was `sent`.
+pub(crate) fn ensure_stored<K: Object, R: OperationError>(written: Arc<K>, sent: Option<&Value>) -> Result<Arc<K>, R> {
+    let response = serde_json::to_value(&*written).unwrap_or_default();
+    match sent.and_then(|sent| not_stored(&response, sent)) {
+        None => Ok(written),
+        Some(field) => Err(R::not_stored(ObjectRef::of(&*written), field)),
+    }
 }

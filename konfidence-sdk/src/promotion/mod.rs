@@ -117,7 +117,7 @@ pub use objects::new_promotion::requires_approval;
 pub use objects::overrule::Overrule;
 pub use objects::record::{Record, Records};
 pub use objects::state::{Phase, conditions_of, gate_is_open, needs_approval};
-pub use operations::{Refusal, Suspension};
+pub use operations::Refusal;
 #[cfg(any(test, feature = "mock"))]
 pub use overlay::PromotionOverlay;
 pub use snapshot::inbox::Inbox;

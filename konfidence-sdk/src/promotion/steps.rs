@@ -7,10 +7,9 @@ use konfidence_types::{EventReason, Stage, VectorPromotion, VectorPromotionConfi
 use serde_json::Value;
 
 use super::decide::stage_failure::WritePhase;
-use super::objects::dropped_fields::not_stored;
 use super::{PromotionStore, Promotions};
 use crate::event::Event;
-use crate::kernel::{self, OnFailure, Op, Report, Task, Then, Written};
+use crate::kernel::{self, OnFailure, Op, Report, Task, Then, Written, not_stored};
 use crate::store::{Key, ObjectRef, StoreError};
 
 /// One step of this domain.

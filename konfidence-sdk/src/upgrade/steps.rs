@@ -15,7 +15,7 @@ use crate::condition::cut;
 use crate::event::Event;
 use crate::kernel::{self, Guard, OnFailure, Op, Then, Write, Written};
 use crate::store::{Key, ObjectRef, StoreError, Version};
-use crate::text::OneLine;
+use crate::text::{OneLine, first_of};
 
 pub(super) type Step = kernel::Step<Upgrades>;
 
@@ -139,16 +139,6 @@ pub(super) fn warning(object: ObjectRef, reason: &'static str, note: impl Displa
 /// Returns `text` escaped and cut to `bytes`.
 pub(super) fn one_line(text: impl Display, bytes: usize) -> String {
     cut(&OneLine(text).to_string(), bytes).to_owned()
-}
-
-/// Lists the first `shown` items and counts the others.
-pub(super) fn first_of(items: impl IntoIterator<Item = impl Display>, shown: usize, separator: &str) -> String {
-    let mut items = items.into_iter();
-    let first = items.by_ref().take(shown).map(|item| item.to_string()).collect::<Vec<_>>().join(separator);
-    match items.count() {
-        0 => first,
-        more => format!("{first}{separator}and {more} more"),
-    }
 }
 
 /// Lists up to five items.

@@ -166,7 +166,7 @@ async fn p57_resume_stores_false_if_the_field_was_pruned() {
     lose(&fixture, "menu-to-dev", "suspend").await;
     let resumed = fixture.client().resume(&config("menu-to-dev")).await.unwrap();
     assert!(resumed.changed);
-    assert_eq!(resumed.config.spec.suspend, Some(false));
+    assert_eq!(resumed.object.spec.suspend, Some(false));
 }
 
 /// Asserts that a pass over `menu-to-dev` with a new vector ends in a reported refusal and a delay.

@@ -11,14 +11,14 @@ async fn p14_a_suspended_config_creates_nothing_until_resumed() {
     let fixture = Fixture::automatic().await;
     let suspended = fixture.client().suspend(&config("menu-to-dev")).await.unwrap();
     assert!(suspended.changed);
-    assert_eq!(suspended.config.spec.suspend, Some(true));
+    assert_eq!(suspended.object.spec.suspend, Some(true));
     fixture.template_has("menu:2").await;
     fixture.settle("menu-to-dev").await;
     assert_eq!(fixture.vector_of("dev").await, "menu:1");
 
     let resumed = fixture.client().resume(&config("menu-to-dev")).await.unwrap();
     assert!(resumed.changed);
-    assert_eq!(resumed.config.spec.suspend, None);
+    assert_eq!(resumed.object.spec.suspend, None);
     fixture.settle("menu-to-dev").await;
     assert_eq!(fixture.vector_of("dev").await, "menu:2");
 }

@@ -2,12 +2,13 @@
 
 use kube::core::ResourceExt;
 
-use super::{Explainer, REMEDY, phrases};
+use super::{Explainer, REMEDY};
 use crate::kernel::Fact;
 use crate::kernel::FactState::{self, Active, Blocked, Done, Note, Waiting};
 use crate::promotion::decide::Creation;
 use crate::promotion::decide::exhausted::exhausted;
 use crate::promotion::snapshot::Snapshot;
+use crate::text::list;
 
 impl Explainer<'_> {
     pub(super) fn drift(&self) -> Fact {
@@ -53,7 +54,7 @@ fn describe(creation: &Creation, snapshot: &Snapshot) -> Fact {
             let text = format!(
                 "{} promote into each other without approval; nothing is created until one requires approval, or the \
                  ring is cut",
-                phrases::list(ring.names(), " -> ")
+                list(ring.names(), " -> ")
             );
             drift(Blocked, "Ring", text).detail("configs", ring.names())
         }

@@ -35,6 +35,7 @@ use super::snapshot::missing::Missing;
 use super::snapshot::verify::Check;
 use crate::kernel::{self, CheckResult, Explain, Fact, FactState, Facts, Plan, Reconciler, Seen};
 use crate::store::{Key, ObjectRef, StoreError, Unreadable};
+use crate::text::list;
 
 /// Maximum number of live promotions that are explained individually, besides the one that runs or starts next.
 const MAX_SHOWN: usize = 10;
@@ -155,7 +156,7 @@ impl Explainer<'_> {
         // `Timestamp::MAX` is the placeholder for the delay of a refused write, which `Ready` does not report.
         match plan.wake_up.filter(|at| *at < Timestamp::MAX) {
             _ if !steps.is_empty() => {
-                next(FactState::Active, &phrases::list(&steps, "; ")).until(self.facts.now).detail("steps", steps)
+                next(FactState::Active, &list(&steps, "; ")).until(self.facts.now).detail("steps", steps)
             }
             Some(at) => next(FactState::Waiting, &format!("nothing before {at}, unless something changes")).until(at),
             None if self.decided.refusal.is_some() => {

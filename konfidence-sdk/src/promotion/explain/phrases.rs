@@ -1,12 +1,7 @@
-//! Phrases for actions, live checks and long lists.
-
-use std::fmt::Display;
+//! Phrases for actions and live checks.
 
 use crate::promotion::snapshot::verify::Check;
 use crate::promotion::steps::Action;
-
-/// Maximum number of items that a text lists, so that it stays readable with hundreds of candidates.
-const MAX_LISTED: usize = 10;
 
 /// Returns the predicate of a sentence whose subject is the promotion or the config.
 pub(super) fn action(action: Action) -> &'static str {
@@ -41,14 +36,4 @@ pub(super) fn check(check: &Check) -> String {
         Check::Creation => "config, source, target and promotions, whose views are not known to be consistent".into(),
         Check::Gone(stage) => format!("whether Stage {stage} is gone"),
     }
-}
-
-/// Joins `items`, replacing the end of a long list by a count.
-pub(super) fn list<T: Display>(items: &[T], separator: &str) -> String {
-    let named = if items.len() > MAX_LISTED { MAX_LISTED - 1 } else { items.len() };
-    let mut parts: Vec<_> = items.iter().take(named).map(ToString::to_string).collect();
-    if named < items.len() {
-        parts.push(format!("and {} more", items.len() - named));
-    }
-    parts.join(separator)
 }

@@ -10,6 +10,7 @@ use crate::promotion::decide::member::Member;
 use crate::promotion::objects::attempt::Attempt;
 use crate::promotion::objects::state::Phase;
 use crate::promotion::steps::{Action, Write};
+use crate::text::list;
 
 impl Explainer<'_> {
     pub(super) fn promotion(&self, stored: &Arc<VectorPromotion>) -> Fact {
@@ -33,8 +34,7 @@ impl Explainer<'_> {
             superseded_by.is_none() && viewed.phase != Phase::Unknown && (!is_running || viewed.gate_is_open());
         let supersedes = index.filter(|_| may_succeed).and_then(|index| self.supersedes(index, is_running));
         let next = (!steps.is_empty()).then(|| {
-            Fact::new("next", FactState::Active, format!("next: it {}", phrases::list(&steps, ", ")))
-                .detail("steps", steps)
+            Fact::new("next", FactState::Active, format!("next: it {}", list(&steps, ", "))).detail("steps", steps)
         });
         let summary = self.summary(&viewed, &waits).until(until).detail("supersededBy", superseded_by);
         summary.with(waits).with(self.place(&name)).with(supersedes).with(next)
@@ -88,8 +88,7 @@ impl Explainer<'_> {
     fn supersedes(&self, index: usize, is_running: bool) -> Option<Fact> {
         let below = self.decided.members.iter().take(index);
         let names: Vec<_> = below.filter(|member| member.as_viewed().is_pending()).map(Member::name).collect();
-        let text =
-            format!("its {} supersedes {}", if is_running { "success" } else { "start" }, phrases::list(&names, ", "));
+        let text = format!("its {} supersedes {}", if is_running { "success" } else { "start" }, list(&names, ", "));
         (!names.is_empty()).then(|| Fact::new("supersedes", FactState::Note, text).detail("promotions", names))
     }
 

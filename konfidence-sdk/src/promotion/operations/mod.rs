@@ -17,15 +17,13 @@ use konfidence_types::{EventReason, VectorPromotion, VectorPromotionConfig};
 use serde_json::Value;
 
 pub use refusal::Refusal;
-pub use suspend::Suspension;
 
-use self::refusal::ensure_stored;
 use super::Promotions;
 use super::snapshot::Snapshot;
 use super::snapshot::inbox::Inbox;
 use super::snapshot::load::load_own;
 use crate::event::Event;
-use crate::kernel::{self, Judged, Reader, Reconciler, Seen};
+use crate::kernel::{self, Judged, Reader, Reconciler, found};
 use crate::store::{Key, ObjectRef, StoreError};
 
 impl Reconciler<Promotions> {
@@ -36,9 +34,7 @@ impl Reconciler<Promotions> {
         status: impl Fn(&VectorPromotion) -> Result<Value, Refusal>,
     ) -> Result<Arc<VectorPromotion>, Refusal> {
         let not_found = || Refusal::PromotionNotFound { promotion: key.clone() };
-        let amended =
-            kernel::amend(self.store(), key, |seen| status(found(seen, not_found)?).map(Judged::Status)).await?;
-        ensure_stored(amended.object.ok_or_else(not_found)?, amended.written.as_ref())
+        Ok(kernel::edit(self.store(), key, not_found, |promotion| status(promotion).map(Judged::Status)).await?.object)
     }
 
     /// Reads a config and its snapshot live.
@@ -58,13 +54,5 @@ impl Reconciler<Promotions> {
 
     fn emit_operation(&self, regarding: ObjectRef, reason: EventReason, action: &'static str, note: String) {
         self.events().emit(Event::normal(regarding, reason.as_str(), action, note));
-    }
-}
-
-fn found<K>(seen: &Seen<K>, not_found: impl FnOnce() -> Refusal) -> Result<&Arc<K>, Refusal> {
-    match seen {
-        Seen::Found(object) => Ok(object),
-        Seen::Unreadable(unreadable) => Err(StoreError::Unreadable(unreadable.clone()).into()),
-        Seen::Absent | Seen::NotServed => Err(not_found()),
     }
 }

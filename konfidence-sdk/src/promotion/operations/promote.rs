@@ -10,8 +10,8 @@ use konfidence_types::{EventReason, MAX_SEQUENCE, TargetRef, VectorPromotion, Ve
 use kube::core::ResourceExt;
 use serde_json::json;
 
-use super::refusal::{Refusal, ensure_stored, user_name};
-use crate::kernel::{Reconciler, operate};
+use super::refusal::{Refusal, user_name};
+use crate::kernel::{Reconciler, ensure_stored, operate};
 use crate::promotion::Promotions;
 use crate::promotion::decide::exhausted::exhausted;
 use crate::promotion::objects::dropped_fields::dropped_gate;
@@ -98,7 +98,7 @@ impl Reconciler<Promotions> {
             Ok(self.store().create(&next).await.map(|created| (created, json!({"spec": next.spec}), config)))
         })
         .await?;
-        let created = ensure_stored(created, Some(&sent))?;
+        let created = ensure_stored::<_, Refusal>(created, Some(&sent))?;
         let note =
             format!("created promotion {} of vector {} for {}", created.name_any(), created.spec.vector, request.by);
         self.emit_operation(ObjectRef::of(&*config), EventReason::PromotionCreated, "Promote", note);

@@ -3,16 +3,14 @@
 //! A refused operation has written nothing, except [`Refusal::NotStored`].
 
 use std::fmt;
-use std::sync::Arc;
 
 use jiff::Timestamp;
 use konfidence_types::{Approval, PromotionState, VectorPromotion, VectorPromotionConfig};
-use serde_json::Value;
 
-use crate::promotion::objects::dropped_fields::not_stored;
+use crate::kernel::OperationError;
 use crate::promotion::objects::state::{Phase, conditions_of};
 use crate::promotion::snapshot::missing::Missing;
-use crate::store::{Key, Object, ObjectRef, StoreError};
+use crate::store::{Key, ObjectRef, StoreError};
 
 /// Error of a user operation.
 #[derive(Debug, thiserror::Error)]
@@ -207,12 +205,9 @@ fn granted(approval: Option<&Approval>) -> String {
     approval.map_or_else(String::new, |approval| format!(" by {} at {}", approval.approved_by, approval.approved_at.0))
 }
 
-/// Returns `written`, or a refusal if it lacks a part of what was `sent` (P57).
-pub(super) fn ensure_stored<K: Object>(written: Arc<K>, sent: Option<&Value>) -> Result<Arc<K>, Refusal> {
-    let response = serde_json::to_value(&*written).unwrap_or_default();
-    match sent.and_then(|sent| not_stored(&response, sent)) {
-        None => Ok(written),
-        Some(field) => Err(Refusal::NotStored { object: ObjectRef::of(&*written), field }),
+impl OperationError for Refusal {
+    fn not_stored(object: ObjectRef, field: String) -> Self {
+        Self::NotStored { object, field }
     }
 }
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use konfidence_types::{VectorPromotionConfig, annotation};
 use serde_json::json;
 
-use super::refusal::{Refusal, ensure_stored, user_name};
-use crate::kernel::{Reconciler, operate};
+use super::refusal::{Refusal, user_name};
+use crate::kernel::{Reconciler, ensure_stored, operate};
 use crate::promotion::Promotions;
 use crate::promotion::decide::active_hold;
 use crate::store::{Key, Patch, Version};
@@ -44,7 +44,7 @@ impl Reconciler<Promotions> {
             Ok(written.map(|released| (released, merge, hold.name)))
         })
         .await?;
-        let released = ensure_stored(released, Some(&merge))?;
+        let released = ensure_stored::<_, Refusal>(released, Some(&merge))?;
         tracing::info!(%config, promotion, by, "hold released");
         Ok(released)
     }
