@@ -50,9 +50,12 @@ use crate::store::{Key, StoreError};
 mod affected;
 mod decide;
 mod evaluate;
+mod explain;
 mod fleet;
 mod memory;
+mod operations;
 mod plan;
+mod preview;
 mod run;
 mod snapshot;
 mod steps;
@@ -60,7 +63,10 @@ mod view;
 
 pub use fleet::BindingScope;
 pub use memory::UpgradeMemory;
+pub use operations::UpgradeRefusal;
 pub use plan::{InvalidPlan, validate};
+pub use preview::{GroupPreview, Preview};
+pub use snapshot::Entry;
 pub use steps::UpgradeAction;
 pub use view::{UpgradeCheck, UpgradeView};
 

@@ -11,3 +11,4 @@ mod pruning;
 mod refusals;
 mod rejecting;
 mod suspending;
+mod upgrade;

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::fixture::{Fixture, config, noon, promotion_key};
 
 /// A store that changes the body of every write, as a schema or mutating admission does.
-struct Mutating(MemoryStore, Box<dyn Fn(&mut Value) + Send + Sync>);
+pub(crate) struct Mutating(pub(crate) MemoryStore, pub(crate) Box<dyn Fn(&mut Value) + Send + Sync>);
 
 impl Mutating {
     /// Creates a store that prunes the field at the JSON pointer `at`.

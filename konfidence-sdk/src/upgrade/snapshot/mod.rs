@@ -57,11 +57,15 @@ impl Group {
 /// A resource and its versions when the snapshot was taken.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Entry {
+#[non_exhaustive]
+pub struct Entry {
+    /// The resource request.
     #[serde(flatten)]
-    pub(super) resource: ResourceRef,
-    pub(super) last_applied_version: String,
-    pub(super) spec_version: String,
+    pub resource: ResourceRef,
+    /// `status.lastAppliedVersion` of its binding.
+    pub last_applied_version: String,
+    /// `spec.version` of its binding.
+    pub spec_version: String,
 }
 
 /// Why a binding of the Promise is in no group.
