@@ -1,16 +1,18 @@
-//! Wait for the end of a promotion, by a watch.
+//! Waits by a watch: for any object, and for the end of a promotion.
 
-use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
 use futures::StreamExt;
 use konfidence_sdk::promotion::{Phase, conditions_of};
+use konfidence_sdk::store::Object;
 use konfidence_types::{GoDuration, VectorPromotion, condition, condition_type};
+use kube::Api;
 use kube::runtime::watcher::{self, watch_object};
 
 use crate::cluster::Cluster;
 use crate::failure::{Failure, one_line};
+use crate::format::complain;
 
 /// Default timeout. Longer than the five minutes after which a promotion in progress is retired.
 const DEFAULT_TIMEOUT: &str = "10m";
@@ -36,41 +38,63 @@ pub(crate) struct Waited {
     pub(crate) end: Result<String, Failure>,
 }
 
-/// State of a watch.
+impl WaitArgs {
+    /// Waits, if that was requested, until the promotion has ended or is deleted: one that was cleaned up had ended.
+    pub(crate) async fn run(&self, cluster: &Cluster, name: &str) -> Option<Waited> {
+        let (limit, namespace) = (self.wait?, &cluster.namespace);
+        let (mut watch, mut promotion) = (Watch::default(), None);
+        let watched = watch.until(cluster, cluster.api(), name, |seen| {
+            Ok(seen.is_none_or(|seen| Phase::of_promotion(promotion.insert(seen)).is_terminal()))
+        });
+        let object = format!("promotion {namespace}/{name}");
+        let end = match within(cluster, Some(limit), watched).await {
+            Ok(watched) => watched.and_then(|()| result(&object, promotion.as_ref())),
+            Err(limit) => Err(watch.timed_out(&object, limit, &format!("explain promotion/{name} -n {namespace}"))),
+        };
+        Some(Waited { promotion, end })
+    }
+}
+
+/// Returns the message of a promotion that succeeded, and a failure for any other.
+fn result(object: &str, last_seen: Option<&VectorPromotion>) -> Result<String, Failure> {
+    let Some(promotion) = last_seen.filter(|promotion| Phase::of_promotion(promotion).is_terminal()) else {
+        return Err(Failure::Unsuccessful(format!("{object} is deleted")));
+    };
+    let succeeded = condition(conditions_of(promotion), condition_type::SUCCEEDED);
+    let message = succeeded.map_or_else(String::new, |condition| condition.message.clone());
+    match Phase::of_promotion(promotion) {
+        Phase::Succeeded => Ok(message),
+        phase => Err(Failure::Unsuccessful(format!("{object} is {}: {message}", phase.state()))),
+    }
+}
+
+/// Returns the result of `work`, or `limit` if that passes first on the cluster's clock.
+pub(crate) async fn within<T>(
+    cluster: &Cluster,
+    limit: Option<GoDuration>,
+    work: impl Future<Output = T>,
+) -> Result<T, GoDuration> {
+    let Some(limit) = limit else { return Ok(work.await) };
+    tokio::time::timeout(cluster.timeout(Duration::from_nanos(limit.as_nanos())), work).await.map_err(|_| limit)
+}
+
+/// A watch of one object, which is resumed when the server restarts or ends it.
 #[derive(Default)]
-struct Seen {
-    promotion: Option<VectorPromotion>,
-    is_deleted: bool,
+pub(crate) struct Watch {
     /// The last error, if the watch has not recovered from it.
     error: Option<String>,
 }
 
-impl WaitArgs {
-    /// Waits, if that was requested. Until the timeout the watch is resumed when the server restarts or ends it.
-    pub(crate) async fn run(&self, cluster: &Cluster, name: &str) -> Option<Waited> {
-        let limit = self.wait.as_ref()?;
-        let mut seen = Seen::default();
-        let watched = seen.until_ended(cluster, name);
-        let end = match tokio::time::timeout(cluster.timeout(Duration::from_nanos(limit.as_nanos())), watched).await {
-            Ok(Ok(())) => seen.result(cluster, name),
-            Ok(Err(failure)) => Err(failure),
-            Err(_) => {
-                let error = seen.error.as_ref().map_or_else(String::new, |error| format!(" ({error})"));
-                Err(Failure::TimedOut(format!(
-                    "promotion {namespace}/{name} has not ended after {limit}{error}: `konfidence explain \
-                     promotion/{name} -n {namespace}` shows what it waits for",
-                    namespace = cluster.namespace
-                )))
-            }
-        };
-        Some(Waited { promotion: seen.promotion, end })
-    }
-}
-
-impl Seen {
-    /// Watches until the promotion has ended or is deleted: one that was cleaned up had ended.
-    async fn until_ended(&mut self, cluster: &Cluster, name: &str) -> Result<(), Failure> {
-        let mut watched = pin!(watch_object(cluster.api::<VectorPromotion>(), name));
+impl Watch {
+    /// Passes each state of an object to `is_done`, `None` while it does not exist, until that returns true.
+    pub(crate) async fn until<K: Object>(
+        &mut self,
+        cluster: &Cluster,
+        api: Api<K>,
+        name: &str,
+        mut is_done: impl FnMut(Option<K>) -> Result<bool, Failure>,
+    ) -> Result<(), Failure> {
+        let mut watched = Box::pin(watch_object(api, name));
         let mut pause = FIRST_PAUSE;
         let mut has_responded = false;
         // After an error the stream resumes where it was, with a list if necessary.
@@ -78,13 +102,7 @@ impl Seen {
             match seen {
                 Ok(seen) => {
                     (has_responded, self.error, pause) = (true, None, FIRST_PAUSE);
-                    let Some(promotion) = seen else {
-                        self.is_deleted = true;
-                        return Ok(());
-                    };
-                    let has_ended = Phase::of_promotion(&promotion).is_terminal();
-                    self.promotion = Some(promotion);
-                    if has_ended {
+                    if is_done(seen)? {
                         return Ok(());
                     }
                 }
@@ -96,6 +114,10 @@ impl Seen {
                     return Err(cluster.failure(kube::Error::Api(status)));
                 }
                 Err(error) => {
+                    // Once per outage: a wait without a timeout would otherwise look as if nothing changed.
+                    if pause < MAX_PAUSE && MAX_PAUSE <= pause * 2 {
+                        complain(format!("cannot watch {name}, still trying: {}", one_line(&error)));
+                    }
                     self.error = Some(one_line(&error));
                     tokio::time::sleep(pause).await;
                     pause = MAX_PAUSE.min(pause * 2);
@@ -105,19 +127,12 @@ impl Seen {
         Ok(())
     }
 
-    /// Returns the message of a promotion that succeeded, and a failure for any other.
-    fn result(&self, cluster: &Cluster, name: &str) -> Result<String, Failure> {
-        let unsuccessful =
-            |what: &str| Failure::Unsuccessful(format!("promotion {}/{name} is {what}", cluster.namespace));
-        let Some(promotion) = self.promotion.as_ref().filter(|_| !self.is_deleted) else {
-            return Err(unsuccessful("deleted"));
-        };
-        let succeeded = condition(conditions_of(promotion), condition_type::SUCCEEDED);
-        let message = succeeded.map_or_else(String::new, |condition| condition.message.clone());
-        match Phase::of_promotion(promotion) {
-            Phase::Succeeded => Ok(message),
-            phase => Err(unsuccessful(&format!("{}: {message}", phase.state()))),
-        }
+    /// Returns the failure of a wait for `object` that timed out; `explain` is the command that shows why.
+    pub(crate) fn timed_out(&self, object: &str, limit: GoDuration, explain: &str) -> Failure {
+        let error = self.error.as_ref().map_or_else(String::new, |error| format!(" ({error})"));
+        Failure::TimedOut(format!(
+            "{object} has not ended after {limit}{error}: `konfidence {explain}` shows what it waits for"
+        ))
     }
 }
 
