@@ -202,7 +202,7 @@ fn unusable(error: &AccessError) -> Failure {
 }
 
 /// Reports whether a 404 is about the path of the request: one about an object names it.
-fn names_no_object(status: &Status) -> bool {
+pub(crate) fn names_no_object(status: &Status) -> bool {
     status.details.as_ref().is_none_or(|details| details.name.is_empty())
 }
 

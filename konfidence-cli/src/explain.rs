@@ -13,8 +13,9 @@ use crate::failure::Failure;
 use crate::format::{ObjectFormat, say_lines};
 use crate::kind::Kind;
 use crate::name;
+use crate::upgrade::{SettingsArgs, Subject};
 
-/// Show what a config, a promotion or a landscape waits for, and what happens next
+/// Show what a config, a promotion, a landscape, or an upgrade plan or run waits for, and what happens next
 #[derive(Args)]
 pub(crate) struct Explain {
     /// KIND/NAME, where a stage or a template stands for the configs that use it; a NAME alone is the config of that name, else the promotion
@@ -27,6 +28,9 @@ pub(crate) struct Explain {
 
     #[command(flatten)]
     cluster: ClusterArgs,
+
+    #[command(flatten)]
+    settings: SettingsArgs,
 }
 
 impl Explain {
@@ -42,8 +46,14 @@ impl Explain {
             Some(Ok(Kind::Promotions)) => ("promotion", promotion(&cluster, name).await?),
             Some(Ok(Kind::Stages)) => ("stage", affected::<Stage>(&cluster, name).await?),
             Some(Ok(Kind::Templates)) => ("template", affected::<VectorTemplate>(&cluster, name).await?),
+            Some(Ok(Kind::Plans | Kind::Runs)) => {
+                return Subject::parse(subject)
+                    .map_err(Failure::Usage)?
+                    .explain(&cluster, &self.settings, self.output)
+                    .await;
+            }
             Some(Err(_)) => {
-                let remedy = "the kinds are config, promotion, landscape, stage and template";
+                let remedy = "the kinds are config, promotion, landscape, stage, template, plan and run";
                 return Err(Failure::Usage(format!("{subject:?} cannot be explained: {remedy}")));
             }
             None => match unit::<Promotions, _>(&cluster, name).await? {

@@ -2,6 +2,7 @@
 
 use konfidence_sdk::promotion::Refusal;
 use konfidence_sdk::store::StoreError;
+use konfidence_sdk::upgrade::UpgradeRefusal;
 
 /// Reason why a command failed. Its message names the object and the remedy.
 #[derive(Debug, thiserror::Error)]
@@ -12,16 +13,16 @@ pub(crate) enum Failure {
     /// The command line is wrong.
     #[error("{0}")]
     Usage(String),
-    /// The rules of promotion or the server refused the request.
+    /// The rules or the server refused the request.
     #[error("{0}")]
     Refused(String),
     /// The object does not exist.
     #[error("{0}")]
     NotFound(String),
-    /// The promotion has not ended in time.
+    /// The promotion or run has not ended in time.
     #[error("{0}")]
     TimedOut(String),
-    /// The promotion ended without success.
+    /// The promotion or run ended without success.
     #[error("{0}")]
     Unsuccessful(String),
     /// The reader of stdout closed it.
@@ -53,7 +54,7 @@ impl Failure {
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
         match error {
-            StoreError::NotFound { .. } => Self::NotFound(error.to_string()),
+            StoreError::NotFound { .. } | StoreError::NotServed { .. } => Self::NotFound(error.to_string()),
             StoreError::Unavailable { object, message, .. } => Self::Other(format!(
                 "no certain response about {object}: {message}; check the object before you try again"
             )),
@@ -70,6 +71,18 @@ impl From<Refusal> for Failure {
             Refusal::PromotionNotFound { .. } | Refusal::ConfigNotFound { .. } => Self::NotFound(refusal.to_string()),
             Refusal::Anonymous { .. } | Refusal::NoVector { .. } | Refusal::ControlCharacter { .. } => {
                 Self::Usage(refusal.to_string())
+            }
+            _ => Self::Refused(refusal.to_string()),
+        }
+    }
+}
+
+impl From<UpgradeRefusal> for Failure {
+    fn from(refusal: UpgradeRefusal) -> Self {
+        match refusal {
+            UpgradeRefusal::Store(error) => error.into(),
+            UpgradeRefusal::PlanNotFound { .. } | UpgradeRefusal::RunNotFound { .. } => {
+                Self::NotFound(refusal.to_string())
             }
             _ => Self::Refused(refusal.to_string()),
         }

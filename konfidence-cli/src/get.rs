@@ -17,7 +17,7 @@ use crate::name;
 /// Requests a table from the server, so that its columns are those of the custom resource definitions and of kubectl.
 const TABLE: HeaderValue = HeaderValue::from_static("application/json;as=Table;v=v1;g=meta.k8s.io,application/json");
 
-/// Show promotions, configs, stages, templates or landscapes
+/// Show promotions, configs, stages, templates, landscapes, or upgrade plans and runs
 #[derive(Args)]
 pub(crate) struct Get {
     /// A kind, or KIND/NAME
@@ -162,7 +162,7 @@ impl Get {
         if self.what.kind == Kind::Promotions {
             table.sort_promotions();
         }
-        say_lines(&table.render(wide, self.all_namespaces))
+        say_lines(&table.render(wide, self.all_namespaces && self.what.kind.is_namespaced()))
     }
 
     fn request(&self, cluster: &Cluster) -> Result<http::Request<Vec<u8>>, Failure> {
@@ -182,6 +182,9 @@ impl Get {
     /// Describes an empty result.
     fn nothing(&self, cluster: &Cluster) -> String {
         let kind = self.what.kind.plural();
+        if !self.what.kind.is_namespaced() {
+            return format!("no {kind} in the cluster");
+        }
         let of = self.config.as_ref().map_or_else(String::new, |config| format!(" of config {config}"));
         if self.all_namespaces {
             return format!("no {kind}{of} in any namespace");

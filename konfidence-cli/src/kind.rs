@@ -4,7 +4,9 @@ use std::ffi::OsStr;
 
 use clap::builder::{EnumValueParser, PossibleValue, TypedValueParser};
 use clap::{Arg, Command, ValueEnum};
+use konfidence_types::upgrade::{UpgradePlan, UpgradeRun};
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
+use kube::core::{ApiResource, DynamicObject};
 use kube::{Resource, ResourceExt};
 
 use crate::name;
@@ -21,6 +23,10 @@ pub(crate) enum Kind {
     Templates,
     #[value(aliases = ["landscape", "kls"])]
     Landscapes,
+    #[value(aliases = ["plan", "upgradeplan", "upgradeplans"])]
+    Plans,
+    #[value(aliases = ["run", "upgraderun", "upgraderuns"])]
+    Runs,
 }
 
 impl Kind {
@@ -30,15 +36,25 @@ impl Kind {
         Self::from_str(without_group(&text.to_lowercase()), false)
     }
 
+    fn resource(self) -> ApiResource {
+        match self {
+            Self::Promotions => ApiResource::erase::<VectorPromotion>(&()),
+            Self::Configs => ApiResource::erase::<VectorPromotionConfig>(&()),
+            Self::Stages => ApiResource::erase::<Stage>(&()),
+            Self::Templates => ApiResource::erase::<VectorTemplate>(&()),
+            Self::Landscapes => ApiResource::erase::<Landscape>(&()),
+            Self::Plans => ApiResource::erase::<UpgradePlan>(&()),
+            Self::Runs => ApiResource::erase::<UpgradeRun>(&()),
+        }
+    }
+
+    pub(crate) fn is_namespaced(self) -> bool {
+        !matches!(self, Self::Plans | Self::Runs)
+    }
+
     /// Returns the URL path of the objects in a namespace, or in all.
     pub(crate) fn path(self, namespace: Option<&str>) -> String {
-        match self {
-            Self::Promotions => VectorPromotion::url_path(&(), namespace),
-            Self::Configs => VectorPromotionConfig::url_path(&(), namespace),
-            Self::Stages => Stage::url_path(&(), namespace),
-            Self::Templates => VectorTemplate::url_path(&(), namespace),
-            Self::Landscapes => Landscape::url_path(&(), namespace),
-        }
+        DynamicObject::url_path(&self.resource(), namespace.filter(|_| self.is_namespaced()))
     }
 
     /// Returns the name that this program prints, a plural.
@@ -48,30 +64,24 @@ impl Kind {
 
     /// Returns the name of an object with its kind, as kubectl's `-o name` prints it.
     pub(crate) fn full_name(self, name: &str) -> String {
-        match self {
-            Self::Promotions => full_name::<VectorPromotion>(name),
-            Self::Configs => full_name::<VectorPromotionConfig>(name),
-            Self::Stages => full_name::<Stage>(name),
-            Self::Templates => full_name::<VectorTemplate>(name),
-            Self::Landscapes => full_name::<Landscape>(name),
-        }
+        full_name(&self.resource(), name)
     }
 }
 
-fn full_name<K: Resource<DynamicType = ()>>(name: &str) -> String {
-    format!("{}.{}/{name}", K::kind(&()).to_lowercase(), K::group(&()))
+fn full_name(resource: &ApiResource, name: &str) -> String {
+    format!("{}.{}/{name}", resource.kind.to_lowercase(), resource.group)
 }
 
 /// Returns the name of an object with its kind.
 pub(crate) fn full_name_of<K: Resource<DynamicType = ()>>(object: &K) -> String {
-    full_name::<K>(&object.name_any())
+    full_name(&ApiResource::erase::<K>(&()), &object.name_any())
 }
 
 fn without_group(text: &str) -> &str {
-    let (group, version) = (VectorPromotion::group(&()), VectorPromotion::version(&()));
-    let kind = text.strip_suffix(&*group).and_then(|rest| rest.strip_suffix('.'));
-    let Some(kind) = kind else { return text };
-    kind.strip_suffix(&*version).and_then(|rest| rest.strip_suffix('.')).unwrap_or(kind)
+    let Some((kind, suffix)) = text.split_once('.') else { return text };
+    let resource = Kind::from_str(kind, false).map(Kind::resource);
+    let fits = resource.is_ok_and(|it| suffix == it.group || suffix == format!("{}.{}", it.version, it.group));
+    if fits { kind } else { text }
 }
 
 /// Argument of `get`: a kind, or one object as `KIND/NAME`.

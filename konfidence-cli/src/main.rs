@@ -1,4 +1,4 @@
-//! Command line of Konfidence: an embedded server for development, a demo, and the operations on promotions and configs.
+//! Command line of Konfidence: an embedded server for development, a demo, and the operations on promotions and upgrades.
 //!
 //! Each command has a file, except that [`promotions`] and [`configs`] have the operations of a kind together. Commands
 //! on a cluster share [`cluster`]; all commands fail with a [`failure::Failure`], whose variants are the exit codes.
@@ -21,6 +21,7 @@ mod manifest;
 mod name;
 mod outcome;
 mod promotions;
+mod upgrade;
 mod wait;
 
 use std::ffi::OsString;
@@ -54,10 +55,10 @@ Exit codes:
   0    done
   1    any other error
   2    the command line is wrong
-  3    refused: by the rules of promotion or by the server
+  3    refused: by the rules of promotion or upgrade, or by the server
   4    the object does not exist
   5    timed out waiting
-  6    the promotion that was waited for ended without success
+  6    the promotion or upgrade run that was waited for ended without success
   141  the output was closed
 
 Named kubectl-konfidence and found in $PATH, this program is the kubectl plugin `kubectl konfidence`.";
@@ -86,6 +87,7 @@ enum Command {
     Suspend(configs::ConfigArgs),
     /// Continue a suspended config
     Resume(configs::ConfigArgs),
+    Upgrade(upgrade::Upgrade),
     /// Print the custom resource definitions
     Crds,
     Completion(completion::Completion),
@@ -107,6 +109,7 @@ impl Command {
             Self::Release(command) => command.release().await,
             Self::Suspend(command) => command.suspend().await,
             Self::Resume(command) => command.resume().await,
+            Self::Upgrade(command) => command.run().await,
             Self::Crds => crds::run(),
             Self::Completion(command) => command.run(),
             Self::Complete(command) => command.run(),
@@ -174,15 +177,26 @@ mod tests {
 
     use super::*;
 
+    /// Returns all visible commands below `parent`, each with the words that name it.
+    fn commands(parent: &clap::Command) -> Vec<(Vec<String>, clap::Command)> {
+        let mut all = Vec::new();
+        for command in parent.get_subcommands().filter(|command| !command.is_hide_set()) {
+            let name = vec![command.get_name().to_owned()];
+            all.extend(commands(command).into_iter().map(|(path, inner)| ([name.clone(), path].concat(), inner)));
+            all.push((name, command.clone()));
+        }
+        all
+    }
+
     /// A value that is blank by mistake must not mean the same as none: with `--as ''` the caller would approve.
     #[test]
     fn a_blank_value_of_any_argument_is_wrong_usage() {
         Cli::command().debug_assert();
         let mut tried = 0;
-        for command in Cli::command().get_subcommands().filter(|command| !command.is_hide_set()) {
+        for (path, command) in commands(&Cli::command()) {
             for argument in command.get_arguments().filter(|argument| argument.get_action().takes_values()) {
                 for blank in ["", " ", "\t\n", "\u{a0}"] {
-                    let mut line = vec!["konfidence".to_owned(), command.get_name().to_owned()];
+                    let mut line = [vec!["konfidence".to_owned()], path.clone()].concat();
                     if let Some(long) = argument.get_long() {
                         line.push(format!("--{long}={blank}"));
                     } else {
@@ -223,10 +237,10 @@ mod tests {
             ] {
                 lines.push(line);
             }
-            for command in Cli::command().get_subcommands().filter(|command| !command.is_hide_set()) {
+            for (path, command) in commands(&Cli::command()) {
                 for argument in command.get_arguments().filter(|argument| argument.get_action().takes_values()) {
                     let value = argument.get_long().map_or_else(|| text.to_owned(), |long| format!("--{long}={text}"));
-                    lines.push(vec![command.get_name().to_owned(), value]);
+                    lines.push([path.clone(), vec![value]].concat());
                 }
             }
         }

@@ -7,7 +7,9 @@ use std::pin::pin;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Namespace;
+use konfidence_sdk::upgrade::validate;
 use konfidence_types::kratix::ResourceBinding;
+use konfidence_types::upgrade::UpgradePlan;
 use kube::api::{Patch, PatchParams};
 use kube::core::{DynamicObject, GroupVersionKind, ObjectMeta};
 use kube::discovery::{self, Scope};
@@ -47,15 +49,34 @@ enum Refusal {
 
 /// Reads the manifests of `paths` and applies them to a temporary server to validate them.
 pub(crate) async fn read_and_check(paths: &[PathBuf], setup: &Setup<'_>) -> Result<Vec<Manifest>, Failure> {
-    let paths = paths.to_vec();
+    let manifests = read_manifests(paths.to_vec()).await?;
+    if !manifests.is_empty() {
+        check(&manifests, setup).await?;
+    }
+    Ok(manifests)
+}
+
+/// Reads and validates the one upgrade plan among the manifests of `path`.
+pub(crate) async fn read_plan(path: PathBuf) -> Result<UpgradePlan, Failure> {
+    let mut plans = read_manifests(vec![path.clone()]).await?;
+    plans.retain(Manifest::is_plan);
+    let [plan] = &plans[..] else {
+        return Err(Failure::Other(format!(
+            "{} has {} upgrade plans: name a file with one",
+            path.display(),
+            plans.len()
+        )));
+    };
+    check(&plans, &Setup::default()).await?;
+    plan.valid_plan()
+}
+
+async fn read_manifests(paths: Vec<PathBuf>) -> Result<Vec<Manifest>, Failure> {
     // Reading blocks for ever on a pipe without a writer; signals are handled meanwhile.
     let texts = tokio::task::spawn_blocking(move || read_all(&paths)).await.map_err(Failure::other)??;
     let mut manifests = Vec::new();
     for (file, text) in texts {
         manifests.extend(parse(&file.display().to_string(), &text)?);
-    }
-    if !manifests.is_empty() {
-        check(&manifests, setup).await?;
     }
     Ok(manifests)
 }
@@ -134,10 +155,21 @@ async fn check(manifests: &[Manifest], setup: &Setup<'_>) -> Result<(), Failure>
         manifest.apply(&client).await.map_err(Refusal::into_failure)?;
     }
     server.end();
-    Ok(())
+    manifests.iter().filter(|manifest| manifest.is_plan()).try_for_each(|plan| plan.valid_plan().map(drop))
 }
 
 impl Manifest {
+    fn is_plan(&self) -> bool {
+        self.kind.group == UpgradePlan::group(&()) && self.kind.kind == UpgradePlan::kind(&())
+    }
+
+    /// Returns the plan if it passes the validation that a server cannot do (U2).
+    fn valid_plan(&self) -> Result<UpgradePlan, Failure> {
+        let invalid = |error: &dyn std::error::Error| Failure::Other(format!("{}: {error}", self.origin));
+        let plan = self.object.clone().try_parse().map_err(|error| invalid(&error))?;
+        validate(&plan).map(|()| plan).map_err(|error| invalid(&error))
+    }
+
     /// Reports whether the manifest has nothing but a name. It is not applied to an object that already exists, because
     /// that would change nothing except `managedFields`.
     fn has_only_a_name(&self) -> bool {
@@ -291,8 +323,15 @@ mod tests {
 
     #[test]
     fn every_folder_with_manifests_is_tested() {
-        // deploy/admission and deploy/rbac are tested in xtask.
-        let known = ["deploy/admission", "deploy/crds", "deploy/rbac", "examples/three-stages"];
+        // deploy/admission and deploy/rbac are tested in xtask, examples/fleet-upgrade in tests/upgrade.rs.
+        let known = [
+            "deploy/admission",
+            "deploy/crds",
+            "deploy/rbac",
+            "examples/fleet-upgrade",
+            "examples/fleet-upgrade/runs",
+            "examples/three-stages",
+        ];
         let mut found = Vec::new();
         let mut folders = vec![repository().join("deploy"), repository().join("examples")];
         while let Some(folder) = folders.pop() {

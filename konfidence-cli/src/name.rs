@@ -38,6 +38,16 @@ pub(crate) fn config(text: &str) -> Result<String, String> {
     of_kind(text, Kind::Configs, "config/NAME")
 }
 
+/// Accepts the name of an upgrade plan, alone or with its kind.
+pub(crate) fn plan(text: &str) -> Result<String, String> {
+    of_kind(text, Kind::Plans, "plan/NAME")
+}
+
+/// Accepts the name of an upgrade run, alone or with its kind.
+pub(crate) fn run(text: &str) -> Result<String, String> {
+    of_kind(text, Kind::Runs, "run/NAME")
+}
+
 fn of_kind(text: &str, wanted: Kind, form: &str) -> Result<String, String> {
     match text.split_once('/') {
         None => object(text),
