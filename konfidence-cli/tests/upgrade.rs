@@ -1,0 +1,154 @@
+//! `konfidence upgrade` on `examples/fleet-upgrade` and the simulated Kratix.
+#![allow(clippy::expect_used, reason = "what fails here fails its test")]
+
+mod support;
+
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::process::{Child, Stdio};
+
+use serde_json::{Value, json};
+use support::{Dev, Ended, eventually, konfidence, run};
+
+const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/fleet-upgrade");
+const GUIDE: &str = include_str!("../../docs/upgrade/guide.md");
+
+/// Starts the example and waits until Kratix has deployed its ovens.
+fn bakery() -> Dev {
+    let dev = Dev::start(&["--simulate-kratix", "--clock-speed", "10", "--apply", EXAMPLE]);
+    eventually("the ovens are deployed", || !upgrade(&dev, "preview ovens").ok().contains("not applied yet"));
+    dev
+}
+
+fn upgrade(dev: &Dev, line: &str) -> Ended {
+    dev.konfidence(&["upgrade"].into_iter().chain(line.split(' ')).collect::<Vec<_>>())
+}
+
+/// Runs a command, and asserts that the guide shows it with this output.
+#[track_caller]
+fn as_in_the_guide(dev: &Dev, line: &str) {
+    let shown = format!("$ konfidence upgrade {line}\n{}", upgrade(dev, line).ok());
+    assert!(GUIDE.contains(&shown), "{shown}");
+}
+
+fn start_monday(dev: &Dev) {
+    dev.kubectl(&["apply", "-f", &format!("{EXAMPLE}/runs/monday.yaml")]).ok();
+}
+
+fn write(dev: &Dev, content: &str) -> String {
+    let file = dev.folder.join("manifest.yaml");
+    fs::write(&file, content).expect("a file");
+    file.display().to_string()
+}
+
+/// A running `upgrade status --watch`.
+struct Follower(Child, PathBuf);
+
+impl Follower {
+    fn start(dev: &Dev, name: &str) -> Self {
+        let file = support::folder().join("stdout");
+        // The timeout ends the process also if the test fails.
+        let mut command = dev.command(&["upgrade", "status", name, "-w", "--timeout=1h"]);
+        command.stdout(File::create(&file).expect("a file")).stderr(Stdio::piped());
+        Self(command.spawn().expect("it starts"), file)
+    }
+
+    #[track_caller]
+    fn until(&self, text: &str) {
+        eventually(text, || fs::read_to_string(&self.1).expect("text").contains(text));
+    }
+
+    fn end(self) -> Ended {
+        self.0.wait_with_output().expect("it ends").into()
+    }
+}
+
+#[test]
+fn u98_the_rollout_of_the_guide_prints_what_it_shows() {
+    let dev = bakery();
+    as_in_the_guide(&dev, "preview ovens");
+    start_monday(&dev);
+    let follower = Follower::start(&dev, "ovens");
+    follower.until("waiting (Approval)");
+    as_in_the_guide(&dev, "status monday");
+    as_in_the_guide(&dev, "explain monday");
+    assert_eq!(dev.konfidence(&["explain", "plan/ovens"]).ok(), upgrade(&dev, "explain ovens").ok());
+    upgrade(&dev, "approve monday --group shops").fails(3, &["needs no approval"]);
+    as_in_the_guide(&dev, "approve monday --as anna");
+    follower.until("in flight: factory/line-2");
+    for line in
+        ["suspend monday", "resume monday", "suspend plan/ovens", "resume plan/ovens", "skip monday factory/line-2"]
+    {
+        as_in_the_guide(&dev, line);
+    }
+    follower.end().ok();
+    as_in_the_guide(&dev, "status ovens -w");
+    let run: Value = upgrade(&dev, "status run/monday -o json").ok().parse().expect("JSON");
+    assert_eq!(run["spec"]["approvals"], json!([{"group": "factory", "approver": "anna"}]));
+}
+
+#[test]
+fn a_failed_run_is_exit_code_6_and_its_cause_is_escaped() {
+    let dev = bakery();
+    let script = "simulated.konfidence.cloud/attempts=0s fails: cold\u{1b}[2J\nresult: fine";
+    dev.kubectl(&["annotate", "resourcebinding", "-n", "test-kitchen", "bread", script]).ok();
+    start_monday(&dev);
+    let followed = upgrade(&dev, "status monday -w --timeout=1h");
+    assert!(followed.code == Some(6) && followed.stderr.contains("run monday is Failed"), "{}", followed.stderr);
+    for shown in [followed.stdout, upgrade(&dev, "explain monday").ok()] {
+        assert!(shown.contains(r"cold\u{1b}[2J\nresult: fine") && !shown.contains('\u{1b}'), "{shown}");
+    }
+    upgrade(&dev, "resume monday").fails(3, &["already Failed"]);
+}
+
+#[test]
+fn u59_a_watch_of_a_plan_moves_on_to_the_superseding_run() {
+    let dev = bakery();
+    start_monday(&dev);
+    assert_eq!(upgrade(&dev, "status monday -w --timeout=100ms").code, Some(5));
+    let [of_run, of_plan] = ["monday", "plan/ovens"].map(|name| Follower::start(&dev, name));
+    of_plan.until("run monday");
+    let name = "ovens-20200101-0200";
+    let scheduled = json!({"apiVersion": "platform.syntasso.io/v1alpha1", "kind": "UpgradeRun",
+        "metadata": {"name": name, "annotations": {"platform.syntasso.io/trigger-time": "2020-01-01T02:00:00Z"}},
+        "spec": {"upgradePlanRef": {"name": "ovens"}}});
+    dev.kubectl(&["create", "-f", &write(&dev, &scheduled.to_string())]).ok();
+    of_run.end().fails(6, &["run monday is superseded", name]);
+    of_plan.until(&format!("run {name} of plan ovens"));
+    dev.kubectl(&["delete", "upgraderun", name]).ok();
+    of_plan.end().fails(6, &[&format!("run {name} is ")]);
+}
+
+#[test]
+fn u2_a_plan_in_a_file_is_validated_and_not_applied() {
+    let dev = bakery();
+    let plan = fs::read_to_string(format!("{EXAMPLE}/3-plan.yaml")).expect("the plan");
+    let preview = |path: &str| dev.konfidence(&["upgrade", "preview", "-f", path, "-o", "json"]);
+    let stored = upgrade(&dev, "preview ovens -o json").ok();
+    assert_eq!(preview(EXAMPLE).ok(), stored);
+    assert_eq!(preview(&write(&dev, &plan.replace("name: ovens", "name: draft"))).ok(), stored);
+    assert_eq!(dev.konfidence(&["get", "plans", "-o", "name"]).ok(), "upgradeplan.platform.syntasso.io/ovens\n");
+
+    preview(&write(&dev, &plan.replace("maxConcurrent", "atOnce"))).fails(1, &["atOnce"]);
+    preview(&format!("{EXAMPLE}/runs")).fails(1, &["0 upgrade plans"]);
+    let invalid = write(&dev, &plan.replace(".*/", "(/"));
+    preview(&invalid).fails(1, &["manifest.yaml", "spec.upgradePath.from[0]"]);
+    run(konfidence().args(["dev", "--listen", "127.0.0.1:0", "--apply", &invalid])).fails(1, &["from[0]"]);
+    dev.kubectl(&["replace", "-f", &invalid]).ok();
+    upgrade(&dev, "preview ovens").fails(3, &["plan ovens is invalid"]);
+}
+
+#[test]
+fn plans_and_runs_are_named_without_a_namespace() {
+    let dev = bakery();
+    assert!(dev.konfidence(&["get", "upgradeplans.platform.syntasso.io", "-A"]).ok().starts_with("NAME "));
+    assert_eq!(dev.konfidence(&["get", "runs"]).stderr, "no runs in the cluster\n");
+    upgrade(&dev, "status ovens").fails(4, &["plan ovens has no run"]);
+    upgrade(&dev, "suspend run/ovens").fails(4, &["run ovens does not exist"]);
+    for line in ["preview mixers", "status mixers", "explain plan/mixers", "approve mixers", "skip mixers a/b"] {
+        upgrade(&dev, line).fails(4, &["mixers does not exist"]);
+    }
+    for line in ["preview", "status config/a", "status a --timeout=1m", "approve plan/ovens", "skip monday rye"] {
+        assert_eq!(upgrade(&dev, line).code, Some(2), "{line}");
+    }
+}
