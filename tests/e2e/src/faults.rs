@@ -12,6 +12,9 @@ use tokio::sync::watch;
 use tower::service_fn;
 use wire::Call;
 
+/// Time without requests after which a client counts as idle.
+const QUIET: Duration = Duration::from_millis(400);
+
 /// A fault of one request.
 #[derive(Clone, Copy, Debug)]
 pub enum Fault {
@@ -65,6 +68,19 @@ impl Wire {
     /// Returns the recorded requests.
     pub fn calls(&self) -> Vec<Call> {
         self.calls.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Waits until no more requests come.
+    pub async fn rest(&self) {
+        let mut seen = self.calls().len();
+        loop {
+            tokio::time::sleep(QUIET).await;
+            let now = self.calls().len();
+            if now == seen {
+                return;
+            }
+            seen = now;
+        }
     }
 
     /// Forgets the requests so far.

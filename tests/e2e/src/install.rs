@@ -1,15 +1,15 @@
 //! Installation of Konfidence from the files of `deploy/`.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use k8s_openapi::api::admissionregistration::v1::{ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding};
 use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
 use k8s_openapi::api::core::v1::{Namespace, ServiceAccount};
-use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding, RoleRef, Subject};
+use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, PolicyRule, RoleRef, Subject};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_types::{Landscape, VectorPromotionConfig};
-use kube::api::{ListParams, Patch, PatchParams, PostParams};
+use kube::api::{ApiResource, DynamicObject, ListParams, Patch, PatchParams, PostParams};
 use kube::runtime::wait::{await_condition, conditions};
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::Serialize;
@@ -43,37 +43,67 @@ pub fn manifests(folder: &str) -> Vec<(String, Value)> {
     files.iter().map(|path| (path.file_name().unwrap().to_string_lossy().into_owned(), read(path))).collect()
 }
 
-/// Installs `crds` and everything in `deploy/rbac` and `deploy/admission`, and gives `approver` a role. Returns a token
-/// of the controllers' service account.
-pub(crate) async fn install(admin: &Client, crds: Vec<CustomResourceDefinition>, approver: &str) -> String {
+/// Returns every permission of the roles among `manifests`, as `patch konfidence.cloud/stages`.
+pub fn granted(manifests: impl Iterator<Item = (String, Value)>) -> BTreeSet<String> {
+    let roles = manifests.filter(|(_, it)| it["kind"] == "ClusterRole" || it["kind"] == "Role");
+    let mut rights = BTreeSet::new();
+    for (_, role) in roles {
+        for rule in role["rules"].as_array().unwrap() {
+            let words = |field: &str| rule[field].as_array().unwrap().iter().map(|it| it.as_str().unwrap().to_owned());
+            for group in words("apiGroups") {
+                for resource in words("resources") {
+                    rights.extend(words("verbs").map(|verb| format!("{verb} {group}/{resource}")));
+                }
+            }
+        }
+    }
+    rights
+}
+
+/// Installs `crds`, and waits until they are served.
+pub async fn define(admin: &Client, crds: &[CustomResourceDefinition]) {
     let definitions: Api<CustomResourceDefinition> = Api::all(admin.clone());
-    for crd in &crds {
+    for crd in crds {
         apply(&definitions, crd).await;
     }
-    for crd in &crds {
+    for crd in crds {
         let name = crd.name_any();
         let established = await_condition(definitions.clone(), &name, conditions::is_crd_established());
         established.await.expect("the definition is established");
     }
-    for (name, manifest) in manifests("rbac").into_iter().chain(manifests("admission")) {
-        let kind = manifest["kind"].as_str().unwrap_or_default().to_owned();
-        match kind.as_str() {
-            "Namespace" => apply(&Api::<Namespace>::all(admin.clone()), &parsed(manifest)).await,
-            "ServiceAccount" => {
-                apply(&Api::<ServiceAccount>::namespaced(admin.clone(), NAMESPACE), &parsed(manifest)).await;
-            }
-            "ClusterRole" => apply(&Api::<ClusterRole>::all(admin.clone()), &parsed(manifest)).await,
-            "ClusterRoleBinding" => apply(&Api::<ClusterRoleBinding>::all(admin.clone()), &parsed(manifest)).await,
-            "Role" => apply(&Api::<Role>::namespaced(admin.clone(), NAMESPACE), &parsed(manifest)).await,
-            "RoleBinding" => apply(&Api::<RoleBinding>::namespaced(admin.clone(), NAMESPACE), &parsed(manifest)).await,
-            "ValidatingAdmissionPolicy" => {
-                apply(&Api::<ValidatingAdmissionPolicy>::all(admin.clone()), &parsed(manifest)).await;
-            }
-            "ValidatingAdmissionPolicyBinding" => {
-                apply(&Api::<ValidatingAdmissionPolicyBinding>::all(admin.clone()), &parsed(manifest)).await;
-            }
-            other => panic!("{name} is a {other}: say here how it is installed"),
+}
+
+/// Replaces the spec of an installed definition.
+pub async fn redefine(admin: &Client, wanted: &CustomResourceDefinition) {
+    let definitions: Api<CustomResourceDefinition> = Api::all(admin.clone());
+    let name = wanted.name_any();
+    loop {
+        let mut stored = definitions.get(&name).await.unwrap();
+        stored.spec.clone_from(&wanted.spec);
+        match definitions.replace(&name, &PostParams::default(), &stored).await {
+            Err(kube::Error::Api(status)) if status.code == 409 => {}
+            replaced => return drop(replaced.unwrap()),
         }
+    }
+}
+
+/// Applies a manifest of any kind.
+pub async fn apply_manifest(admin: &Client, manifest: Value) {
+    let object: DynamicObject = serde_json::from_value(manifest).expect("a manifest");
+    let resource = ApiResource::from_gvk(&object.types.as_ref().expect("a kind").try_into().expect("a version"));
+    let api = match object.namespace() {
+        Some(namespace) => Api::namespaced_with(admin.clone(), &namespace, &resource),
+        None => Api::all_with(admin.clone(), &resource),
+    };
+    apply(&api, &object).await;
+}
+
+/// Installs `crds` and everything in `deploy/rbac` and `deploy/admission`, and gives `approver` a role. Returns a token
+/// of the controllers' service account.
+pub(crate) async fn install(admin: &Client, crds: Vec<CustomResourceDefinition>, approver: &str) -> String {
+    define(admin, &crds).await;
+    for (_, manifest) in manifests("rbac").into_iter().chain(manifests("admission")) {
+        apply_manifest(admin, manifest).await;
     }
     let (role, binding) = approver_role(approver);
     apply(&Api::<ClusterRole>::all(admin.clone()), &role).await;
@@ -151,12 +181,8 @@ fn rule(group: &str, resource: &str, verbs: &[&str]) -> PolicyRule {
 
 async fn apply<K>(api: &Api<K>, object: &K)
 where
-    K: Resource<DynamicType = ()> + Clone + std::fmt::Debug + Serialize + DeserializeOwned,
+    K: Resource + Clone + std::fmt::Debug + Serialize + DeserializeOwned,
 {
     let applied = api.patch(&object.name_any(), &PatchParams::apply("e2e"), &Patch::Apply(object)).await;
-    applied.unwrap_or_else(|error| panic!("{} {}: {error}", K::kind(&()), object.name_any()));
-}
-
-fn parsed<K: DeserializeOwned>(manifest: Value) -> K {
-    serde_json::from_value(manifest).expect("a manifest of its kind")
+    applied.unwrap_or_else(|error| panic!("{} {}: {error}", api.resource_url(), object.name_any()));
 }

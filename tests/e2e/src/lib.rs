@@ -30,14 +30,18 @@
 #![allow(clippy::missing_panics_doc, reason = "a panic is how a test fails")]
 
 mod clock;
+mod controllers;
 mod faults;
 mod install;
 mod server;
 mod turn;
+mod wait;
 
 pub use clock::ShiftedClock;
+pub use controllers::Controllers;
 pub use faults::{Fault, Wire};
-pub use install::{NAMESPACE, manifests};
+pub use install::{NAMESPACE, apply_manifest, define, granted, manifests, redefine};
 pub use server::{Kind, Server};
 pub use turn::Turn;
+pub use wait::{soon, until};
 pub use wire::Call;

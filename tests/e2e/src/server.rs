@@ -39,6 +39,8 @@ pub struct Server {
     pub enforces_rights: bool,
     /// The server itself, if it is embedded.
     pub embedded: Option<ApiServer>,
+    /// The flag with which kubectl reaches it as the administrator; `None` in process.
+    pub kubectl_flag: Option<String>,
     _serving: Option<DropGuard>,
 }
 
@@ -65,7 +67,8 @@ impl Server {
                 tokio::spawn(async move { behind.serve(listener, stopped.cancelled_owned()).await });
                 let uri: http::Uri = format!("http://{address}").parse().expect("an address is a URI");
                 let client = || client::connect(Config::new(uri.clone())).expect("a client without TLS");
-                Some(Self::embedded(client, server.clone(), Some(stop.drop_guard())))
+                let kubectl_flag = Some(format!("--server=http://{address}"));
+                Some(Self { kubectl_flag, ..Self::embedded(client, server.clone(), Some(stop.drop_guard())) })
             }
             Kind::Real => Self::real(turn, crds).await,
         }
@@ -78,6 +81,7 @@ impl Server {
             approver: client(),
             enforces_rights: false,
             embedded: Some(server),
+            kubectl_flag: None,
             _serving: serving,
         }
     }
@@ -87,6 +91,7 @@ impl Server {
         // Starting it takes some seconds.
         let real = turn.real()?;
         let admin = connect(&real.kubeconfig(Role::Admin), None).await;
+        let kubectl_flag = Some(format!("--kubeconfig={}", real.kubeconfig(Role::Admin).display()));
         let own = match &real {
             Real::Own(_) => true,
             Real::Users(_) => false,
@@ -100,6 +105,7 @@ impl Server {
                 approver: client(),
                 enforces_rights: false,
                 embedded: None,
+                kubectl_flag,
                 _serving: None,
             });
         }
@@ -119,6 +125,7 @@ impl Server {
             admin,
             enforces_rights: true,
             embedded: None,
+            kubectl_flag,
             _serving: None,
         })
     }

@@ -4,31 +4,17 @@ use std::panic::{AssertUnwindSafe, resume_unwind};
 
 use futures::FutureExt;
 use k8s_openapi::api::events::v1::Event;
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::promotion::Refusal;
 use konfidence_sdk::store::Key;
 use konfidence_types::{SourceRef, VectorPromotionConfig, VectorTemplate};
-use kube::api::{ListParams, PostParams};
-use kube::{Api, CustomResourceExt, ResourceExt};
+use kube::api::ListParams;
+use kube::{Api, CustomResourceExt};
 use serde_json::json;
 
 use crate::cases;
 use crate::fixture::{Fixture, until};
 
 cases!(p57_the_domain_stops_while_its_definition_lacks_gates);
-
-async fn replace(fixture: &Fixture, wanted: &CustomResourceDefinition) {
-    let definitions: Api<CustomResourceDefinition> = Api::all(fixture.server.admin.clone());
-    let name = wanted.name_any();
-    loop {
-        let mut stored = definitions.get(&name).await.unwrap();
-        stored.spec.clone_from(&wanted.spec);
-        match definitions.replace(&name, &PostParams::default(), &stored).await {
-            Err(kube::Error::Api(status)) if status.code == 409 => {}
-            replaced => return drop(replaced.unwrap()),
-        }
-    }
-}
 
 async fn p57_the_domain_stops_while_its_definition_lacks_gates(fixture: &Fixture) {
     fixture.gated().await;
@@ -46,10 +32,10 @@ async fn p57_the_domain_stops_while_its_definition_lacks_gates(fixture: &Fixture
         let spec = schema.properties.as_mut().unwrap().get_mut("spec").unwrap();
         spec.properties.as_mut().unwrap().retain(|field, _| !["requireApproval", "suspend"].contains(&field.as_str()));
     }
-    replace(fixture, &older).await;
+    e2e::redefine(&fixture.server.admin, &older).await;
     let without = AssertUnwindSafe(without_the_fields(fixture)).catch_unwind().await;
     // Later tests use the same server.
-    replace(fixture, &whole).await;
+    e2e::redefine(&fixture.server.admin, &whole).await;
     without.unwrap_or_else(|panic| resume_unwind(panic));
 
     until("they go on by themselves", async || fixture.health().is_ready().0).await;

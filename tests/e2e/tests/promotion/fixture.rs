@@ -5,7 +5,8 @@ use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use e2e::{Call, Fault, Kind, Server, ShiftedClock, Turn, Wire};
+pub(crate) use e2e::until;
+use e2e::{Call, Controllers, Fault, Kind, Server, ShiftedClock, Turn, Wire, soon};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use jiff::SignedDuration;
@@ -15,6 +16,7 @@ use k8s_openapi::api::events::v1::Event;
 use konfidence_controllers::metrics::Metrics;
 use konfidence_kube::election::{self, Election};
 use konfidence_kube::health::Health;
+use konfidence_kube::process::Process;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::indexes::PROMOTIONS_BY_CONFIG;
@@ -31,14 +33,6 @@ use kube::{Api, ResourceExt};
 use libtest_mimic::Trial;
 use serde_json::{Value, json};
 use tokio::runtime::Builder;
-
-use crate::controllers::Controllers;
-
-/// Timeout for an expected state, generous for busy machines.
-const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
-
-/// Time without requests after which the controllers count as idle.
-const QUIET: Duration = Duration::from_millis(400);
 
 /// Timeout for a whole case.
 const CASE_TIMEOUT: Duration = Duration::from_mins(10);
@@ -174,7 +168,10 @@ impl Fixture {
     }
 
     pub(crate) async fn start_with(&self, wire: &Arc<Wire>, clock: &ShiftedClock, election: Option<Election>) {
-        let controllers = Controllers::start(wire, &self.server, clock, election);
+        let controllers = Controllers::start(wire, &self.server.controllers, clock, |process, metrics| {
+            let process = process.with(metrics.instrument(Promotions::default())).with(Landscapes::default());
+            election.into_iter().fold(process, Process::with_election)
+        });
         let health = controllers.health.clone();
         self.controllers.borrow_mut().push(controllers);
         until("the controllers are ready", async || health.is_ready().0).await;
@@ -241,15 +238,7 @@ impl Fixture {
 
     /// Waits until the controllers send no more requests.
     pub(crate) async fn rest(&self) {
-        let mut seen = self.wire.calls().len();
-        loop {
-            tokio::time::sleep(QUIET).await;
-            let now = self.wire.calls().len();
-            if now == seen {
-                return;
-            }
-            seen = now;
-        }
+        self.wire.rest().await;
     }
 
     /// Advances the controllers' clock and triggers a reconcile of the config.
@@ -528,19 +517,4 @@ impl Fixture {
 /// Returns the condition `Succeeded` of a promotion.
 pub(crate) fn succeeded(promotion: &VectorPromotion) -> Condition {
     condition(conditions_of(promotion), condition_type::SUCCEEDED).cloned().expect("it has a result")
-}
-
-/// Polls until the condition holds; returns `false` on timeout.
-async fn soon(holds: impl AsyncFn() -> bool) -> bool {
-    let waited = async {
-        while !holds().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(WAIT_TIMEOUT, waited).await.is_ok()
-}
-
-/// Polls until the condition holds; panics on timeout.
-pub(crate) async fn until(what: &str, holds: impl AsyncFn() -> bool) {
-    assert!(soon(holds).await, "timed out waiting until: {what}");
 }

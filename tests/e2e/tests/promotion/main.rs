@@ -17,7 +17,6 @@
 mod approval;
 mod choosing;
 mod cleanup;
-mod controllers;
 mod cost;
 mod definitions;
 mod drift;

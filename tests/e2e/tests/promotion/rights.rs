@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use e2e::{Call, Fault, manifests};
+use e2e::{Call, Fault, granted, manifests};
 use http::StatusCode;
 use jiff::SignedDuration;
 use k8s_openapi::api::coordination::v1::Lease;
@@ -20,23 +20,6 @@ cases!(
     requests_beyond_a_role_are_forbidden,
     r62_the_controllers_reach_only_managed_namespaces,
 );
-
-/// Returns every permission in `deploy/rbac`, as `patch konfidence.cloud/stages`.
-fn granted() -> BTreeSet<String> {
-    let roles = manifests("rbac").into_iter().filter(|(_, it)| it["kind"] == "ClusterRole" || it["kind"] == "Role");
-    let mut rights = BTreeSet::new();
-    for (_, role) in roles {
-        for rule in role["rules"].as_array().unwrap() {
-            let words = |field: &str| rule[field].as_array().unwrap().iter().map(|it| it.as_str().unwrap().to_owned());
-            for group in words("apiGroups") {
-                for resource in words("resources") {
-                    rights.extend(words("verbs").map(|verb| format!("{verb} {group}/{resource}")));
-                }
-            }
-        }
-    }
-    rights
-}
 
 async fn the_requests_of_a_whole_life_are_the_generated_roles(fixture: &Fixture) {
     fixture.stop().await;
@@ -88,7 +71,8 @@ async fn the_requests_of_a_whole_life_are_the_generated_roles(fixture: &Fixture)
     fixture.stop().await;
 
     let asked: BTreeSet<_> = fixture.wire.calls().iter().map(Call::right).collect();
-    assert_eq!(asked, granted());
+    let roles = manifests("rbac").into_iter().filter(|(file, _)| !file.contains("upgrade"));
+    assert_eq!(asked, granted(roles));
 }
 
 /// Applies only where the server enforces RBAC.

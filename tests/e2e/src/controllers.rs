@@ -2,39 +2,41 @@
 
 use std::sync::Arc;
 
-use e2e::{Server, ShiftedClock, Wire};
 use konfidence_controllers::metrics::Metrics;
-use konfidence_kube::election::Election;
 use konfidence_kube::health::Health;
 use konfidence_kube::process::Process;
-use konfidence_sdk::landscape::Landscapes;
-use konfidence_sdk::promotion::Promotions;
+use kube::Client;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-/// A process with all domains, on a runtime of its own, so that it can be killed as a whole.
-pub(crate) struct Controllers {
-    pub(crate) health: Health,
-    pub(crate) metrics: Metrics,
+use crate::{ShiftedClock, Wire};
+
+/// A process on a runtime of its own, so that it can be killed as a whole.
+pub struct Controllers {
+    /// Its liveness and readiness checks.
+    pub health: Health,
+    /// Its metrics.
+    pub metrics: Metrics,
     stop: CancellationToken,
     task: JoinHandle<()>,
     runtime: Option<Runtime>,
 }
 
 impl Controllers {
-    pub(crate) fn start(wire: &Arc<Wire>, server: &Server, clock: &ShiftedClock, election: Option<Election>) -> Self {
+    /// Starts the process to which `configure` adds domains. Its requests pass `wire` and then `client`.
+    pub fn start(
+        wire: &Arc<Wire>,
+        client: &Client,
+        clock: &ShiftedClock,
+        configure: impl FnOnce(Process, &Metrics) -> Process,
+    ) -> Self {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let within = runtime.enter();
         let metrics = Metrics::default();
-        let mut process = Process::new(wire.client(&server.controllers))
-            .with(metrics.instrument(Promotions::default()))
-            .with(Landscapes::default())
+        let process = configure(Process::new(wire.client(client)), &metrics)
             .with_clock(Arc::new(clock.clone()))
             .with_telemetry(Arc::new(metrics.clone()));
-        if let Some(election) = election {
-            process = process.with_election(election);
-        }
         drop(within);
         let (health, stop) = (process.health().clone(), CancellationToken::new());
         let task = runtime.spawn({
@@ -45,13 +47,13 @@ impl Controllers {
     }
 
     /// Stops it gracefully, as SIGTERM does.
-    pub(crate) async fn stop(mut self) {
+    pub async fn stop(mut self) {
         self.stop.cancel();
         (&mut self.task).await.unwrap();
     }
 
     /// Stops it at once, as SIGKILL does.
-    pub(crate) fn kill(self) {
+    pub fn kill(self) {
         drop(self);
     }
 }
