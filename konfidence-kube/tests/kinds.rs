@@ -238,6 +238,21 @@ async fn an_optional_kind_may_be_installed_and_removed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_optional_namespace_is_read_live_until_it_has_a_role() {
+    let cluster = Cluster::new().await;
+    cluster.create(&map(PROJECT, "menu", "bread")).await;
+    cluster.inject(|_| Some(Fault::Refused(http::StatusCode::FORBIDDEN)));
+    let store = cached(&cluster, project(), row::<ConfigMap>().optional()).await;
+    assert_eq!(store.watch_error::<ConfigMap>(), None);
+    assert!(store.list(&Query::<ConfigMap>::within(PROJECT)).await.unwrap_err().is_refusal());
+    cluster.clear_faults();
+    sleep(Duration::from_mins(1)).await;
+    cluster.calls();
+    assert_eq!(names(&store, Query::within(PROJECT)).await, ["menu"]);
+    assert_eq!(cluster.calls(), []);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_live_kind_is_neither_listed_nor_watched() {
     let cluster = Cluster::new().await;
     cluster.create(&map(PROJECT, "menu", "bread")).await;

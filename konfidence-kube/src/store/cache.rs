@@ -107,6 +107,10 @@ impl<K: Object> Cache<K> {
         }
     }
 
+    pub(super) fn is_unserved(&self) -> bool {
+        self.state().unserved
+    }
+
     pub(super) fn is_filled(&self) -> bool {
         self.state().filled
     }

@@ -48,6 +48,8 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
     let mut backoff = DefaultBackoff::default();
     // Watched only while the kind is not served.
     let mut definition = None;
+    // A role cannot exist before its namespace, which the optional product creates.
+    let may_lack_role = cache.optional && cache.namespace().is_some();
     'list: loop {
         let mut events = std::pin::pin!(watcher::watcher(api.clone(), config.clone()));
         let mut settled: Option<Instant> = None;
@@ -88,6 +90,14 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
                     }
                     break;
                 }
+                Err(error) if may_lack_role && status_code(&error) == Some(403) => {
+                    if !cache.is_unserved() {
+                        warn!(%kind, %error, "the watch is forbidden; reads are live until it is allowed");
+                    }
+                    cache.mark_unserved();
+                    tokio::time::sleep(backoff.next().unwrap_or_default().min(LONGEST)).await;
+                    break;
+                }
                 Err(error) => {
                     note(&cache, &error);
                     tokio::time::sleep(backoff.next().unwrap_or_default().min(LONGEST)).await;
@@ -99,7 +109,9 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
                     // Before the first list completes, that list is the probe.
                     if cache.is_filled() {
                         while let Err(error) = api.list(&probe).await {
-                            if cache.optional && matches!(&error, kube::Error::Api(status) if status.code == 404) {
+                            if let kube::Error::Api(status) = &error
+                                && (cache.optional && status.code == 404 || may_lack_role && status.code == 403)
+                            {
                                 continue 'list;
                             }
                             note(&cache, &error);

@@ -171,7 +171,7 @@ impl KubeStore {
 
     /// Returns the cache of the kind if it watches `namespace`; `None` stands for all namespaces.
     fn cache_in<K: Object>(&self, namespace: Option<&str>) -> Option<Arc<Cache<K>>> {
-        self.cache().filter(|cache| cache.namespace().is_none_or(|own| Some(own) == namespace))
+        self.cache().filter(|cache| cache.namespace().is_none_or(|own| Some(own) == namespace && !cache.is_unserved()))
     }
 
     /// Returns the cache of the kind, starting one of everything if it has none.

@@ -171,7 +171,8 @@ impl<K: Object, D: Domain> KindUse<K, D> {
     }
 
     /// Lets the domain run while the kind is not served; read it with [`Reader::optional`]. Keys whose plan says `retry`
-    /// are reconciled when a watched kind appears.
+    /// are reconciled when a watched kind appears. With a [`CacheScope::Namespace`] the domain also runs while the watch is
+    /// forbidden, as it is before that namespace exists; reads are then live.
     #[must_use]
     pub fn optional(self) -> Self {
         Self { optional: true, ..self }
