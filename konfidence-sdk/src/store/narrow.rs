@@ -6,6 +6,7 @@
 
 use std::borrow::Cow;
 
+use konfidence_types::kratix::{PromiseRevision, ResourceBinding};
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 use kube::core::Resource;
 use serde_json::{Map, Value, json};
@@ -17,7 +18,10 @@ type Part = fn(&Value) -> Option<Value>;
 
 /// Returns the extractor of a kind. Kinds without one are parsed as a whole.
 fn decided_on<K: Object>() -> Option<Part> {
-    let kinds: [(_, Part); 5] = [
+    let kinds: [(_, Part); 7] = [
+        // Their types keep unknown fields, in which a store may have skipped a part that is nested too deeply.
+        (name_of::<ResourceBinding>(), |object| Some(object.clone())),
+        (name_of::<PromiseRevision>(), |object| Some(object.clone())),
         (name_of::<VectorPromotion>(), |object| {
             let mut status = fields(object, "status", &["conditions"])?;
             // A reference that does not parse must not count as absent: that Stage may have been written (R9).
