@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::ConfigMap;
-use konfidence_types::kratix::{PromiseRevision, ResourceBinding};
+use konfidence_types::kratix::{HEALTH_CHECKS_SUCCEEDED, PromiseRevision, ResourceBinding, UPGRADE_SUCCEEDED};
 use konfidence_types::upgrade::{RunState, UpgradeCondition, UpgradePlan, UpgradeRun, annotation};
 use kube::core::{PartialObjectMeta, ResourceExt};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::fleet::{Binding, promise_of};
 use super::run::{RunExt, promise_in, revision_name};
@@ -38,7 +38,7 @@ fn promise(object: &Value) -> Vec<String> {
 pub(super) fn kinds(kinds: &mut impl KindVisitor<Upgrades>) {
     const METADATA: &[&str] = &[annotation::PREFIX, "kratix.io/"];
     let plans = KindUse::<UpgradePlan, Upgrades>::watched(|read, plan| Box::pin(by_plan(read, plan)));
-    kinds.kind(plans.indexed([PLANS_BY_PROMISE]).verbs([Get]).writing_status());
+    kinds.kind(plans.indexed([PLANS_BY_PROMISE]).verbs([Get]).writing_status().blocking_deletion());
 
     let runs = KindUse::<UpgradeRun, Upgrades>::watched(|_, run| {
         keys(run.text("/spec/upgradePlanRef/name").map(Key::cluster))
@@ -51,7 +51,7 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Upgrades>) {
         Box::pin(by_promise(read, promise, |run| run.state() == Some(RunState::InProgress)))
     });
     let bindings = bindings.optional().indexed([BINDINGS_BY_PROMISE]).reading_metadata(METADATA);
-    kinds.kind(bindings.paced(Duration::from_secs(1)).verbs([Get, Patch]));
+    kinds.kind(bindings.trimmed(trim).paced(Duration::from_secs(1)).verbs([Get, Patch]));
 
     let revisions = KindUse::<PromiseRevision, Upgrades>::watched(|read, revision| {
         Box::pin(by_promise(read, revision.text("/spec/promiseRef/name").unwrap_or_default(), |run| !run.is_terminal()))
@@ -59,8 +59,24 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Upgrades>) {
     kinds.kind(revisions.optional().indexed([REVISIONS_BY_PROMISE]).verbs([Get]));
 
     let metadata = KindUse::<_, Upgrades>::watched(|read, config_map| Box::pin(by_config_map(read, config_map)));
-    kinds.kind(metadata.scoped(|upgrades| CacheScope::Namespace(upgrades.settings.namespace.clone())));
-    kinds.kind(KindUse::<ConfigMap, Upgrades>::live().verbs([Create, Delete]));
+    let namespace: fn(&Upgrades) -> &str = |upgrades| &upgrades.settings.namespace;
+    let metadata = metadata.scoped(|upgrades| CacheScope::Namespace(upgrades.settings.namespace.clone()));
+    kinds.kind(metadata.optional().only_in(namespace));
+    kinds.kind(KindUse::<ConfigMap, Upgrades>::live().verbs([Create, Delete]).only_in(namespace));
+}
+
+/// Removes from a binding what no rule reads (U84).
+fn trim(binding: &mut ResourceBinding) {
+    let ResourceBinding { metadata, spec, status } = binding;
+    (metadata.owner_references, metadata.finalizers) = (None, None);
+    metadata.annotations.iter_mut().for_each(|all| all.retain(|key, _| key.starts_with(annotation::PREFIX)));
+    (spec.other, spec.promise_ref.other, spec.resource_ref.other) = Default::default();
+    let Some(status) = status else { return };
+    status.conditions.retain(|condition| [UPGRADE_SUCCEEDED, HEALTH_CHECKS_SUCCEEDED].contains(&&*condition.type_));
+    status.conditions.shrink_to_fit();
+    status.conditions.iter_mut().for_each(|condition| condition.other = Map::new());
+    status.health_status.iter_mut().for_each(|health| health.other = Map::new());
+    status.other = Map::new();
 }
 
 /// Returns the plan and the scheduled plans of its Promise, with which it may contest bindings (U63).

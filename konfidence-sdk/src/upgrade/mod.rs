@@ -151,6 +151,7 @@ impl Upgrades {
 
 impl Domain for Upgrades {
     const NAME: &'static str = "upgrade";
+    const REPORTER: Option<&'static str> = Some("UpgradeRunController");
     // Each failed start changes what is tried next, so one tenant's failures are no reason to back off (U101).
     const BUDGET: Budget = Budget { fruitless: Budget::DEFAULT.decisions, ..Budget::DEFAULT };
     type Store = dyn UpgradeStore;
