@@ -10,7 +10,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, CustomResourceDefinitionVersion, JSONSchemaProps, JSONSchemaPropsOrArray,
     JSONSchemaPropsOrBool,
 };
-use konfidence_sdk::types::GROUP;
+use konfidence_sdk::types::crds;
 use kube::{Api, Client, ResourceExt};
 use tracing::{info, warn};
 
@@ -37,7 +37,7 @@ impl Wanted {
         if let Some(installed) = installed {
             return lacks(installed, &self.crd);
         }
-        let command = if self.crd.spec.group == GROUP { " (`konfidence crds | kubectl apply -f -`)" } else { "" };
+        let command = if crds::all().contains(&self.crd) { " (`konfidence crds | kubectl apply -f -`)" } else { "" };
         (!self.optional).then(|| format!("CRD {} is not installed: install it{command}", self.crd.name_any()))
     }
 }
