@@ -16,6 +16,7 @@ rules:
   resourceNames:
   - konfidence-promotion
   - konfidence-landscape
+  - konfidence-upgrade
   resources:
   - leases
   verbs:

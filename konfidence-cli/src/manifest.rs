@@ -304,7 +304,7 @@ mod tests {
         let folders = [repository().join("examples/three-stages"), repository().join("deploy/crds")];
         let manifests = read_and_check(&folders, &Setup::default()).await.expect("valid");
         let kinds = |wanted: &str| manifests.iter().filter(|manifest| manifest.kind.kind == wanted).count();
-        assert_eq!((kinds("Stage"), kinds("VectorPromotionConfig"), kinds("CustomResourceDefinition")), (3, 3, 5));
+        assert_eq!((kinds("Stage"), kinds("VectorPromotionConfig"), kinds("CustomResourceDefinition")), (3, 3, 7));
 
         let (_server, client) = server();
         for namespace in ["bakery-lab", "bakery-eu"] {
@@ -323,10 +323,11 @@ mod tests {
 
     #[test]
     fn every_folder_with_manifests_is_tested() {
-        // deploy/admission and deploy/rbac are tested in xtask, examples/fleet-upgrade in tests/upgrade.rs.
+        // Roles and policies are tested in xtask, examples/fleet-upgrade in tests/upgrade.rs.
         let known = [
             "deploy/admission",
             "deploy/crds",
+            "deploy/kratix",
             "deploy/rbac",
             "examples/fleet-upgrade",
             "examples/fleet-upgrade/runs",

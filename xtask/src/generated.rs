@@ -81,7 +81,7 @@ mod tests {
     fn generated_files_of_the_repository_are_up_to_date() {
         let deploy = crate::root().join("deploy");
         bring_up_to_date(&deploy.join("crds"), "crds", &crate::crds::files, true).expect("crds");
-        bring_up_to_date(&deploy.join("rbac"), "rbac", &crate::rbac::files, true).expect("rbac");
+        crate::rbac::run(&crate::root(), true).expect("rbac");
     }
 
     #[test]

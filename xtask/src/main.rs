@@ -3,7 +3,7 @@
 //! | command | does |
 //! |---|---|
 //! | `cargo xtask crds [--check]` | writes `deploy/crds/` from the types; with `--check` fails if they are stale |
-//! | `cargo xtask rbac [--check]` | writes `deploy/rbac/` from the domains' tables; with `--check` fails if they are stale |
+//! | `cargo xtask rbac [--check]` | writes `deploy/rbac/` and `deploy/kratix/` from the domains' tables; with `--check` fails if they are stale |
 //! | `cargo xtask ablation [--check]` | writes `docs/rule-ablation.md`, which shows what each rule prevents; with `--check` fails if it is stale |
 //! | `cargo xtask api [--check]` | writes `docs/api/` from rustdoc; with `--check` fails if the public API has changed |
 //! | `cargo xtask mutants` | mutates the decisions and lists the mutants that no test notices |
@@ -62,7 +62,7 @@ enum Task {
         #[arg(long)]
         check: bool,
     },
-    /// Write the cluster roles of the controllers to deploy/rbac
+    /// Write the roles of the controllers to deploy/rbac and deploy/kratix
     Rbac {
         /// Write nothing; fail if a file is stale
         #[arg(long)]
@@ -129,7 +129,7 @@ fn main() -> ExitCode {
     let root = root();
     let done = match Arguments::parse().task {
         Task::Crds { check } => generated::bring_up_to_date(&root.join("deploy/crds"), "crds", &crds::files, check),
-        Task::Rbac { check } => generated::bring_up_to_date(&root.join("deploy/rbac"), "rbac", &rbac::files, check),
+        Task::Rbac { check } => rbac::run(&root, check),
         Task::Ablation { check, release } => ablation::run(&root, check, release),
         Task::Mutants { files } => mutants::run(&root, &files),
         Task::Api { check } => api::run(&root, check),

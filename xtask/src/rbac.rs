@@ -1,7 +1,9 @@
 //! RBAC of the controllers: cluster roles generated from the permissions of the domains and of the process, a role for
-//! the leases in the controllers' namespace, and the service account that they are bound to.
+//! the leases in the controllers' namespace, and the service account that they are bound to. The role in Kratix'
+//! namespace has a folder of its own, since it can be applied only where Kratix is installed.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use k8s_openapi::api::core::v1::{Namespace, ServiceAccount};
 use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding, RoleRef, Subject};
@@ -9,17 +11,19 @@ use konfidence_kube::{election, process};
 use konfidence_sdk::kernel::{ApiVerb, Domain, Permission, permissions};
 use konfidence_sdk::landscape::Landscapes;
 use konfidence_sdk::promotion::Promotions;
+use konfidence_sdk::upgrade::Upgrades;
 use kube::core::ObjectMeta;
 
 use crate::TaskResult;
-use crate::generated::{Files, yaml};
+use crate::generated::{Files, bring_up_to_date, yaml};
 
-/// Returns name and permissions of each cluster role.
-fn roles() -> [(&'static str, BTreeSet<Permission>); 3] {
+/// Returns name and permissions of each role.
+fn roles() -> [(&'static str, BTreeSet<Permission>); 4] {
     [
         ("konfidence-controller-process", process::permissions()),
         ("konfidence-landscape-controller", permissions(&Landscapes::default())),
         ("konfidence-promotion-controller", permissions(&Promotions::default())),
+        ("konfidence-upgrade-controller", permissions(&Upgrades::default())),
     ]
 }
 
@@ -31,8 +35,24 @@ const NAMESPACE: &str = "konfidence-system";
 /// Service account that the controllers run as.
 const ACCOUNT: &str = "konfidence-controllers";
 
+/// Writes `deploy/rbac` and `deploy/kratix`, or with `check` fails if they are stale.
+pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
+    bring_up_to_date(&root.join("deploy/rbac"), "rbac", &files, check)?;
+    bring_up_to_date(&root.join("deploy/kratix"), "rbac", &kratix_files, check)
+}
+
+/// Generates the role for snapshots and its binding, but not their namespace: deleting our files must not delete Kratix.
+fn kratix_files() -> TaskResult<Files> {
+    let (name, upgrades) = ("konfidence-upgrade-snapshots", Upgrades::default());
+    let local = permissions(&upgrades).into_iter().filter(|permission| permission.namespace.is_some());
+    let rules = Some(local.map(|permission| rule(&permission, &permission.verbs, None)).collect());
+    let metadata = ObjectMeta { namespace: Some(upgrades.settings.namespace), ..named(name) };
+    let binding = (format!("{name}-binding.yaml"), yaml("rbac", &local_binding(metadata.clone()))?);
+    Ok([binding, (format!("{name}.yaml"), yaml("rbac", &Role { metadata, rules })?)].into())
+}
+
 /// Generates the files: each role and its binding, the namespace, and the service account.
-pub(crate) fn files() -> TaskResult<Files> {
+fn files() -> TaskResult<Files> {
     let mut files = Files::new();
     let mut add = |name: &str, text: String| files.insert(format!("{name}.yaml"), text);
     // `kubectl apply` applies a folder by name, so the namespace has to come before its objects.
@@ -43,7 +63,7 @@ pub(crate) fn files() -> TaskResult<Files> {
         add(&format!("{name}-binding"), yaml("rbac", &binding(name))?);
     }
     add(ELECTION, yaml("rbac", &election_role())?);
-    add(&format!("{ELECTION}-binding"), yaml("rbac", &election_binding())?);
+    add(&format!("{ELECTION}-binding"), yaml("rbac", &local_binding(own(ELECTION)))?);
     Ok(files)
 }
 
@@ -63,8 +83,10 @@ fn binding(role: &str) -> ClusterRoleBinding {
     }
 }
 
-fn election_binding() -> RoleBinding {
-    RoleBinding { metadata: own(ELECTION), role_ref: reference("Role", ELECTION), subjects: Some(vec![subject()]) }
+/// Returns the binding of the role with this name and namespace.
+fn local_binding(metadata: ObjectMeta) -> RoleBinding {
+    let role_ref = reference("Role", metadata.name.as_deref().unwrap_or_default());
+    RoleBinding { metadata, role_ref, subjects: Some(vec![subject()]) }
 }
 
 fn subject() -> Subject {
@@ -90,7 +112,8 @@ fn named(name: &str) -> ObjectMeta {
 }
 
 fn role(name: &str, table: &BTreeSet<Permission>) -> ClusterRole {
-    let rules = table.iter().map(|permission| rule(permission, &permission.verbs, None));
+    let rules = table.iter().filter(|permission| permission.namespace.is_none());
+    let rules = rules.map(|permission| rule(permission, &permission.verbs, None));
     ClusterRole { metadata: named(name), rules: Some(rules.collect()), ..ClusterRole::default() }
 }
 
@@ -98,7 +121,7 @@ fn role(name: &str, table: &BTreeSet<Permission>) -> ClusterRole {
 fn election_role() -> Role {
     let permission = &election::permission();
     let (create, others) = permission.verbs.iter().copied().partition(|verb| *verb == ApiVerb::Create);
-    let names = [Promotions::NAME, Landscapes::NAME].map(election::lease_name).to_vec();
+    let names = [Promotions::NAME, Landscapes::NAME, Upgrades::NAME].map(election::lease_name).to_vec();
     let rules = vec![rule(permission, &create, None), rule(permission, &others, Some(names))];
     Role { metadata: own(ELECTION), rules: Some(rules) }
 }
@@ -141,6 +164,16 @@ mod tests {
     }
 
     #[test]
+    fn config_maps_are_granted_in_one_namespace() {
+        assert!(!files().expect("generated").values().any(|text| text.contains("configmaps")));
+        let files = kratix_files().expect("generated");
+        let read: Role = serde_saphyr::from_str(&files["konfidence-upgrade-snapshots.yaml"]).expect("parses");
+        assert_eq!(read.metadata.namespace.as_deref(), Some("kratix-platform-system"));
+        let verbs: Vec<_> = read.rules.into_iter().flatten().map(|rule| rule.verbs).collect();
+        assert_eq!(verbs, [["get", "list", "watch", "create", "delete"]]);
+    }
+
+    #[test]
     fn leases_are_granted_by_name_in_one_namespace() {
         let files = files().expect("generated");
         let granted = |text: &String| text.contains("leases");
@@ -148,7 +181,7 @@ mod tests {
         let read: Role = serde_saphyr::from_str(&files[&format!("{ELECTION}.yaml")]).expect("parses");
         assert_eq!(read.metadata.namespace.as_deref(), Some(NAMESPACE));
         for rule in read.rules.expect("rules") {
-            let names = Some(vec!["konfidence-promotion".to_owned(), "konfidence-landscape".to_owned()]);
+            let names = Some(["promotion", "landscape", "upgrade"].map(|name| format!("konfidence-{name}")).to_vec());
             assert!(rule.verbs == ["create"] || rule.resource_names == names, "{rule:?}");
         }
         let read: RoleBinding = serde_saphyr::from_str(&files[&format!("{ELECTION}-binding.yaml")]).expect("parses");
@@ -159,7 +192,7 @@ mod tests {
     /// Its effect is tested on a real API server, in `tests/e2e`.
     #[test]
     fn the_admission_policy_is_bound_to_our_account_and_labels() {
-        let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/admission");
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/admission");
         let read = |name: &str| std::fs::read_to_string(folder.join(name)).expect("is there");
         let policy: ValidatingAdmissionPolicy =
             serde_saphyr::from_str(&read("konfidence-namespaces.yaml")).expect("parses");
@@ -174,6 +207,6 @@ mod tests {
         for name in [label::MANAGED_BY, label::LANDSCAPE, label::PARENT, label::PROJECT, landscape::MANAGER] {
             assert!(variables.iter().any(|text| text.contains(&format!("'{name}'"))), "{name}");
         }
-        assert_eq!(std::fs::read_dir(folder).expect("is there").count(), 2, "each file is read here");
+        assert_eq!(std::fs::read_dir(folder).expect("is there").count(), 4, "the other two are the policy of U89");
     }
 }

@@ -12,7 +12,7 @@ pub(crate) fn run(root: &Path) -> TaskResult {
     layering::check(root)?;
     statements::check(root)?;
     generated::bring_up_to_date(&root.join("deploy/crds"), "crds", &crds::files, true)?;
-    generated::bring_up_to_date(&root.join("deploy/rbac"), "rbac", &rbac::files, true)?;
+    rbac::run(root, true)?;
     cargo(&["fmt", "--all", "--check"])?;
     cargo(&["clippy", "--workspace", "--all-targets", "--all-features", "--", "--deny", "warnings"])?;
     // The SDK as a third party builds it: without the features that all other steps enable.
