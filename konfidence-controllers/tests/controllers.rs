@@ -50,7 +50,7 @@ async fn c1_a_promotion_costs_five_writes_and_no_read() {
     cluster.assemble("menu:1").await;
     rest().await;
     let calls = cluster.calls();
-    let (events, rest): (Vec<_>, Vec<_>) = calls.iter().partition(|call| call.group == "events.k8s.io");
+    let (events, rest): (Vec<_>, Vec<_>) = calls.iter().partition(|call| call.resource == "events");
     let rest: Vec<_> = rest.into_iter().map(Call::summary).collect();
     assert_eq!(
         rest,
@@ -66,7 +66,7 @@ async fn c1_a_promotion_costs_five_writes_and_no_read() {
     assert_eq!(cluster.states().await, ["Succeeded"]);
     // No event request on the path before the Stage is written.
     let stage = calls.iter().position(|call| call.resource == "stages").unwrap();
-    let event = calls.iter().position(|call| call.group == "events.k8s.io").unwrap();
+    let event = calls.iter().position(|call| call.resource == "events").unwrap();
     assert!(stage < event && !events.is_empty(), "{calls:?}");
     running.stop().await;
 }
@@ -293,7 +293,7 @@ async fn a_stop_drains_and_posts_the_last_events() {
     running.stop().await;
     assert_eq!(vector(&cluster, "dev").await, "menu:1");
     assert_eq!(cluster.states().await, ["Succeeded"]);
-    let events = cluster.calls().iter().filter(|call| call.group == "events.k8s.io").count();
+    let events = cluster.calls().iter().filter(|call| call.resource == "events").count();
     assert_eq!(events, 1, "its success");
     // No task is left running.
     cluster.assemble("menu:2").await;
@@ -425,7 +425,7 @@ async fn r60_landscapes_use_exactly_their_permissions() {
     running.stop().await;
     let mut asked = requests(&cluster.calls());
     // This domain emits no events.
-    asked.insert("create events.k8s.io/events".to_owned());
+    asked.insert("create /events".to_owned());
     assert_eq!(asked, table(&[permissions(&Landscapes::default()), process::permissions()]));
 }
 

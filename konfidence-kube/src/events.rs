@@ -10,9 +10,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::ObjectReference;
-use k8s_openapi::api::events::v1::Event as Posted;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
+use k8s_openapi::api::core::v1::{Event as Posted, ObjectReference};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta, Time};
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::event::{Event, EventSink};
 use konfidence_sdk::text::OneLine;
@@ -271,21 +270,23 @@ fn posted(event: &Event, at: Timestamp, controller: &str, instance: &str) -> Pos
             ..ObjectMeta::default()
         },
         event_time: Some(MicroTime(at)),
-        reporting_controller: Some(controller.to_owned()),
+        // `kubectl describe` sorts by this field, which only the core API lets a client set.
+        last_timestamp: Some(Time(at)),
+        reporting_component: Some(controller.to_owned()),
         reporting_instance: Some(cut(instance, 128).to_owned()),
         action: Some(event.action.to_owned()),
         reason: Some(event.reason.to_owned()),
         type_: Some(event.severity.as_str().to_owned()),
         // Notes quote users and other programs, and `kubectl describe` prints them.
-        note: Some(cut(&OneLine(&event.note).to_string(), NOTE).to_owned()),
-        regarding: Some(ObjectReference {
+        message: Some(cut(&OneLine(&event.note).to_string(), NOTE).to_owned()),
+        involved_object: ObjectReference {
             api_version: Some(regarding.api_version.clone()),
             kind: Some(regarding.kind.clone()),
             namespace: Some(regarding.namespace.clone()).filter(|namespace| !namespace.is_empty()),
             name: Some(regarding.name.clone()),
             uid: Some(regarding.uid.clone()).filter(|uid| !uid.is_empty()),
             ..ObjectReference::default()
-        }),
+        },
         ..Posted::default()
     }
 }
@@ -358,7 +359,7 @@ mod tests {
 
     fn shape(event: &Event, at: Timestamp) -> (String, String) {
         let posted = posted(event, at, "konfidence.cloud/promotion-controller", "pod-1");
-        (posted.metadata.name.unwrap(), posted.note.unwrap())
+        (posted.metadata.name.unwrap(), posted.message.unwrap())
     }
 
     #[test]
@@ -391,6 +392,6 @@ mod tests {
         about_namespace.regarding.namespace.clear();
         let posted = posted(&about_namespace, Timestamp::UNIX_EPOCH, "c", "i");
         assert_eq!(posted.metadata.namespace.as_deref(), Some("default"));
-        assert_eq!(posted.regarding.unwrap().namespace, None);
+        assert_eq!(posted.involved_object.namespace, None);
     }
 }

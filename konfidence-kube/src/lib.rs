@@ -4,7 +4,7 @@
 //!   process    a Process: one Controller per domain, on one client      election   leases
 //!      |                                                                health     liveness and readiness
 //!   (runtime)  followers, queue, workers, CRD gate                      telemetry  the port for metrics
-//!      |                                                                events     events.k8s.io
+//!      |                                                                events     core/v1
 //!   store      KubeStore: one cache and watch per kind and scope        access, client   kubeconfig to client
 //! ```
 //!

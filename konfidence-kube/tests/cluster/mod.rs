@@ -134,7 +134,7 @@ impl Cluster {
     /// Takes the recorded requests and describes the writes, except events: `patch stages dev`.
     pub fn writes(&self) -> Vec<String> {
         let calls = self.calls();
-        let writes = calls.iter().filter(|call| call.writes() && call.group != "events.k8s.io");
+        let writes = calls.iter().filter(|call| call.writes() && call.resource != "events");
         writes.map(Call::summary).collect()
     }
 

@@ -154,7 +154,7 @@ fn approver_role(user: &str) -> (ClusterRole, ClusterRoleBinding) {
     role.metadata.name = Some("e2e-approver".to_owned());
     let mut rules: Vec<_> =
         APPROVER.iter().map(|(resource, verbs)| rule("konfidence.cloud", resource, verbs)).collect();
-    rules.push(rule("events.k8s.io", "events", &["create"]));
+    rules.push(rule("", "events", &["create"]));
     // A Landscape's recorded namespace counts only if the namespace's labels agree.
     rules.push(rule("", "namespaces", &["get"]));
     role.rules = Some(rules);

@@ -25,7 +25,7 @@ const FIVE: [&str; 5] = [
 /// Asserts that exactly the five writes happen, and no read.
 async fn costs_five_writes(fixture: &Fixture) {
     let asked = || {
-        let calls = fixture.calls().into_iter().filter(|call| call.group != "events.k8s.io");
+        let calls = fixture.calls().into_iter().filter(|call| call.resource != "events");
         calls.map(|call| call.summary()).collect::<Vec<_>>()
     };
     until("the config's status is written", async || asked().last().map(String::as_str) == FIVE.last().copied()).await;
@@ -43,7 +43,7 @@ async fn c1_an_automatic_promotion_costs_five_writes_and_no_read(fixture: &Fixtu
     let calls = fixture.calls();
     // No event request on the path before the Stage is written.
     let stage = calls.iter().position(|call| call.resource == "stages").unwrap();
-    let event = calls.iter().position(|call| call.group == "events.k8s.io").unwrap();
+    let event = calls.iter().position(|call| call.resource == "events").unwrap();
     assert!(stage < event, "{calls:?}");
 }
 

@@ -214,7 +214,7 @@ impl Fixture {
     /// Describes the controllers' writes in this fixture, except events: `patch stages dev`.
     pub(crate) fn writes(&self) -> Vec<String> {
         let calls = self.calls().into_iter();
-        calls.filter(|call| call.writes() && call.group != "events.k8s.io").map(|call| call.summary()).collect()
+        calls.filter(|call| call.writes() && call.resource != "events").map(|call| call.summary()).collect()
     }
 
     /// Returns the controllers' requests in this fixture's namespaces.
