@@ -202,6 +202,9 @@ pub struct Plan<D: Domain> {
     pub retry: bool,
     /// Whether no object is left for the key, so that its memory can be dropped.
     pub gone: bool,
+    /// Set if the steps follow changes that arrive in a stream. A pass completes one such plan; the next is left to a pass
+    /// this much later, which then covers more changes. See also [`KindUse::paced`](super::KindUse::paced).
+    pub pace: Option<std::time::Duration>,
 }
 
 impl<D: Domain> Plan<D> {
@@ -223,19 +226,19 @@ impl<D: Domain> Plan<D> {
 
 impl<D: Domain> Default for Plan<D> {
     fn default() -> Self {
-        Self { steps: Vec::new(), wake_up: None, retry: false, gone: false }
+        Self { steps: Vec::new(), wake_up: None, retry: false, gone: false, pace: None }
     }
 }
 
 impl<D: Domain> Clone for Plan<D> {
     fn clone(&self) -> Self {
-        Self { steps: self.steps.clone(), wake_up: self.wake_up, retry: self.retry, gone: self.gone }
+        Self { steps: self.steps.clone(), ..*self }
     }
 }
 
 impl<D: Domain> PartialEq for Plan<D> {
     fn eq(&self, other: &Self) -> bool {
-        let rest = |plan: &Self| (plan.wake_up, plan.retry, plan.gone);
+        let rest = |plan: &Self| (plan.wake_up, plan.retry, plan.gone, plan.pace);
         self.steps == other.steps && rest(self) == rest(other)
     }
 }
@@ -247,6 +250,7 @@ impl<D: Domain> Debug for Plan<D> {
             .field("wake_up", &self.wake_up)
             .field("retry", &self.retry)
             .field("gone", &self.gone)
+            .field("pace", &self.pace)
             .finish()
     }
 }

@@ -105,7 +105,8 @@ impl<D: Domain> Observer<D> for NoObserver {
     fn step(&self, _: &D::Key, _: &Report<D>) {}
 }
 
-/// Reconciles `key` until nothing is left to do. If `budget` is used up first, the returned wake-up is due at once.
+/// Reconciles `key` until nothing is left to do. If `budget` is used up first, the returned wake-up is due at once;
+/// after a [paced](Plan::pace) plan, when the next may follow.
 ///
 /// Callers must obey one rule: never two calls for the same key at once in one process. Across processes no such rule is
 /// needed; every write is conditional.
@@ -156,6 +157,8 @@ struct Used {
     fruitless: usize,
     unchanged: usize,
     looked_again: bool,
+    /// After a paced plan: the earliest time of the next.
+    paced_until: Option<Timestamp>,
 }
 
 impl<D: Domain> Pass<'_, D> {
@@ -185,6 +188,9 @@ impl<D: Domain> Pass<'_, D> {
                 let lagging = differs.then(|| in_case(self.budget.lagging));
                 return Ok(Outcome { wake_up: rest.wake_up.into_iter().chain(lagging).min(), ..rest });
             }
+            if let Some(until) = used.paced_until.filter(|until| plan.pace.is_some() && now < *until) {
+                return Ok(Outcome { wake_up: Some(until), ..rest });
+            }
             let (observer, key, events, held) = (self.observer, self.key, self.ports.events, &mut self.held);
             let applied = apply(&self.ports, &plan.steps, now, memory, has_time, |memory, report| {
                 if report.result.is_ok() {
@@ -213,7 +219,9 @@ impl<D: Domain> Pass<'_, D> {
                         return Ok(Outcome { retry: true, ..rest });
                     }
                 }
-                End::Whole => {}
+                End::Whole => {
+                    used.paced_until = plan.pace.and_then(|pace| now.checked_add(pace).ok()).or(used.paced_until)
+                }
                 End::OutOfTime => break,
                 End::Failed(failure) => return Err(failure),
                 End::DecideAgain { conflict: true } => {
