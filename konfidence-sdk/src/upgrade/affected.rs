@@ -18,6 +18,9 @@ use crate::store::{Index, Key, Query, StoreError};
 
 type Keys = Result<kernel::Keys<Upgrades>, StoreError>;
 
+/// Minimum time between two writes of the counts of a run (U86).
+pub(super) const PACE: Duration = Duration::from_secs(1);
+
 pub(super) const PLANS_BY_PROMISE: Index<UpgradePlan> = Index::new("promise", promise);
 pub(super) const BINDINGS_BY_PROMISE: Index<ResourceBinding> = Index::new("promise", promise);
 pub(super) const REVISIONS_BY_PROMISE: Index<PromiseRevision> = Index::new("promise", promise);
@@ -44,14 +47,15 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Upgrades>) {
         keys(run.text("/spec/upgradePlanRef/name").map(Key::cluster))
     });
     let runs = runs.indexed([RUNS_BY_PLAN, RUNS_BY_PROMISE]).reading_metadata(METADATA);
-    kinds.kind(runs.verbs([Get, Create, Patch, Delete]).writing_status());
+    // Paced too, because each write of the counts is itself a change of the run.
+    kinds.kind(runs.paced(PACE).verbs([Get, Create, Patch, Delete]).writing_status());
 
     let bindings = KindUse::<ResourceBinding, Upgrades>::watched(|read, binding| {
         let promise = Binding::new(binding.object.clone()).promise().to_owned();
         Box::pin(by_promise(read, promise, |run| run.state() == Some(RunState::InProgress)))
     });
     let bindings = bindings.optional().indexed([BINDINGS_BY_PROMISE]).reading_metadata(METADATA);
-    kinds.kind(bindings.trimmed(trim).paced(Duration::from_secs(1)).verbs([Get, Patch]));
+    kinds.kind(bindings.trimmed(trim).paced(PACE).verbs([Get, Patch]));
 
     let revisions = KindUse::<PromiseRevision, Upgrades>::watched(|read, revision| {
         Box::pin(by_promise(read, revision.text("/spec/promiseRef/name").unwrap_or_default(), |run| !run.is_terminal()))

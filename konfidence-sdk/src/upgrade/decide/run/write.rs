@@ -4,10 +4,12 @@ use std::fmt::Display;
 
 use konfidence_types::Time;
 use konfidence_types::upgrade::UpgradeCondition::{RunSucceeded, Stalled, Waiting};
-use konfidence_types::upgrade::{RunReason, RunState, UpgradeReason, WaitReason};
+use konfidence_types::upgrade::{GroupStatus, RunReason, RunState, UpgradeReason, WaitReason};
 
 use super::RunDraft;
+use super::starts::MAX_LISTED;
 use crate::kernel::Write;
+use crate::upgrade::affected::PACE;
 use crate::upgrade::decide::Checked;
 use crate::upgrade::run::{RunExt, Stored, superseded_message};
 use crate::upgrade::{BindingScope, UpgradeAction, UpgradeCheck, steps};
@@ -61,6 +63,12 @@ impl RunDraft<'_, '_> {
         }
         if let Some(promise) = self.evaluated.clone().filter(|_| !self.has_current_bindings()) {
             self.deciding.confirm(UpgradeCheck::Bindings(BindingScope::Promise(promise)))?;
+        }
+        // Results are counted in bulk (U86), unless a full list shows that more may start (U99).
+        let counts = |group: &GroupStatus| (group.accounted(), group.awaiting_health);
+        let mut groups = stored.rollout_groups.iter().zip(&self.status.rollout_groups);
+        if !self.has_ended() && groups.any(|(old, new)| counts(old) != counts(new) && new.starting.len() < MAX_LISTED) {
+            self.deciding.plan.pace = Some(PACE);
         }
         let action = if self.evaluated.is_some() { UpgradeAction::Record } else { UpgradeAction::Report };
         let write = Write::edit_status(self.run, |run| run.status = Some(self.status));
