@@ -221,7 +221,13 @@ impl UpgradeView {
             UpgradeCheck::ConfigMaps(run) => {
                 let names: BTreeSet<_> = (1..=shards::MAX_SHARDS).map(|number| shards::name(run, number)).collect();
                 let (namespace, mut found) = (&self.settings.namespace, Vec::new());
-                for listed in read.list(&Query::<PartialObjectMeta<ConfigMap>>::within(namespace)).await?.items {
+                let has_none = self.run(run).is_some_and(|run| run.stored().snapshot_hash.is_none());
+                let listed = match read.list(&Query::<PartialObjectMeta<ConfigMap>>::within(namespace)).await {
+                    // The role is missing. The refused create reports that, and the run can still be deleted (U85).
+                    Err(StoreError::Forbidden { .. }) if has_none => Listed::default(),
+                    listed => listed?,
+                };
+                for listed in listed.items {
                     if names.contains(listed.name()) {
                         found
                             .extend(read.get(&Key::<ConfigMap>::new(namespace, listed.name())).await?.found().cloned());
