@@ -3,6 +3,7 @@
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::IsTerminal;
 use std::net::SocketAddr;
+use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::{ArgAction, Args, ValueEnum};
@@ -11,6 +12,8 @@ use konfidence_kube::election::Election;
 use konfidence_kube::process::{Process, Tuning};
 use konfidence_sdk::landscape::{Landscapes, Settings};
 use konfidence_sdk::promotion::Promotions;
+use konfidence_sdk::text::OneLine;
+use konfidence_sdk::upgrade::{UpgradeSettings, Upgrades};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -29,6 +32,8 @@ pub enum DomainName {
     Promotion,
     /// Creates and owns the namespaces of Landscapes.
     Landscape,
+    /// Upgrades the resources of Kratix Promises.
+    Upgrade,
 }
 
 /// Options that every controller binary has. The cluster is found as kubectl finds it: `$KUBECONFIG`, or the service
@@ -54,12 +59,23 @@ pub struct Arguments {
     /// Maximum number of concurrent reconciles per domain; one namespace gets at most a quarter.
     #[arg(long, env = "KONFIDENCE_CONCURRENCY", default_value_t = Tuning::default().concurrency)]
     pub concurrency: usize,
+
+    /// Namespace in which upgrade runs keep their snapshots. Changing it fails unfinished runs that have one.
+    #[arg(long, env = "KONFIDENCE_SNAPSHOT_NAMESPACE", default_value_t = UpgradeSettings::default().namespace, value_parser = namespace_name)]
+    pub snapshot_namespace: String,
+}
+
+/// Accepts a DNS label. An empty namespace would mean all of them.
+fn namespace_name(name: &str) -> Result<String, &'static str> {
+    let is_label = (1..=63).contains(&name.len())
+        && name.trim_matches('-') == name
+        && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+    is_label.then(|| name.to_owned()).ok_or("a namespace has 1 to 63 lower-case letters, digits and inner hyphens")
 }
 
 /// A failure to start.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum StartError {
+enum StartError {
     /// No cluster is configured, or its configuration is invalid.
     #[error("{0}; set KUBECONFIG, or run in a pod with a service account")]
     NoCluster(#[from] AccessError),
@@ -77,11 +93,15 @@ pub enum StartError {
 }
 
 impl Arguments {
-    /// Runs `domains` until SIGTERM or SIGINT.
-    ///
-    /// # Errors
-    /// [`StartError`], before anything was started.
-    pub async fn run(self, domains: Vec<DomainName>) -> Result<(), StartError> {
+    /// Installs the logger and runs `domains` until SIGTERM or SIGINT. Prints why if they cannot start.
+    pub async fn run(self, domains: Vec<DomainName>) -> ExitCode {
+        log();
+        let Err(error) = self.try_run(domains).await else { return ExitCode::SUCCESS };
+        eprintln!("error: {}", OneLine(error));
+        ExitCode::FAILURE
+    }
+
+    async fn try_run(self, domains: Vec<DomainName>) -> Result<(), StartError> {
         let access = Access::find(&Choice::default())?;
         let listener = TcpListener::bind(self.listen).await;
         let listener = listener.map_err(|source| StartError::Listen { address: self.listen, source })?;
@@ -103,6 +123,10 @@ impl Arguments {
         if domains.contains(&DomainName::Landscape) {
             process = process.with(Landscapes { settings: Settings { own_namespace: Some(namespace.clone()) } });
         }
+        if domains.contains(&DomainName::Upgrade) {
+            let settings = UpgradeSettings { namespace: self.snapshot_namespace, ..UpgradeSettings::default() };
+            process = process.with(metrics.instrument_upgrades(Upgrades { settings }));
+        }
         if self.leader_elect {
             process = process.with_election(Election::new(namespace, identity(&self.name)));
         }
@@ -120,7 +144,7 @@ impl Arguments {
 }
 
 /// Installs the logger: text on a terminal, JSON otherwise.
-pub fn log() {
+fn log() {
     let filter = EnvFilter::builder().with_default_directive(tracing::Level::INFO.into()).from_env_lossy();
     let subscriber = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
     if std::io::stderr().is_terminal() {

@@ -1,8 +1,9 @@
 //! Metrics (P49), as `OpenMetrics`: every label from a list that is known when the program is built.
 //!
-//! Names of configs, promotions or namespaces are never labels: their number has no bound.
+//! Names of objects or namespaces are never labels: their number has no bound.
 
 mod promotion;
+mod upgrade;
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use std::time::Duration;
 use konfidence_kube::process::Controller;
 use konfidence_kube::telemetry::{PassResult, Telemetry};
 use konfidence_sdk::promotion::Promotions;
+use konfidence_sdk::upgrade::Upgrades;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::{Family, MetricConstructor};
@@ -18,6 +20,10 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
 use promotion::PromotionMetrics;
+use upgrade::UpgradeMetrics;
+
+/// Bucket bounds in seconds, up to a week of waiting for approval.
+const WAIT: [f64; 12] = [1.0, 2.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0, 14_400.0, 43_200.0, 86_400.0, 604_800.0];
 
 /// Bucket bounds in seconds, from an in-process reconcile to one that waits for an unreachable server.
 const RECONCILE: [f64; 10] = [0.001, 0.005, 0.02, 0.1, 0.5, 1.0, 5.0, 15.0, 30.0, 60.0];
@@ -56,6 +62,7 @@ pub struct Metrics {
     durations: Family<DomainLabel, Histogram, Buckets>,
     writes: Family<WriteLabels, Counter>,
     promotion: PromotionMetrics,
+    upgrade: UpgradeMetrics,
 }
 
 impl Default for Metrics {
@@ -68,7 +75,8 @@ impl Default for Metrics {
         let writes = Family::default();
         registry.register("write_requests", "Write requests to the API server, events apart", writes.clone());
         let promotion = PromotionMetrics::register(&mut registry);
-        Self { registry: Arc::new(registry), reconciles, durations, writes, promotion }
+        let upgrade = UpgradeMetrics::register(&mut registry);
+        Self { registry: Arc::new(registry), reconciles, durations, writes, promotion, upgrade }
     }
 }
 
@@ -89,6 +97,13 @@ impl Metrics {
     pub fn instrument(&self, promotions: Promotions) -> Controller<Promotions> {
         let metrics = Arc::new(self.promotion.clone());
         Controller::new(promotions).observed_by(metrics.clone()).on_change(move |change| metrics.count_states(change))
+    }
+
+    /// Returns a controller of `upgrades` that records the domain's own metrics here.
+    pub fn instrument_upgrades(&self, upgrades: Upgrades) -> Controller<Upgrades> {
+        let metrics = Arc::new(self.upgrade.clone());
+        metrics.start();
+        Controller::new(upgrades).observed_by(metrics.clone()).on_change(move |change| metrics.count_runs(change))
     }
 
     /// Encodes all metrics in the `OpenMetrics` text format.

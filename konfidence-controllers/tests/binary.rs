@@ -146,3 +146,10 @@ async fn a_wrong_command_line_is_shown_escaped() {
         assert_eq!(stderr.lines().next(), Some(first), "{stderr}");
     }
 }
+
+#[tokio::test]
+async fn an_empty_snapshot_namespace_is_refused() {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_upgrade-controller"));
+    let ended = command.arg("--snapshot-namespace=").env("KUBECONFIG", "/dev/null").output().await.unwrap();
+    assert!(String::from_utf8_lossy(&ended.stderr).contains("a namespace has 1 to 63"), "{ended:?}");
+}

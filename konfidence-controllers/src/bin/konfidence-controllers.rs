@@ -3,9 +3,8 @@
 use std::process::ExitCode;
 
 use clap::{Parser, ValueEnum};
-use konfidence_controllers::arguments::{Arguments, DomainName, log};
+use konfidence_controllers::arguments::{Arguments, DomainName};
 use konfidence_controllers::usage;
-use konfidence_sdk::text::OneLine;
 
 /// Runs any set of Konfidence's controllers in one process.
 #[derive(Parser)]
@@ -22,12 +21,5 @@ struct Cli {
 #[tokio::main]
 async fn main() -> ExitCode {
     let cli = usage::parse::<Cli>();
-    log();
-    match cli.arguments.run(cli.domains).await {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("error: {}", OneLine(error));
-            ExitCode::FAILURE
-        }
-    }
+    cli.arguments.run(cli.domains).await
 }

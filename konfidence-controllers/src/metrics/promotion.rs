@@ -24,8 +24,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
-/// Bucket bounds in seconds, up to a week of waiting for approval.
-const WAIT: [f64; 12] = [1.0, 2.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0, 14_400.0, 43_200.0, 86_400.0, 604_800.0];
+use super::WAIT;
 
 /// Upper bounds of queue lengths.
 const LENGTH: [u64; 8] = [0, 1, 2, 3, 5, 10, 50, 100];
