@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   tests/promotion/    the statements of promotion.md that the API shows, one test each and server
+//!   tests/upgrade/      runs against the simulated Kratix; roles, definitions and admission
 //!   tests/conformance   the laws of a store
 //!            |
 //!   Server   in process | over TCP | real kube-apiserver, RBAC on        Wire         records requests, injects faults
