@@ -6,6 +6,10 @@ use clap::{Parser, ValueEnum};
 use konfidence_controllers::arguments::{Arguments, DomainName};
 use konfidence_controllers::usage;
 
+/// The image links musl, whose allocator has one lock for all threads.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Runs any set of Konfidence's controllers in one process.
 #[derive(Parser)]
 #[command(version)]
