@@ -220,7 +220,7 @@ impl<D: Domain> Pass<'_, D> {
                     }
                 }
                 End::Whole => {
-                    used.paced_until = plan.pace.and_then(|pace| now.checked_add(pace).ok()).or(used.paced_until)
+                    used.paced_until = plan.pace.and_then(|pace| now.checked_add(pace).ok()).or(used.paced_until);
                 }
                 End::OutOfTime => break,
                 End::Failed(failure) => return Err(failure),
