@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use futures::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
 
-use super::{Checker, Cluster, Scenario, SimStore, Violation, World};
+use super::{Checker, Cluster, InjectedFault, Scenario, SimStore, Violation, World};
 use crate::kernel::{Domain, StoreOver};
 use crate::store::engine::Document;
 
@@ -33,6 +33,8 @@ pub trait Plug: Clone + Send + Sync + 'static {
     /// The weights with which the watches of kinds are chosen. Steps number the kinds in this order; the other kinds of
     /// the domain's table follow, with weight 1.
     const KIND_WEIGHTS: &'static [(&'static str, u32)] = &[];
+    /// Further failures of patches, for a domain that treats them differently from an outage.
+    const PATCH_FAULTS: &'static [InjectedFault] = &[];
 
     /// Returns the domain as a process has it after its start.
     fn process(&self) -> Self::Domain;

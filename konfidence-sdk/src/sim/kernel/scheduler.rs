@@ -53,7 +53,7 @@ pub(in crate::sim) fn propose<P: Plug>(
             Some(verb) if !verb.is_live() && !random.one_in(8) => SimStep::Read { controller, key },
             Some(verb) => {
                 let fails = verb.is_live() && random.one_in(faults.failed_one_in);
-                SimStep::Turn { controller, key, fault: fails.then(|| fault(verb, random)).flatten() }
+                SimStep::Turn { controller, key, fault: fails.then(|| fault::<P>(verb, random)).flatten() }
             }
         },
         Choice::Begin => SimStep::Begin { controller, key },
@@ -78,7 +78,7 @@ pub(in crate::sim) fn propose<P: Plug>(
         Choice::Act if random.one_in(2) => {
             let (user, fails) = (key % world.operations.len(), random.one_in(faults.failed_one_in));
             let request = world.operations[user].as_ref().and_then(Task::pending).filter(|_| fails);
-            SimStep::UserTurn { user, fault: request.and_then(|request| fault(request.verb, random)) }
+            SimStep::UserTurn { user, fault: request.and_then(|request| fault::<P>(request.verb, random)) }
         }
         Choice::Act => match random.weighted(world.scenario.actions.iter().copied()) {
             Some(action) => SimStep::Act { action, key, pick: random.below(1000) },
@@ -91,7 +91,7 @@ pub(in crate::sim) fn propose<P: Plug>(
 }
 
 /// Draws a failure that a server, a network or a client library can cause.
-fn fault(verb: Verb, random: &mut Random) -> Option<InjectedFault> {
+fn fault<P: Plug>(verb: Verb, random: &mut Random) -> Option<InjectedFault> {
     let lost = |fault| InjectedFault { fault, applied: false };
     let done = |fault| InjectedFault { fault, applied: true };
     let mut of = vec![lost(Fault::Unavailable), lost(Fault::Forbidden)];
@@ -102,6 +102,7 @@ fn fault(verb: Verb, random: &mut Random) -> Option<InjectedFault> {
         Verb::Create => of.extend([lost(Fault::AlreadyExists), done(Fault::AlreadyExists), lost(Fault::Invalid)]),
         Verb::Patch | Verb::PatchStatus => {
             of.extend([lost(Fault::Conflict), done(Fault::Conflict), lost(Fault::Invalid)]);
+            of.extend(P::PATCH_FAULTS);
         }
         Verb::Delete => of.extend([lost(Fault::Conflict), done(Fault::NotFound)]),
         _ => {}

@@ -1,5 +1,6 @@
 //! A world: one store, several controllers, actors, and a checker of every write.
 
+use std::cell::OnceCell;
 use std::fmt::{self, Display};
 use std::hash::Hash;
 use std::sync::Arc;
@@ -36,6 +37,8 @@ pub struct World<P: Plug> {
     pub(in crate::sim) checker: P::Checker,
     /// The revision up to which the checker has seen the history.
     checked: u64,
+    /// The answer of [`Plug::next_tick`], until the store, the time or the plug changes.
+    next_tick: OnceCell<Option<Timestamp>>,
     pub(super) trace: Trace,
     pub(super) statistics: Statistics<P::Action>,
     /// Maximum number of steps.
@@ -71,6 +74,7 @@ impl<P: Plug> World<P> {
             events: RecordedEvents::default(),
             checker: P::checker(&scenario, &cluster),
             checked: 0,
+            next_tick: OnceCell::new(),
             trace: Trace::default(),
             statistics: Statistics::default(),
             limit: u64::MAX,
@@ -165,7 +169,7 @@ impl<P: Plug> World<P> {
             return violates("K-i", format!("{kind} is read from the cache: add it to `Domain::kinds`"));
         }
         let writes = self.cluster.revision() - before;
-        if writes > 0 {
+        if writes > 0 || matches!(step, SimStep::Act { .. } | SimStep::Tick { .. }) {
             self.statistics.writes += writes;
             self.check(author, pass.as_ref())?;
         }
@@ -186,6 +190,7 @@ impl<P: Plug> World<P> {
     /// Shows the checker the new writes, of watched kinds and others.
     pub(super) fn check(&mut self, author: Author, pass: Option<&Pass>) -> Result<(), Violation> {
         let _spending = self.cluster.meter.spend(Part::Checker);
+        self.next_tick.take();
         for event in self.store().engine().events_after(self.checked) {
             self.checked = event.revision;
             let kind = event.object.json()["kind"].as_str().unwrap_or_default();
@@ -311,6 +316,7 @@ impl<P: Plug> World<P> {
         time.is_positive().then(|| {
             self.trace.line(|| format!("{time:#} pass"));
             self.cluster.clock().advance(time);
+            self.next_tick.take();
             self.statistics.note(Disturbance::ClockMove);
             self.controllers.iter_mut().for_each(Controller::queue_due);
             self.hashes.fill(None);
@@ -320,12 +326,16 @@ impl<P: Plug> World<P> {
     /// Returns the time until the first wake-up of a controller or a foreign controller.
     pub(in crate::sim) fn next_wake_up(&self, with_paused: bool) -> Option<SignedDuration> {
         let controllers = self.controllers.iter().filter(|controller| with_paused || !controller.is_paused);
-        let tick = self.plug.next_tick(&self.cluster).map(|at| at.duration_since(self.now()));
+        let tick = self.next_tick().map(|at| at.duration_since(self.now()));
         controllers.filter_map(Controller::next_wake_up).chain(tick).min()
     }
 
+    fn next_tick(&self) -> Option<Timestamp> {
+        *self.next_tick.get_or_init(|| self.plug.next_tick(&self.cluster))
+    }
+
     pub(super) fn is_tick_due(&self) -> bool {
-        self.plug.next_tick(&self.cluster).is_some_and(|at| at <= self.now())
+        self.next_tick().is_some_and(|at| at <= self.now())
     }
 
     /// Returns the next request of a reconcile, unless it is paused or waits at the barrier.
