@@ -50,6 +50,8 @@ pub struct UpgradeMemory {
 pub(super) struct RunMemory {
     /// The groups' status that is known to rest on bindings no newer than `newest_read` (U84).
     pub(super) groups: Vec<GroupStatus>,
+    /// The messages of the conditions that this process wrote last.
+    pub(super) reported: BTreeSet<String>,
     pub(super) entries: BTreeMap<ResourceRef, Attempts>,
     /// By namespace, since a webhook that hangs for one binding hangs for its neighbours too.
     pub(super) failed_fences: BTreeMap<String, FailedFence>,
@@ -143,9 +145,13 @@ impl UpgradeMemory {
             }
             Action::CreateRun(_) => Subject::Triggers,
             Action::RecordPlan => Subject::PlanStatus,
-            Action::Record(run) => {
+            Action::Record(run) | Action::Report(run) => {
                 if let Some(run) = report.result.as_ref().ok().and_then(crate::kernel::Written::object::<UpgradeRun>) {
-                    self.runs.entry(run.id().into()).or_default().groups.clone_from(&run.stored().rollout_groups);
+                    let memory = self.runs.entry(run.id().into()).or_default();
+                    memory.reported = run.stored().conditions.iter().map(|it| it.message.clone()).collect();
+                    if matches!(report.step.action, Action::Record(_)) {
+                        memory.groups.clone_from(&run.stored().rollout_groups);
+                    }
                 }
                 Subject::Run(run.clone())
             }
@@ -155,7 +161,6 @@ impl UpgradeMemory {
             | Action::TakeTurn(run)
             | Action::CreateSnapshot(run)
             | Action::DeleteSnapshot(run)
-            | Action::Report(run)
             | Action::DeleteRun(run)
             | Action::Release(run) => Subject::Run(run.clone()),
         };

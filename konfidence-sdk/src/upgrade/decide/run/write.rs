@@ -51,12 +51,19 @@ impl RunDraft<'_, '_> {
 
     pub(super) fn write(mut self) -> Checked<()> {
         let unlists = self.fence() || self.run.superseded_by().is_some();
+        let is_from_memory = self.reports_own_failure();
         self.report_waiting();
         self.status.conditions = std::mem::take(&mut self.notes.conditions);
         // Entries that were seen started leave the list with the next write, and are no reason for one (U99).
         let mut stored = self.run.stored().clone();
         for (stored, group) in stored.rollout_groups.iter_mut().zip(&self.status.rollout_groups).filter(|_| !unlists) {
             stored.starting.clone_from(&group.starting);
+        }
+        // Two controllers remember different failures, and would overwrite each other's report without end (U87).
+        if is_from_memory
+            && self.memory.reported == self.status.conditions.iter().map(|it| it.message.clone()).collect()
+        {
+            stored.conditions.clone_from(&self.status.conditions);
         }
         if stored == self.status && self.permitted.is_empty() {
             return Ok(());
@@ -82,6 +89,12 @@ impl RunDraft<'_, '_> {
     fn has_current_bindings(&self) -> bool {
         self.memory.groups == self.run.stored().rollout_groups
             && self.view.cached_version >= self.deciding.facts.memory.newest_read
+    }
+
+    /// Returns whether the conditions describe a failed write, which only this process knows of.
+    fn reports_own_failure(&self) -> bool {
+        self.notes.has_reason(Stalled, WaitReason::StartRefused)
+            || [WaitReason::WriteRefused, WaitReason::FenceFailed].iter().any(|reason| self.waits.contains_key(reason))
     }
 
     fn report_waiting(&mut self) {
