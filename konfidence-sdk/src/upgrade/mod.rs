@@ -151,6 +151,8 @@ impl Upgrades {
 
 impl Domain for Upgrades {
     const NAME: &'static str = "upgrade";
+    // After a pause within the load, an earlier time would backdate soaks and reset newer stamps as future ones (U108).
+    const TIME_BEFORE_READS: bool = false;
     const REPORTER: Option<&'static str> = Some("UpgradeRunController");
     // Each failed start changes what is tried next, so one tenant's failures are no reason to back off (U101).
     const BUDGET: Budget = Budget { fruitless: Budget::DEFAULT.decisions, ..Budget::DEFAULT };

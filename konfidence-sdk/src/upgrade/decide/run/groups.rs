@@ -95,6 +95,11 @@ impl<'a> RunDraft<'a, '_> {
         self.record_failures(group, to, &tally.failed);
 
         let excess = excess_failures(group, &tally.failed);
+        // A timeout is the absence of a result, which a cache that has stalled shows too (U31).
+        let timed_out = tally.failed.iter().any(|(_, failed)| failed.reason == RunReason::HealthTimeoutExceeded);
+        if timed_out && (excess.is_some() || is_settled && before.accounted() < before.total) {
+            self.deciding.confirm(UpgradeCheck::Bindings(BindingScope::Promise(snapshot.plan.promise.clone())))?;
+        }
         let stops = excess.is_some() && group.rules.stops_on_failure;
         let ends = |(reason, _): &(RunReason, String)| {
             *reason != RunReason::ResourceUpgradeFailed || is_settled || (stops && tally.in_flight.is_empty())
