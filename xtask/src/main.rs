@@ -8,7 +8,7 @@
 //! | `cargo xtask api [--check]` | writes `docs/api/` from rustdoc; with `--check` fails if the public API has changed |
 //! | `cargo xtask mutants` | mutates the decisions and lists the mutants that no test notices |
 //! | `cargo xtask check` | checks that dependencies follow the layers |
-//! | `cargo xtask sim --steps N --seed S [--world W]` | runs random worlds and checks every statement after every step |
+//! | `cargo xtask sim --steps N --seed S [--domain D] [--world W]` | runs random worlds and checks every statement after every step |
 //! | `cargo xtask statements` | checks that every statement of the specification is named by a test |
 //! | `cargo xtask apiserver build\|up\|down` | builds, starts or stops a real kube-apiserver with etcd |
 //! | `cargo xtask explore [--steps N] [--scenario NAME]` | explores every interleaving of small worlds |

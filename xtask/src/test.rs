@@ -25,6 +25,7 @@ pub(crate) fn run(root: &Path) -> TaskResult {
     cargo(&["build", "--profile", "search", "--package", "worlds", "--package", "exhaustive"])?;
     let built = program::target_directory()?.join("search");
     succeed(Command::new(built.join("worlds")).args(["--steps", "1000000"]))?;
+    succeed(Command::new(built.join("worlds")).args(["--domain", "upgrade", "--steps", "500000"]))?;
     succeed(&mut Command::new(built.join("exhaustive")))?;
     println!("\nall steps passed");
     Ok(())

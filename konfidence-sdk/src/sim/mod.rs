@@ -13,8 +13,8 @@
 //! threads and no executor: a reconcile is the production [`reconcile`](crate::kernel::reconcile()), polled once per
 //! request. Each controller sees each kind as a prefix of its history, of an age of its own.
 //!
-//! A domain enters through a [`Plug`], which provides its actors and its [`Checker`], as [`promotion`] and
-//! [`landscape`] do. A [`Scenario`] sets what users do and which faults occur. [`run()`] chooses the steps from a seed,
+//! A domain enters through a [`Plug`], which provides its actors and its [`Checker`], as [`promotion`], [`upgrade`]
+//! and [`landscape`] do. A [`Scenario`] sets what users do and which faults occur. [`run()`] chooses the steps from a seed,
 //! with the same result on every machine, and shrinks a violation to a short [`Counterexample`]. A [`Survey`] runs many
 //! seeds, [`replay`] given steps:
 //!
@@ -43,5 +43,6 @@ pub mod landscape;
 pub mod promotion;
 #[cfg(test)]
 mod tests;
+pub mod upgrade;
 
 pub use kernel::*;

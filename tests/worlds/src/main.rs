@@ -2,13 +2,15 @@
 //!
 //! `cargo xtask sim` builds this program with optimizations and passes its arguments on.
 
+use std::fmt::Debug;
 use std::num::NonZero;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use clap::Parser;
+use clap::{Parser, ValueEnum};
 use konfidence_sdk::sim::promotion::{Flows, UserAction};
-use konfidence_sdk::sim::{Scenario, Stopwatch, Survey, SurveyReport, TimeProfile};
+use konfidence_sdk::sim::upgrade::Fleet;
+use konfidence_sdk::sim::{Plug, Scenario, Stopwatch, Survey, SurveyReport, TimeProfile};
 use konfidence_sdk::types::{SourceRef, TargetRef, VectorPromotionConfig, VectorPromotionConfigSpec};
 use rustix::time::{ClockId, clock_gettime};
 
@@ -18,6 +20,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[derive(Parser)]
 #[command(name = "cargo xtask sim", about = "Run random worlds and check every statement of the specification in them")]
 struct Arguments {
+    /// Domain to simulate
+    #[arg(long, default_value = "promotion")]
+    domain: Domain,
     /// Number of steps of all worlds, those of coming to rest included
     #[arg(long, default_value_t = 1_000_000)]
     steps: u64,
@@ -25,8 +30,8 @@ struct Arguments {
     #[arg(long, default_value_t = 0)]
     seed: u64,
     /// Scenario of all worlds [default: chosen by each seed]
-    #[arg(long, value_parser = named)]
-    world: Option<Scenario<Flows>>,
+    #[arg(long)]
+    world: Option<String>,
     /// Number of steps of each world before it comes to rest [default: chosen by each seed]
     #[arg(long)]
     length: Option<usize>,
@@ -36,6 +41,12 @@ struct Arguments {
     /// Print the time that each part takes
     #[arg(long)]
     profile: bool,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Domain {
+    Promotion,
+    Upgrade,
 }
 
 /// Returns a scenario that soon has ten terminal promotions and keeps no more, because the cost of a step depends on their
@@ -55,28 +66,36 @@ fn ten_promotions() -> Scenario<Flows> {
     Scenario::of("ten promotions", configs).with(&[(UserAction::EditStage, 1)])
 }
 
-fn all() -> Vec<Scenario<Flows>> {
-    let mut all = Scenario::all();
-    all.push(ten_promotions());
-    all
-}
-
-fn named(name: &str) -> Result<Scenario<Flows>, String> {
-    all().into_iter().find(|scenario| scenario.name == name).ok_or_else(|| {
-        let names: Vec<_> = all().into_iter().map(|scenario| format!("{:?}", scenario.name)).collect();
-        format!("there is no such scenario; choose one of {}", names.join(", "))
-    })
-}
-
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
+    match arguments.domain {
+        Domain::Promotion => {
+            let all = [Scenario::all(), vec![ten_promotions()]].concat();
+            simulate(&arguments, &all, Scenario::random, Scenario::randomized)
+        }
+        Domain::Upgrade => simulate(&arguments, &Fleet::scenarios(), Fleet::scenario, Fleet::disturbed),
+    }
+}
+
+/// Runs the survey. `random` draws a scenario; `vary` draws the faults of one that was named.
+fn simulate<P: Plug>(
+    arguments: &Arguments,
+    all: &[Scenario<P>],
+    random: fn(u64) -> Scenario<P>,
+    vary: fn(Scenario<P>, u64) -> Scenario<P>,
+) -> ExitCode {
+    let named = all.iter().find(|scenario| Some(&scenario.name) == arguments.world.as_ref());
+    if let (Some(name), None) = (&arguments.world, named) {
+        let known: Vec<_> = all.iter().map(|scenario| format!("{:?}", scenario.name)).collect();
+        eprintln!("error: there is no scenario {name:?}; choose one of {}", known.join(", "));
+        return ExitCode::from(2);
+    }
     let mut survey = Survey::of(arguments.steps, arguments.seed);
     survey.length = arguments.length;
     survey.threads = arguments.threads.unwrap_or(survey.threads);
     survey.stopwatch = arguments.profile.then_some(processor_time as Stopwatch);
     let began = now();
-    let report =
-        survey.run(|seed| arguments.world.clone().map_or_else(|| Scenario::random(seed), |it| it.randomized(seed)));
+    let report = survey.run(|seed| named.map_or_else(|| random(seed), |it| vary(it.clone(), seed)));
     print_summary(&survey, &report, began.elapsed());
     if arguments.profile {
         print_profile(&report);
@@ -102,7 +121,7 @@ fn processor_time() -> Duration {
 }
 
 /// Prints the average processor time of a step and of its parts.
-fn print_profile(report: &SurveyReport<UserAction>) {
+fn print_profile(report: &SurveyReport<impl Debug>) {
     let TimeProfile { engine, rules, watches, checker, whole } = report.profile;
     let rest = whole.saturating_sub(engine + rules + watches + checker);
     println!("microseconds of processor time per step");
@@ -121,7 +140,7 @@ fn print_profile(report: &SurveyReport<UserAction>) {
     }
 }
 
-fn print_summary(survey: &Survey, report: &SurveyReport<UserAction>, took: Duration) {
+fn print_summary(survey: &Survey, report: &SurveyReport<impl Debug>, took: Duration) {
     let last = survey.seed.wrapping_add(report.worlds.saturating_sub(1));
     println!("{:>12} worlds, seeds {} to {last}", report.worlds, survey.seed);
     print!("{}", report.statistics);

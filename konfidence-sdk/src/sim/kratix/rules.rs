@@ -5,8 +5,8 @@ use std::sync::Arc;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_types::Time;
 use konfidence_types::kratix::{
-    BindingCondition, HEALTH_CHECKS_SUCCEEDED, LATEST, MANUAL_RECONCILIATION, NOT_SET, PromiseRevision,
-    ResourceBinding, UPGRADE_SUCCEEDED,
+    BindingCondition, HEALTH_CHECKS_SUCCEEDED, LATEST, MANUAL_RECONCILIATION, NOT_SET, PROMISE_NAME, PromiseRevision,
+    RESOURCE_NAME, ResourceBinding, UPGRADE_SUCCEEDED,
 };
 use kube::core::ResourceExt;
 use serde::{Deserialize, Serialize};
@@ -62,10 +62,9 @@ pub(in crate::sim) fn next(
 }
 
 /// Returns the merge patch with which a reconcile of the request, which has `labels`, resets those of its binding (S9).
-#[cfg(test)]
 pub(in crate::sim) fn reset_labels(binding: &ResourceBinding, mut labels: Value) -> Value {
-    labels[konfidence_types::kratix::PROMISE_NAME] = json!(binding.spec.promise_ref.name);
-    labels[konfidence_types::kratix::RESOURCE_NAME] = json!(binding.spec.resource_ref.name);
+    labels[PROMISE_NAME] = json!(binding.spec.promise_ref.name);
+    labels[RESOURCE_NAME] = json!(binding.spec.resource_ref.name);
     for name in binding.labels().keys().filter(|name| *name != MANUAL_RECONCILIATION) {
         labels[name] = labels.get(name).cloned().unwrap_or(Value::Null);
     }

@@ -9,3 +9,4 @@ mod scenarios;
 mod shrunk;
 mod survey;
 mod triggers;
+mod upgrade;
