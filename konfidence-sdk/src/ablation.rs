@@ -110,6 +110,40 @@ mod enabled {
         StageAffectsNoFollower,
         /// P6: a changed Stage affects no config whose target it is.
         StageAffectsNoTarget,
+        /// U52: a suspended run goes on.
+        IgnoresSuspend,
+        /// U46: the limit is not applied.
+        NoLimit,
+        /// U84: no view of the bindings is too old.
+        TrustsCachedBindings,
+        /// U100: an entry leaves the list without a fence.
+        UnlistsWithoutFence,
+        /// U70: a run begins without taking the turn.
+        NoTurn,
+        /// U99: entries are started without being listed.
+        NoList,
+        /// U68: failures never end a run.
+        ToleratesEverything,
+        /// U40: closed groups are evaluated again.
+        ReopensGroups,
+        /// U50: windows are always open.
+        IgnoresWindows,
+        /// U64: the revision is not read live before starts.
+        NoRevisionGuard,
+        /// U99: a start may be sent at any time.
+        StartsLate,
+        /// U32: a version that was put back is set again.
+        ForgetsStarts,
+        /// U33: the mark of a retry is not read.
+        ForgetsRetries,
+        /// U102: a scheduled run acts without being recorded.
+        EveryRunIsRecorded,
+        /// U56: a suspended run counts as already superseded.
+        SparesSuspended,
+        /// U32: a start replaces the labels.
+        StartReplacesLabels,
+        /// U70: a run that has ended keeps the turn.
+        KeepsTurn,
     }
 
     thread_local! {

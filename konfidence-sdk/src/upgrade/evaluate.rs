@@ -162,12 +162,14 @@ impl Evaluation<'_> {
 
 /// Returns whether `run` has started or retried the binding (E9a).
 pub(super) fn was_started_by(binding: &ResourceBinding, run: &UpgradeRun) -> bool {
+    ablate!(ForgetsStarts => return false);
     binding.annotations().get(annotation::STARTED_BY).is_some_and(|uid| uid == run.id())
         || retried(binding).is_some_and(|(uid, _)| uid == run.id())
 }
 
 /// Returns the run that asked for the last retry, and the time of the failure that it saw.
 fn retried(binding: &ResourceBinding) -> Option<(&str, Timestamp)> {
+    ablate!(ForgetsRetries => return None);
     let (uid, failed_at) = binding.annotations().get(annotation::RETRIED_BY)?.split_once('/')?;
     Some((uid, failed_at.parse().ok()?))
 }

@@ -285,6 +285,7 @@ impl GroupRules {
 
     /// Returns the maximum number of entries in flight in a group of `total` (U45).
     pub(super) fn limit(&self, total: usize) -> Option<usize> {
+        ablate!(NoLimit => return None);
         self.max_concurrent.map(|share| share.of(total).max(1))
     }
 

@@ -86,6 +86,7 @@ pub(super) fn confirm(revision: &PromiseRevision) -> Step {
 
 pub(super) fn start(run: &UpgradeRun, resource: &ResourceRef, start: Start<'_>, to: &str, now: Timestamp) -> Step {
     let mut patch = json!({"metadata": {"annotations": {annotation::ACTED: format!("{now}/{to}")}}});
+    ablate!(StartReplacesLabels => patch["metadata"]["labels"] = json!(null));
     let moves = start.binding.spec.version != to;
     if moves {
         patch["spec"]["version"] = to.into();

@@ -277,6 +277,7 @@ impl UpgradeView {
 
     /// Returns whether the run is a scheduled one that its plan has not recorded, and so does nothing (U102).
     pub(super) fn is_unrecorded(&self, run: &UpgradeRun) -> bool {
+        ablate!(EveryRunIsRecorded => return false);
         let recorded = self.plan.as_ref().and_then(|plan| plan.status.as_ref()?.last_scheduled_uid.as_deref());
         let is_blank = run.status.as_ref().is_none_or(|status| *status == <_>::default());
         is_blank && run.trigger().is_some() && recorded != Some(run.id()) && !run.is_restored()

@@ -106,6 +106,7 @@ impl<'a> Deciding<'a> {
     fn holder(&self) -> Checked<Option<&'a UpgradeRun>> {
         let turn = self.view.plan.as_ref().and_then(|plan| plan.status.as_ref()?.turn.as_ref());
         let (None, Some(turn)) = (self.new_holder, turn) else { return Ok(self.new_holder) };
+        ablate!(KeepsTurn => return Ok(self.view.run(&turn.name)));
         match self.view.members().find(|run| run.id() == turn.uid) {
             Some(holder) => Ok(holder.is_active().then_some(holder)),
             None => self.confirm(UpgradeCheck::Runs).map(|()| None),

@@ -34,6 +34,7 @@ impl Deciding<'_> {
 }
 
 fn is_older(run: &UpgradeRun, scheduled: &UpgradeRun) -> bool {
+    ablate!(SparesSuspended => if run.is_suspended() { return false });
     match run.trigger() {
         Some(trigger) => Some(trigger) < scheduled.trigger(),
         None => (run.created(), run.name()) < (scheduled.created(), scheduled.name()),

@@ -7,6 +7,7 @@ mod promotion;
 mod report;
 mod scripts;
 mod search;
+mod upgrade;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use crate::ablation::{Ablation, with_ablation};
 use crate::sim::kernel::run::play;
 use crate::sim::promotion::Flows;
+use crate::sim::upgrade::Fleet;
 use crate::sim::{FaultProfile, Plug, Scenario, ServerBug, SimStep, World};
 
 type Step<P> = SimStep<<P as Plug>::Action>;
@@ -131,7 +133,7 @@ fn the_page_is_up_to_date() {
 #[test]
 #[ignore = "writes files; `cargo xtask ablation` runs it"]
 fn update() {
-    let missing = update_scripts::<Flows>();
+    let missing = [update_scripts::<Flows>(), update_scripts::<Fleet>()].concat();
     assert!(missing.is_empty(), "no world shows {missing:?}: change the scenario, or write the steps by hand");
     fs::write(file(PAGE), report::render(false)).unwrap();
     fs::create_dir_all(file("../target")).unwrap();

@@ -3,6 +3,7 @@
 use super::{Ablated, Case, scripts};
 use crate::sim::kernel::run::play;
 use crate::sim::promotion::Flows;
+use crate::sim::upgrade::Fleet;
 
 /// Maximum numbers of lines from the beginning and from the end of a trace; a livelock has thousands.
 const SHOWN: (usize, usize) = (50, 10);
@@ -24,7 +25,7 @@ const COLUMNS: &str = "\n| rule | ablation | violates | steps | worlds |\n|---|-
 
 /// Returns the tables, with all traces or with a few.
 pub(super) fn render(is_full: bool) -> String {
-    [HEAD.to_owned(), part::<Flows>(is_full)].join("\n")
+    [HEAD.to_owned(), part::<Flows>(is_full), part::<Fleet>(is_full)].join("\n")
 }
 
 fn part<P: Ablated>(is_full: bool) -> String {

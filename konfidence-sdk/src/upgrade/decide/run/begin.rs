@@ -68,6 +68,7 @@ impl RunDraft<'_, '_> {
     }
 
     pub(super) fn take_turn(&mut self) -> Checked<()> {
+        ablate!(NoTurn => return Ok(()));
         let has_it = self.deciding.holder()?.is_some_and(|holder| holder.id() == self.run.id());
         let Some(plan) = self.view.plan.as_deref().filter(|_| !has_it) else { return Ok(()) };
         // A cache may still show a run that has ended, or lack an older one.

@@ -92,6 +92,7 @@ impl<'a> RunDraft<'a, '_> {
 
     /// Returns whether every start of the entry has timed out, or conflicts as this pass's own patches did (U48).
     fn counts_as_fenced(&self, entry: &Unstarted<'_>) -> bool {
+        ablate!(UnlistsWithoutFence => return true);
         let conflicts = self.memory.entries.get(entry.resource).map_or(0, |attempts| attempts.conflicts);
         let has_just_conflicted = self.deciding.facts.failures.iter().any(|report| {
             matches!(&report.step.action, UpgradeAction::Fence(_, resource) if resource == entry.resource)

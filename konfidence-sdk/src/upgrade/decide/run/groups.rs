@@ -36,6 +36,7 @@ pub(super) struct Tally<'t> {
 
 impl<'a> RunDraft<'a, '_> {
     pub(super) fn roll_out(&mut self, rollout: Rollout<'_>) -> Checked<()> {
+        ablate!(ReopensGroups => self.group(0).finished_at = None);
         let snapshot = rollout.snapshot;
         self.evaluated = Some(snapshot.plan.promise.clone());
         let mut previous = None;
@@ -251,6 +252,7 @@ impl<'a> RunDraft<'a, '_> {
 
 /// Returns reason and message of the run's failure if more entries failed than the group tolerates (U72, U91).
 fn excess_failures(group: &Group, failed: &[(&ResourceRef, Failed<'_>)]) -> Option<(RunReason, String)> {
+    ablate!(ToleratesEverything => return None);
     if failed.len() <= group.tolerance() {
         return None;
     }

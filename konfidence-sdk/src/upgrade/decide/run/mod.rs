@@ -109,6 +109,7 @@ impl<'a> Deciding<'a> {
 
 impl<'a> RunDraft<'a, '_> {
     fn wait(&mut self, reason: WaitReason, message: impl Into<String>) {
+        ablate!(IgnoresSuspend => if reason == WaitReason::Suspended { return });
         self.waits.insert(reason, message.into());
     }
 

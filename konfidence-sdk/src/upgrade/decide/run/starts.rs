@@ -99,6 +99,7 @@ impl RunDraft<'_, '_> {
 
     /// Applies the windows to a group with waiting entries (U50, U51).
     fn is_in_window(&mut self, group: &Group, index: usize, windows: &Windows) -> bool {
+        ablate!(IgnoresWindows => return true);
         let verdict = windows.verdict(self.now);
         if let Some(change) = if verdict.is_open() { windows.next_boundary(self.now) } else { verdict.until() } {
             self.deciding.plan.wake_at(change);
@@ -155,6 +156,7 @@ impl RunDraft<'_, '_> {
     fn start(&mut self, rollout: Rollout<'_>, index: usize, chosen: &[Candidate<'_>], windows: &Windows) {
         let (now, status) = (self.now, &mut self.status.rollout_groups[index]);
         status.starting = chosen.iter().map(|(resource, _)| (*resource).clone()).collect();
+        ablate!(NoList => status.starting.clear());
         // The write has to change the run even if the list is the same. Another controller may have fenced these
         // entries, and its write that unlists them must then conflict.
         let earliest = status.starting_at.as_mut().map(|previous| {
@@ -168,12 +170,14 @@ impl RunDraft<'_, '_> {
         let closing = boundaries.take_while(|time| *time <= deadline).find(|time| !windows.is_open(*time));
         let latest = closing.map_or(deadline, |closing| after(closing, -TICK));
         self.permitted.push(steps::confirm(rollout.revision).continuing());
+        ablate!(NoRevisionGuard => self.permitted.pop());
         // A binding that failed may hang again, and must not keep the others from being sent.
         let mut ordered = chosen.to_vec();
         ordered.sort_by_key(|(resource, _)| self.memory.entries.get(resource).is_some_and(|it| it.failed.is_some()));
         for (number, (resource, start)) in ordered.into_iter().enumerate() {
             let step = steps::start(self.run, resource, start, &rollout.snapshot.plan.to, now).not_after(latest);
             self.permitted.push(if number == 0 { step.continuing() } else { step });
+            ablate!(StartsLate => for step in &mut self.permitted { step.not_after = None });
         }
     }
 

@@ -87,6 +87,7 @@ impl RunDraft<'_, '_> {
     /// Returns whether the cached bindings are at least as new as those that the stored status was decided on (U84).
     /// Older ones would show started entries as waiting, and so free slots that are taken.
     fn has_current_bindings(&self) -> bool {
+        ablate!(TrustsCachedBindings => return true);
         self.memory.groups == self.run.stored().rollout_groups
             && self.view.cached_version >= self.deciding.facts.memory.newest_read
     }
