@@ -7,6 +7,7 @@
 //! | `cargo xtask ablation [--check]` | writes `docs/rule-ablation.md`, which shows what each rule prevents; with `--check` fails if it is stale |
 //! | `cargo xtask api [--check]` | writes `docs/api/` from rustdoc; with `--check` fails if the public API has changed |
 //! | `cargo xtask mutants` | mutates the decisions and lists the mutants that no test notices |
+//! | `cargo xtask image [--verify]` | builds the container image of the controllers into `target/image` |
 //! | `cargo xtask check` | checks that dependencies follow the layers |
 //! | `cargo xtask sim --steps N --seed S [--domain D] [--world W]` | runs random worlds and checks every statement after every step |
 //! | `cargo xtask statements` | checks that every statement of the specification is named by a test |
@@ -88,6 +89,13 @@ enum Task {
         /// Files of the decision's folder, without `.rs` [default: all]
         files: Vec<String>,
     },
+    /// Build the container image of the controllers, without a container engine
+    #[command(disable_help_flag = true)]
+    Image {
+        /// Options of the build; `--help` lists them
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
+    },
     /// Check that dependencies follow the layers
     Check,
     /// Run random worlds and check every statement of the specification in them
@@ -133,6 +141,7 @@ fn main() -> ExitCode {
         Task::Ablation { check, release } => ablation::run(&root, check, release),
         Task::Mutants { files } => mutants::run(&root, &files),
         Task::Api { check } => api::run(&root, check),
+        Task::Image { arguments } => program::run(&root, "dev", "oci-image", &arguments),
         Task::Check => layering::check(&root),
         Task::Sim { arguments } => program::run(&root, "search", "worlds", &arguments),
         Task::Statements => statements::check(&root),

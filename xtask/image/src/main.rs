@@ -1,0 +1,119 @@
+//! The container image of the controllers, built without a container engine: `cargo xtask image`.
+//!
+//! `compile` builds a static program, `layer` packs it and the data that it reads, `layout` writes the OCI image layout,
+//! and `attestation` describes it. `verify` reads the result with other programs than this one. See `docs/image.md`.
+
+mod attestation;
+mod command;
+mod compile;
+mod layer;
+mod layout;
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests;
+mod verify;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+
+use clap::Parser;
+
+use crate::command::output;
+use crate::compile::Architecture;
+use crate::layout::{Image, Revision};
+
+/// Name of the package, of its program, and of the image.
+const PROGRAM: &str = "konfidence-controllers";
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+const REPOSITORY: &str = env!("CARGO_PKG_REPOSITORY");
+/// Output directory, relative to a checkout.
+const OUTPUT: &str = "target/image";
+
+type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
+
+/// Builds the image of the controllers into target/image, and runs it in an empty root.
+#[derive(Parser)]
+#[command(bin_name = "cargo xtask image")]
+struct Arguments {
+    /// Architectures to build; by default all whose Rust target and C compiler are installed
+    #[arg(long, value_delimiter = ',')]
+    arch: Vec<Architecture>,
+    /// Also push the image to a temporary registry and pull it back, then build it again in a new clone and compare
+    #[arg(long)]
+    verify: bool,
+    /// Write only the files of one architecture, to DIRECTORY/data and DIRECTORY/program; needs no git
+    #[arg(long, value_name = "DIRECTORY", conflicts_with = "verify")]
+    files: Option<PathBuf>,
+}
+
+fn main() -> ExitCode {
+    let Err(error) = run(Arguments::parse()) else { return ExitCode::SUCCESS };
+    eprintln!("error: {error}");
+    ExitCode::FAILURE
+}
+
+fn run(arguments: Arguments) -> Result {
+    let checkout = command::checkout()?;
+    let mut architectures = if arguments.arch.is_empty() { Architecture::installed()? } else { arguments.arch };
+    architectures.sort();
+    architectures.dedup();
+    if let Some(directory) = arguments.files {
+        let [architecture] = architectures[..] else { return Err("--files needs one architecture: set --arch".into()) };
+        let program = layer::program(compile::program(&checkout, architecture)?)?;
+        tar::Archive::new(&program[..]).unpack(directory.join("program"))?;
+        return Ok(tar::Archive::new(&layer::data()?[..]).unpack(directory.join("data"))?);
+    }
+
+    let revision = Revision::of(&checkout)?;
+    if arguments.verify && revision.is_modified {
+        return Err("--verify builds the last commit again: commit or stash your changes".into());
+    }
+    let image = build(&checkout, &revision, &architectures)?;
+    let layout = checkout.join(OUTPUT).join("oci");
+    println!("built oci:{}:{VERSION} sha256:{}", layout.display(), image.index);
+
+    for &architecture in &architectures {
+        if !architecture.is_native() {
+            println!("{architecture}: not run, this machine has another architecture");
+        } else if verify::can_change_root() {
+            let version = verify::Container::unpack(&layout, architecture)?.run(&["--version"])?;
+            println!("{architecture}: runs in an empty root: {version}");
+        } else if arguments.verify {
+            return Err(verify::NO_ROOT.into());
+        } else {
+            println!("{architecture}: not run, {}", verify::NO_ROOT);
+        }
+    }
+    if arguments.verify {
+        verify::push_and_pull(&layout)?;
+        println!("a registry returns the same bytes");
+        let clone = tempfile::tempdir()?;
+        let clone = clone.path().canonicalize()?;
+        output(Command::new("git").arg("clone").args([&checkout, &clone]))?;
+        build(&clone, &Revision::of(&clone)?, &architectures)?;
+        verify::compare(&checkout.join(OUTPUT), &clone.join(OUTPUT))?;
+        println!("a build in another directory gives the same bytes");
+    }
+    Ok(())
+}
+
+/// Replaces the output directory of `checkout` with the image, its SBOMs and its provenance.
+fn build(checkout: &Path, revision: &Revision, architectures: &[Architecture]) -> Result<Image> {
+    let mut programs = Vec::new();
+    for &architecture in architectures {
+        programs.push((architecture, compile::program(checkout, architecture)?));
+    }
+    let directory = checkout.join(OUTPUT);
+    if directory.exists() {
+        fs::remove_dir_all(&directory)?;
+    }
+    let image = layout::write(&directory.join("oci"), revision, programs)?;
+    for (architecture, manifest) in &image.manifests {
+        let sbom = attestation::sbom(checkout, revision, *architecture, manifest)?;
+        fs::write(directory.join(format!("sbom-{architecture}.cdx.json")), format!("{sbom:#}\n"))?;
+    }
+    let provenance = attestation::provenance(checkout, revision, &image, &compile::toolchain(architectures)?)?;
+    fs::write(directory.join("provenance.intoto.json"), format!("{provenance:#}\n"))?;
+    Ok(image)
+}
