@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
+use std::sync::Arc;
 
 use kube::core::{ClusterResourceScope, Resource, ResourceExt};
 use serde::{Serialize, de::DeserializeOwned};
@@ -22,25 +23,25 @@ impl<K> Object for K where
 
 /// The name of one object of kind `K`. A cluster-scoped object has the empty namespace.
 pub struct Key<K> {
-    namespace: String,
-    name: String,
+    /// Namespace and name. Clones share them: a cache holds each key once for every index.
+    names: Arc<(Box<str>, Box<str>)>,
     kind: PhantomData<fn() -> K>,
 }
 
 impl<K> Key<K> {
     /// Returns the key of the object `name` in `namespace`.
     pub fn new(namespace: impl Into<String>, name: impl Into<String>) -> Self {
-        Self { namespace: namespace.into(), name: name.into(), kind: PhantomData }
+        Self { names: Arc::new((namespace.into().into_boxed_str(), name.into().into_boxed_str())), kind: PhantomData }
     }
 
     /// Returns the namespace; empty for cluster-scoped kinds.
     pub fn namespace(&self) -> &str {
-        &self.namespace
+        &self.names.0
     }
 
     /// Returns the name.
     pub fn name(&self) -> &str {
-        &self.name
+        &self.names.1
     }
 }
 
@@ -60,12 +61,12 @@ impl<K: Resource<Scope = ClusterResourceScope>> Key<K> {
 
 impl<K> Clone for Key<K> {
     fn clone(&self) -> Self {
-        Self::new(self.namespace.clone(), self.name.clone())
+        Self { names: self.names.clone(), kind: PhantomData }
     }
 }
 impl<K> PartialEq for Key<K> {
     fn eq(&self, other: &Self) -> bool {
-        self.namespace == other.namespace && self.name == other.name
+        self.names == other.names
     }
 }
 impl<K> Eq for Key<K> {}
@@ -76,18 +77,18 @@ impl<K> PartialOrd for Key<K> {
 }
 impl<K> Ord for Key<K> {
     fn cmp(&self, other: &Self) -> Ordering {
-        (&self.namespace, &self.name).cmp(&(&other.namespace, &other.name))
+        self.names.cmp(&other.names)
     }
 }
 impl<K> Hash for Key<K> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.namespace.hash(state);
-        self.name.hash(state);
+        self.names.hash(state);
     }
 }
 impl<K> fmt::Display for Key<K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.namespace.is_empty() { f.write_str(&self.name) } else { write!(f, "{}/{}", self.namespace, self.name) }
+        let (namespace, name) = &*self.names;
+        if namespace.is_empty() { f.write_str(name) } else { write!(f, "{namespace}/{name}") }
     }
 }
 impl<K> fmt::Debug for Key<K> {
