@@ -6,6 +6,7 @@ use k8s_openapi::api::core::v1::Namespace;
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 use kube::core::ResourceExt;
 
+use super::objects::dropped_fields::trim_owners;
 use super::snapshot::ring;
 use super::snapshot::source::SourceKey;
 use super::{PromotionStore, Promotions};
@@ -28,7 +29,7 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
         Err(_) => keys([config.key.clone()]),
     });
     let indexes = [CONFIGS_BY_LANDSCAPE, CONFIGS_BY_SOURCE_STAGE, CONFIGS_BY_SOURCE_TEMPLATE, CONFIGS_BY_TARGET];
-    let config = config.indexed(indexes).verbs([Get]).writing_status();
+    let config = config.indexed(indexes).trimmed(trim_owners).verbs([Get]).writing_status();
     kinds.kind(config.seen_by(|promotions, config, is_deleted| match &config.object {
         _ if is_deleted => promotions.inbox.config_is_gone(&config.key, uid(config)),
         Ok(config) => promotions.inbox.saw_config(config),

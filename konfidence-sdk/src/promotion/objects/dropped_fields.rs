@@ -23,6 +23,13 @@ pub(crate) fn dropped_gates(config: &VectorPromotionConfig) -> impl Iterator<Ite
     gates.into_iter().filter(|(_, owned, absent)| *absent && is_owned(config, owned)).map(|(field, ..)| field)
 }
 
+/// Removes `managedFields` unless they show a dropped gate. Parsed, they are several times the rest of a config.
+pub(crate) fn trim_owners(config: &mut VectorPromotionConfig) {
+    if dropped_gate(config).is_none() {
+        config.metadata.managed_fields = None;
+    }
+}
+
 fn is_owned(config: &VectorPromotionConfig, field: &str) -> bool {
     let entries = config.metadata.managed_fields.iter().flatten().filter(|entry| entry.subresource.is_none());
     entries
