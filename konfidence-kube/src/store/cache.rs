@@ -91,9 +91,12 @@ impl<K: Object> Cache<K> {
         // The start of a list does not show that it will succeed.
         let recovered = !matches!(event, Event::Init) && state.watch_error.take().is_some();
         let appeared = matches!(event, Event::InitDone) && std::mem::take(&mut state.unserved);
+        let is_visible = !matches!(event, Event::InitApply(_));
         state.apply(event);
         drop(state);
-        self.moved.send_replace(());
+        if is_visible {
+            self.moved.send_replace(());
+        }
         if recovered || appeared {
             self.recovered.send_replace(());
         }

@@ -58,14 +58,12 @@ pub(super) struct Received<K> {
 
 impl<'de, K: Object> Deserialize<'de> for Received<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let (mut raw, skipped) = untrusted::parse(deserializer)?;
-        let Some(metadata) = raw.get_mut("metadata").and_then(Value::as_object_mut) else {
+        // Half of a small object's bytes, and most of its maps.
+        let omit: &[&str] = if reads_field_owners::<K>() { &[] } else { &["metadata", "managedFields"] };
+        let (raw, skipped) = untrusted::parse(deserializer, omit)?;
+        let Some(metadata) = raw.get("metadata").and_then(Value::as_object) else {
             return Err(D::Error::custom("an object without metadata"));
         };
-        // Half of a small object's bytes.
-        if !reads_field_owners::<K>() {
-            metadata.remove("managedFields");
-        }
         let text = |field: &str| metadata.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
         let (name, namespace) = (text("name"), text("namespace"));
         let (uid, resource_version) = (text("uid"), text("resourceVersion"));

@@ -8,6 +8,7 @@ use kube::runtime::watcher::Event;
 use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
+use tracing::trace;
 
 use super::change::Change;
 use super::entry::{Content, Entry, Received, number};
@@ -51,12 +52,12 @@ struct Expected<K> {
 }
 
 impl<K: Object> Expected<K> {
-    fn concerns(&self, selection: &Selection<'_, K>, entry: Option<&Entry<K>>) -> bool {
+    fn concerns(&self, selection: &Selection<'_, K>, state: &State<K>) -> bool {
         match selection {
             Selection::One(key) => **key == self.key,
             Selection::All(query) => {
                 self.written.iter().any(|object| query.selects(self.key.namespace(), object))
-                    || entry.is_some_and(|entry| entry.is_selected_by(query))
+                    || state.selects(query, &self.key)
             }
         }
     }
@@ -268,6 +269,7 @@ impl<K: Object> State<K> {
     }
 
     pub(super) fn get(&self, key: &Key<K>) -> Option<Content<K>> {
+        trace!(entries = 1, "cached read");
         self.objects.get(key).map(|entry| entry.content.clone())
     }
 
@@ -280,10 +282,7 @@ impl<K: Object> State<K> {
 
     pub(super) fn obstacle(&mut self, selection: &Selection<'_, K>, now: Instant) -> Option<Obstacle> {
         self.settle(now);
-        let concerned = self
-            .expected
-            .iter()
-            .filter(|expected| expected.concerns(selection, self.objects.get(&expected.key).map(AsRef::as_ref)));
+        let concerned = self.expected.iter().filter(|expected| expected.concerns(selection, self));
         let ends: Vec<_> = concerned.map(|expected| expected.expectation.until()).collect();
         match ends.iter().flatten().min() {
             _ if ends.is_empty() => None,
@@ -304,18 +303,30 @@ impl<K: Object> State<K> {
             let entries = self.objects.range(first(query)..).map(|(_, entry)| entry);
             entries.take_while(|entry| is_in(query, &entry.key)).for_each(|entry| take(entry));
         }
+        trace!(entries = listed.items.len() + listed.unreadable.len(), "cached read");
         listed
     }
 
     /// Returns the keys that the query's index finds. Those of other namespaces are not visited: the kind's only lock is
     /// held meanwhile, and one tenant's objects must not slow another's look-ups (C3).
     pub(super) fn indexed(&self, query: &Query<K>) -> impl Iterator<Item = &Key<K>> {
-        let keys = query
-            .index
-            .as_ref()
-            .and_then(|(index, value)| self.indexes.iter().find(|kept| kept.index == *index)?.places.get(value));
-        let keys = keys.into_iter().flat_map(|keys| keys.range(first(query)..));
+        let keys = self.place(query).into_iter().flat_map(|keys| keys.range(first(query)..));
         keys.take_while(|key| is_in(query, key))
+    }
+
+    /// Returns whether `query` selects the cached object of `key`.
+    fn selects(&self, query: &Query<K>, key: &Key<K>) -> bool {
+        is_in(query, key)
+            && match query.index {
+                Some(_) => self.place(query).is_some_and(|keys| keys.contains(key)),
+                None => self.objects.contains_key(key),
+            }
+    }
+
+    /// Returns the keys of all namespaces under the query's value of its index, which has to be [kept](Self::keep).
+    fn place(&self, query: &Query<K>) -> Option<&BTreeSet<Key<K>>> {
+        let (index, value) = query.index.as_ref()?;
+        self.indexes.iter().find(|kept| kept.index == *index)?.places.get(value)
     }
 }
 

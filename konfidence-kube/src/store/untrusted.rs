@@ -14,15 +14,20 @@ use serde_json::{Map, Value};
 const MAX_DEPTH: usize = 100;
 const RESERVED_KEYS: &str = "$serde_json::private::";
 
-/// Parses one value. Also returns why a part of it was skipped, if one was.
-pub(super) fn parse<'de, D: Deserializer<'de>>(deserializer: D) -> Result<(Value, Option<&'static str>), D::Error> {
+/// Parses one value without the field at the path `omit`. Also returns why another part of it was skipped, if one was.
+pub(super) fn parse<'de, D: Deserializer<'de>>(
+    deserializer: D,
+    omit: &[&str],
+) -> Result<(Value, Option<&'static str>), D::Error> {
     let skipped = Cell::new(None);
-    Level { depth: 0, skipped: &skipped }.deserialize(deserializer).map(|value| (value, skipped.get()))
+    Level { depth: 0, omit, skipped: &skipped }.deserialize(deserializer).map(|value| (value, skipped.get()))
 }
 
 #[derive(Clone, Copy)]
 struct Level<'a> {
     depth: usize,
+    /// Path from here to the field that is left out; empty: none.
+    omit: &'a [&'a str],
     skipped: &'a Cell<Option<&'static str>>,
 }
 
@@ -61,13 +66,21 @@ impl<'de> Visitor<'de> for Level<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
-        std::iter::from_fn(|| items.next_element_seed(self).transpose()).collect()
+        std::iter::from_fn(|| items.next_element_seed(Self { omit: &[], ..self }).transpose()).collect()
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Value, A::Error> {
         let mut fields = Map::new();
         while let Some(key) = entries.next_key::<String>()? {
-            let value = entries.next_value_seed(self)?;
+            let omit = match self.omit {
+                [last] if *last == key => {
+                    entries.next_value::<IgnoredAny>()?;
+                    continue;
+                }
+                [first, rest @ ..] if *first == key => rest,
+                _ => &[],
+            };
+            let value = entries.next_value_seed(Self { omit, ..self })?;
             if key.starts_with(RESERVED_KEYS) {
                 self.skipped.set(Some("it has a key that begins with `$serde_json::private::`"));
             } else {
