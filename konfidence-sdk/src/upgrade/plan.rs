@@ -147,7 +147,7 @@ impl ValidPlan {
 
 fn pattern(item: &str) -> Result<Regex, String> {
     let inner = item.strip_prefix('/').and_then(|rest| rest.strip_suffix('/')).filter(|inner| !inner.is_empty());
-    let inner = inner.map_or_else(|| regex::escape(item), Into::into);
+    let inner = inner.map_or_else(|| regex::escape(item), with_ascii_classes);
     let compile =
         |pattern: &str| RegexBuilder::new(pattern).size_limit(MAX_PATTERN).dfa_size_limit(MAX_PATTERN).build();
     // Compiled alone first: `a)|(b` would otherwise escape from the anchors.
@@ -156,6 +156,12 @@ fn pattern(item: &str) -> Result<Regex, String> {
         let cause = error.lines().last().unwrap_or_default().trim_start_matches("error: ").trim_end_matches('.');
         format!("{item:?} is not a usable regular expression: {cause}")
     })
+}
+
+/// Limits `\d` and `\w` to ASCII, as Go does. With all of Unicode, `\w{8}` would exceed [`MAX_PATTERN`].
+fn with_ascii_classes(pattern: &str) -> String {
+    let parts = pattern.split(r"\\").map(|part| part.replace(r"\d", "[0-9]").replace(r"\w", "[0-9A-Za-z_]"));
+    parts.collect::<Vec<_>>().join(r"\\")
 }
 
 /// The instants at which a plan creates runs (U12).

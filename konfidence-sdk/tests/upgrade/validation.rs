@@ -64,6 +64,8 @@ fn u5_a_version_matches_exactly_or_by_an_anchored_pattern() {
         ("/", "/", true),
         ("/v1", "v1", false),
         (r"/v1\.\d+/", "v1.12", true),
+        (r"/v\d+-[\w.]{1,40}/", "v1-rc.1", true),
+        (r"/v\\d/", r"v\d", true),
         ("/v0|v1/", "v0.1", false),
         ("/v0|v1/", "dev1", false),
         ("/v1|v1x/", "v1x", true),
