@@ -11,6 +11,9 @@ use serde_json::Value;
 use super::run::Stored;
 use crate::store::{Listed, Unreadable};
 
+/// Maximum length of the name of a resource. A longer one makes its binding unreadable, and is shown cut.
+const MAX_NAME: usize = 253;
+
 /// The bindings of one live list.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BindingScope {
@@ -34,7 +37,8 @@ impl Binding {
         let binding = self.0.as_deref().ok()?;
         let fits = |text: &str, max| text.chars().count() <= max && !text.contains(char::is_control);
         let (name, versions) = (&binding.spec.resource_ref.name, [&binding.spec.version, binding.applied_version()]);
-        (!name.is_empty() && fits(name, 253) && versions.iter().all(|version| fits(version, 128))).then_some(binding)
+        (!name.is_empty() && fits(name, MAX_NAME) && versions.iter().all(|version| fits(version, 128)))
+            .then_some(binding)
     }
 
     pub(super) fn promise(&self) -> &str {
@@ -43,7 +47,7 @@ impl Binding {
 
     pub(super) fn resource(&self) -> ResourceRef {
         let (namespace, name, _) = self.identity();
-        ResourceRef { namespace: namespace.into(), name: name.into() }
+        ResourceRef { namespace: namespace.into(), name: name.chars().take(MAX_NAME).collect() }
     }
 
     pub(super) fn resource_version(&self) -> u64 {

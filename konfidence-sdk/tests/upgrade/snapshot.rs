@@ -218,3 +218,12 @@ fn u63_schedules_leave_contested_bindings_alone() {
         assert_eq!(shop.plan().condition("Contested"), "");
     }
 }
+
+#[test]
+fn u22_an_overlong_name_does_not_hide_the_others() {
+    let shop = bakery(json!([{}]), "a1 a2");
+    shop.oven("a1").set("/spec/resourceRef/name", "1".repeat(5000));
+    shop.oven("a2").set("/spec/version", 2);
+    shop.preview("r");
+    assert_one(&shop.events("BindingsIgnored"), &["shop/111", "shop/a2"]);
+}
