@@ -156,6 +156,7 @@ fn wait(run: &UpgradeRun, waiting: &Condition) -> Fact {
         WaitReason::KindNotServed => (Blocked, "check the installation of Kratix"),
         WaitReason::WriteRefused => (Blocked, "correct what the API server objects to"),
         WaitReason::StatusContradicts => (Blocked, "delete the run and create a new one"),
+        WaitReason::SnapshotTooLarge => (Blocked, "select fewer resources, or each in fewer groups"),
         WaitReason::SnapshotNameTaken => (Blocked, "delete that ConfigMap, or create a run of another name"),
         WaitReason::Suspended => (Blocked, "resume the run, or delete it to cancel it"),
         WaitReason::Queued => (Waiting, "let that run end, or delete it; a suspended run keeps its turn"),

@@ -227,3 +227,18 @@ fn u22_an_overlong_name_does_not_hide_the_others() {
     shop.preview("r");
     assert_one(&shop.events("BindingsIgnored"), &["shop/111", "shop/a2"]);
 }
+
+#[test]
+fn u27_a_snapshot_above_99_shards_is_not_stored() {
+    let (ovens, long) = (many("a", 720), "🥖".repeat(125));
+    let group = |number| json!({"name": format!("g{number}"), "selectors": {"matchLabels": {"tier": "a"}}});
+    let shop = bakery((0..64).map(group).collect(), &ovens);
+    shop.plan().set("/spec/upgradePath/from", json!([long]));
+    for (number, oven) in ovens.split(' ').enumerate() {
+        shop.oven(oven).versions(&long, &long).set("/spec/resourceRef/name", format!("{number}{long}{long}"));
+    }
+    let run = shop.add_run("r");
+    shop.try_pass().unwrap();
+    assert_eq!(run.state(), "Pending/SnapshotTooLarge");
+    assert_eq!(shop.requests(&["create", "patch binding"]), NOTHING);
+}

@@ -92,6 +92,8 @@ vocabulary! {
         StatusContradicts,
         /// A ConfigMap of another owner has the snapshot's name.
         SnapshotNameTaken,
+        /// The plan selects more than a snapshot can hold.
+        SnapshotTooLarge,
         /// ConfigMaps of an interrupted attempt are being replaced.
         SnapshotReplaced,
         /// `spec.suspend` is true.

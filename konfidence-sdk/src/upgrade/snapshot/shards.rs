@@ -74,8 +74,18 @@ fn json(value: &impl Serialize) -> String {
     serde_json::to_string(value).unwrap_or_default()
 }
 
-/// Returns the hash of a snapshot and its ConfigMaps in the order of their numbers.
-pub(in crate::upgrade) fn encode(snapshot: &Snapshot, run: &UpgradeRun, namespace: &str) -> (String, Vec<ConfigMap>) {
+/// Returns the hash of a snapshot and its ConfigMaps in the order of their numbers. `None`: it is too large.
+pub(in crate::upgrade) fn encode(
+    snapshot: &Snapshot,
+    run: &UpgradeRun,
+    namespace: &str,
+) -> Option<(String, Vec<ConfigMap>)> {
+    // A run that waits for this reason comes here in every pass, so the plain case takes no serialization.
+    let entries = snapshot.groups.iter().flat_map(|group| &group.entries);
+    let texts = entries.map(|it| it.resource.name.len() + it.last_applied_version.len() + it.spec_version.len());
+    if texts.sum::<usize>() > MAX_SHARDS * MAX_BYTES {
+        return None;
+    }
     let members = snapshot.groups.iter().map(|group| Members { name: group.name().into(), resources: Vec::new() });
     let (plan, empty) = (json(&snapshot.plan), Shard::<&Entry> { groups: members.collect() });
     let frame = RESOURCES.len() + json(&empty).len();
@@ -92,6 +102,9 @@ pub(in crate::upgrade) fn encode(snapshot: &Snapshot, run: &UpgradeRun, namespac
         }
     }
     shards.push(shard);
+    if shards.len() > MAX_SHARDS {
+        return None;
+    }
     let mut data: Vec<_> = shards.iter().map(|shard| BTreeMap::from([(RESOURCES.into(), json(shard))])).collect();
     data[0].insert(PLAN.into(), plan);
 
@@ -112,7 +125,7 @@ pub(in crate::upgrade) fn encode(snapshot: &Snapshot, run: &UpgradeRun, namespac
         immutable: Some(true),
         binary_data: None,
     });
-    (hash, config_maps.collect())
+    Some((hash, config_maps.collect()))
 }
 
 fn decode(data: &[BTreeMap<String, String>]) -> Result<Snapshot, String> {

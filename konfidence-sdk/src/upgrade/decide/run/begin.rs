@@ -91,7 +91,11 @@ impl RunDraft<'_, '_> {
         self.deciding.confirm(UpgradeCheck::Plan)?;
         self.deciding.confirm(UpgradeCheck::Bindings(BindingScope::Promise(plan.promise().into())))?;
         let (snapshot, ignored) = Snapshot::take(plan, &view.fleet, run.trigger().map(|_| &*view.rivals));
-        let (hash, wanted) = shards::encode(&snapshot, run, &view.settings.namespace);
+        let Some((hash, wanted)) = shards::encode(&snapshot, run, &view.settings.namespace) else {
+            let message = format!("The snapshot needs more than {} ConfigMaps; split the plan", shards::MAX_SHARDS);
+            self.wait(WaitReason::SnapshotTooLarge, message);
+            return Ok(None);
+        };
         let owned: Vec<_> =
             existing.iter().copied().filter(|it| shards::is_owned(it, run) && !it.is_deleting()).collect();
         if self.is_name_taken(&existing, wanted.len()) || self.replaces(&owned, &wanted) {
