@@ -53,6 +53,10 @@ pub(super) struct RunMemory {
     /// The messages of the conditions that this process wrote last.
     pub(super) reported: BTreeSet<String>,
     pub(super) entries: BTreeMap<ResourceRef, Attempts>,
+    /// The uids of the bindings whose version this process has set (U32).
+    moved: BTreeSet<String>,
+    /// The namespaces whose last start got no certain answer. They cost time and slots, and so come last (U101).
+    pub(super) unanswered: BTreeSet<String>,
     /// By namespace, since a webhook that hangs for one binding hangs for its neighbours too.
     pub(super) failed_fences: BTreeMap<String, FailedFence>,
 }
@@ -219,7 +223,7 @@ impl RunMemory {
         let earlier = self.failed_fences.remove(&resource.namespace);
         let Some(failure) = report.failure() else {
             if !is_fence {
-                self.reopen(resource);
+                self.note_start(resource, report, now);
             }
             return None;
         };
@@ -234,7 +238,10 @@ impl RunMemory {
             }
             _ if is_fence => return None,
             Failure::Refused { server_message, .. } => (&**server_message, true),
-            Failure::Uncertain { message, outage: false, .. } => (&**message, attempts.failed.is_some()),
+            Failure::Uncertain { message, outage: false, .. } => {
+                self.unanswered.insert(resource.namespace.clone());
+                (&**message, attempts.failed.is_some())
+            }
             // Each retry has five attempts again, so that it reaches the live read.
             Failure::Conflict(_) if attempts.conflicts.is_multiple_of(MAX_CONFLICTS) => {
                 ("its binding changed during each of five attempts", true)
@@ -244,6 +251,19 @@ impl RunMemory {
         let message = steps::one_line(message, steps::MAX_MESSAGE);
         attempts.failed = Some((now, message.clone()));
         (is_final && !std::mem::replace(&mut attempts.is_refused, true)).then_some(message)
+    }
+
+    /// Records a start that succeeded. A second one of the same binding delays the third as a refusal does (U32).
+    fn note_start(&mut self, resource: &ResourceRef, report: &Report<Upgrades>, now: Timestamp) {
+        self.unanswered.remove(&resource.namespace);
+        let binding = report.result.as_ref().ok().and_then(crate::kernel::Written::object::<ResourceBinding>);
+        let moved = binding.filter(|_| matches!(report.step.action, UpgradeAction::Start(..)));
+        if moved.is_none_or(|binding| self.moved.insert(binding.id().into())) {
+            return self.reopen(resource);
+        }
+        let message = "its starts are undone together with their annotations; stop that writer, or skip the resource";
+        let attempts = self.entries.entry(resource.clone()).or_default();
+        (attempts.failed, attempts.is_refused) = (Some((now, message.into())), true);
     }
 
     /// Forgets an entry that was started, and all of its namespace if that was closed (U101).

@@ -290,3 +290,32 @@ fn u84_old_bindings_do_not_undo_a_newer_status() {
     assert_eq!(shop.writes(), NOTHING);
     assert_eq!(run.counts(0), "1 succeeded");
 }
+
+#[test]
+fn u101_a_tenant_that_does_not_answer_is_sent_last() {
+    let (shop, _) = previewed(json!([{}]), "north/a1 north/a2 a3");
+    shop.fail("patch binding north", Fault::RequestFailed);
+    shop.pass();
+    assert_eq!(shop.requests(&["patch binding"])[..2], ["patch binding north/a1", "patch binding shop/a3"]);
+}
+
+#[test]
+fn u101_a_tenant_that_does_not_answer_gets_a_slot_last() {
+    let (shop, _) = previewed(json!([{"maxConcurrent": 1}]), "north/a1 north/a2 a3");
+    shop.fail("patch binding north", Fault::RequestFailed);
+    shop.fail("fence binding north", Fault::RequestFailed);
+    shop.pass();
+    shop.pass_at("12:02");
+    assert_eq!(shop.started(), "a3");
+}
+
+#[test]
+fn u32_a_start_that_is_erased_twice_gives_up_its_slot() {
+    let (shop, run) = rolling(json!([{"maxConcurrent": 1}]), "a1 a2");
+    for started in ["a1", "a2"] {
+        shop.oven("a1").versions("v1", "v1").set("/metadata", json!({"annotations": null}));
+        shop.pass();
+        assert_eq!(shop.started(), started);
+    }
+    assert_has(&run.condition("Stalled"), &["True/StartRefused", "shop/a1", "undone"]);
+}

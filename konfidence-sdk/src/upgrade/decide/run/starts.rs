@@ -125,7 +125,9 @@ impl RunDraft<'_, '_> {
         let listed: BTreeSet<_> = self.unstarted.iter().map(|entry| entry.resource).collect();
         let unfenced = self.unstarted.iter().filter(|entry| self.failing_fence(entry).is_some());
         let unfenced: BTreeSet<_> = unfenced.map(|entry| &entry.resource.namespace).collect();
-        let rank = |(resource, _): &Candidate<'t>| (!listed.contains(resource), failed_at(*resource));
+        let rank = |(resource, _): &Candidate<'t>| {
+            (!listed.contains(resource), failed_at(*resource), self.is_unanswered(resource))
+        };
         let (mut candidates, mut retries) = (Vec::new(), BTreeSet::new());
         let mut is_due = |failed: Option<Timestamp>| {
             let retry = failed.map(|failed| after(failed, RETRY_DELAY)).filter(|retry| self.now < *retry);
@@ -145,6 +147,10 @@ impl RunDraft<'_, '_> {
         }
         candidates.sort_by_cached_key(rank);
         (candidates, retries.first().copied())
+    }
+
+    fn is_unanswered(&self, resource: &ResourceRef) -> bool {
+        self.memory.unanswered.contains(&resource.namespace)
     }
 
     /// Returns time and message of the entry's last refusal.
@@ -171,9 +177,10 @@ impl RunDraft<'_, '_> {
         let latest = closing.map_or(deadline, |closing| after(closing, -TICK));
         self.permitted.push(steps::confirm(rollout.revision).continuing());
         ablate!(NoRevisionGuard => self.permitted.pop());
-        // A binding that failed may hang again, and must not keep the others from being sent.
+        // A binding that failed may hang again, as may its neighbours, and must not keep the others from being sent.
         let mut ordered = chosen.to_vec();
-        ordered.sort_by_key(|(resource, _)| self.memory.entries.get(resource).is_some_and(|it| it.failed.is_some()));
+        let has_failed = |resource| self.memory.entries.get(resource).is_some_and(|it| it.failed.is_some());
+        ordered.sort_by_key(|(resource, _)| (has_failed(*resource), self.is_unanswered(resource)));
         for (number, (resource, start)) in ordered.into_iter().enumerate() {
             let step = steps::start(self.run, resource, start, &rollout.snapshot.plan.to, now).not_after(latest);
             self.permitted.push(if number == 0 { step.continuing() } else { step });
