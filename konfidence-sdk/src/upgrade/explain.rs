@@ -177,7 +177,7 @@ fn wait(run: &UpgradeRun, waiting: &Condition) -> Fact {
 fn next(decided: &Plan<Upgrades>, only: Option<&str>) -> Option<Fact> {
     let describe = |action: UpgradeAction| {
         let (run, predicate) = match action {
-            UpgradeAction::Announce | UpgradeAction::ConfirmRevision => return None,
+            UpgradeAction::Announce | UpgradeAction::ConfirmRevision | UpgradeAction::Checkpoint(_) => return None,
             UpgradeAction::RecordPlan => return only.is_none().then(|| "the plan reports its status".to_owned()),
             UpgradeAction::CreateRun(run) => (run, "is created".into()),
             UpgradeAction::Suspend(run) | UpgradeAction::Supersede(run) => (run, "is superseded".into()),

@@ -162,6 +162,7 @@ impl UpgradeMemory {
             Action::Suspend(run)
             | Action::Supersede(run)
             | Action::Adopt(run)
+            | Action::Checkpoint(run)
             | Action::TakeTurn(run)
             | Action::CreateSnapshot(run)
             | Action::DeleteSnapshot(run)

@@ -36,6 +36,8 @@ pub enum UpgradeAction {
     Supersede(String),
     /// Writes finalizer, identity and owner of a run (U8).
     Adopt(String),
+    /// Records in an annotation how far a run has come (U111).
+    Checkpoint(String),
     /// Gives the plan's turn to a run (U70).
     TakeTurn(String),
     /// Creates a ConfigMap of a snapshot (U26).

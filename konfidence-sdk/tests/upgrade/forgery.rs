@@ -156,3 +156,70 @@ fn u108_a_future_stamp_does_not_prolong_a_soak() {
     shop.pass_at("12:06");
     assert_eq!(shop.started(), "a1 b1");
 }
+
+#[test]
+fn u111_a_status_cannot_close_a_group() {
+    let rows: [(Value, Change, &str); 3] = [
+        (json!({"approval": "Before"}), |_| (), "skipped"),
+        (json!({}), |_| (), "succeeded"),
+        (json!({}), |it| _ = it.oven("a1").fails(), "succeeded"),
+    ];
+    for (row, (group, change, claim)) in rows.into_iter().enumerate() {
+        let (shop, run) = rolling(json!([group, {}]), "a1 b1");
+        change(&shop);
+        shop.pass();
+        let completed = u8::from(claim == "succeeded");
+        run.set("/status", json!({"state": "InProgress", "conditions": null, "completedResources": completed}));
+        run.set("/status/rolloutGroups/0", json!({claim: 1, "failed": 0, "finishedAt": stamp("12:00")}));
+        shop.new_controller().pass();
+        assert_eq!(run.state(), "InProgress/StatusContradicts", "row {row}");
+        assert_eq!(shop.writes().iter().find(|it| it.contains("binding")), None);
+    }
+}
+
+#[test]
+fn u111_a_status_cannot_shorten_a_soak() {
+    for criteria in [None, Some("healthCheck")] {
+        let (shop, run) = rolling(json!([{"waitAfter": "1h", "successCriteria": criteria}, {}]), "a1 b1");
+        shop.clock.set(at("14:00"));
+        shop.oven("a1").succeeds().health("True");
+        shop.pass();
+        run.set("/status/rolloutGroups/0/settledAt", stamp("12:30"));
+        shop.pass();
+        assert_eq!([run.state(), shop.started()], ["InProgress/StatusContradicts", "a1"]);
+    }
+}
+
+#[test]
+fn u111_an_erased_status_does_not_repeat_a_run() {
+    for end in [Handle::succeeds, Handle::fails] {
+        let (shop, run) = rolling(json!([{}]), "a1");
+        end(&shop.oven("a1"));
+        shop.pass();
+        shop.add_oven("a2");
+        run.set("", json!({"status": null}));
+        shop.pass();
+        assert_eq!([run.state(), shop.started()], ["/StatusContradicts", "a1"]);
+    }
+}
+
+#[test]
+fn u40_u111_a_tenant_of_a_closed_group_stops_nothing() {
+    let (shop, _) = rolling(json!([{}, {"maxConcurrent": 1}]), "a1 b1 b2");
+    shop.finish("a1");
+    let traces = json!({"metadata": {"annotations": null}, "status": {"conditions": null}});
+    shop.oven("a1").versions("v1", "v1").set("", traces);
+    shop.finish("b1");
+    assert_eq!(shop.started(), "b1 b2");
+}
+
+#[test]
+fn u111_a_lost_or_copied_checkpoint_stops_nothing() {
+    let (shop, run) = rolling(json!([{}, {}]), "a1 b1");
+    shop.finish("a1");
+    let metadata = json!({"annotations": run.at("/metadata/annotations")});
+    let copy = shop.run("s").create(json!({"metadata": metadata, "spec": run.at("/spec")}));
+    run.set("/metadata", json!({"annotations": null}));
+    shop.finish("b1");
+    assert_eq!([run.state(), copy.state()], ["Completed/RunCompleted"; 2]);
+}

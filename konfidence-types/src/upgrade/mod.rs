@@ -48,6 +48,8 @@ pub mod annotation {
     pub const TRIGGER_TIME: &str = "platform.syntasso.io/trigger-time";
     /// Run: `<name>/<uid>`, by which a restored copy is recognized (U8).
     pub const RUN: &str = "platform.syntasso.io/run";
+    /// Run: how far it has come, as JSON. Its status may not claim more (U111).
+    pub const CHECKPOINT: &str = "platform.syntasso.io/checkpoint";
     /// ConfigMap: the number of ConfigMaps of its snapshot (U27).
     pub const SHARDS: &str = "platform.syntasso.io/shards";
     /// ConfigMap: the SHA-256 of its whole snapshot (U27).

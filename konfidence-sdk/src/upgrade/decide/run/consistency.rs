@@ -1,18 +1,17 @@
 //! Checks of a run's stored status, which a faulty or forging writer may have changed (U111).
 
-use konfidence_types::kratix::UPGRADE_SUCCEEDED;
 use konfidence_types::upgrade::{GroupStatus, WaitReason};
 
 use super::RunDraft;
+use super::checkpoint::Checkpoint;
 use crate::upgrade::count;
-use crate::upgrade::evaluate::{Outcome, transition_time};
-use crate::upgrade::run::Stored;
 use crate::upgrade::snapshot::Snapshot;
 
 impl RunDraft<'_, '_> {
     /// Returns whether the status can be true. Otherwise the run waits.
     pub(super) fn is_consistent(&mut self, snapshot: Option<&Snapshot>) -> bool {
-        let Some(problem) = self.contradiction(snapshot) else { return true };
+        let unconfirmed = || Checkpoint::read(self.run)?.contradiction(&self.status);
+        let Some(problem) = self.contradiction(snapshot).or_else(unconfirmed) else { return true };
         let message = format!("The status contradicts the snapshot: {problem}; delete the run and create a new one");
         self.wait(WaitReason::StatusContradicts, message);
         false
@@ -34,27 +33,16 @@ impl RunDraft<'_, '_> {
             return Some("its sums are not those of its groups".into());
         }
         let mut is_reached = self.was_in_progress();
-        for (index, (group, frozen)) in groups.iter().zip(&snapshot.groups).enumerate() {
+        for (group, frozen) in groups.iter().zip(&snapshot.groups) {
             let counts = [group.succeeded, group.failed, group.skipped, group.awaiting_health.unwrap_or(0)];
             let is_impossible = counts.iter().any(|count| *count < 0)
                 || group.accounted() > if is_reached { group.total } else { 0 }
-                || (group.is_closed()
-                    && (group.failed > count(frozen.tolerance()) || self.untouched(snapshot, index) > group.skipped));
+                || (group.is_closed() && group.failed > count(frozen.tolerance()));
             if is_impossible {
                 return Some(format!("the counts of group \"{}\" are impossible", group.name));
             }
             is_reached &= group.is_closed();
         }
         None
-    }
-
-    /// Counts the entries that Kratix has not worked on since before the run. They neither succeeded nor failed.
-    fn untouched(&self, snapshot: &Snapshot, index: usize) -> i64 {
-        let is_untouched = |outcome: &Outcome<'_>| {
-            let Outcome::Waiting(start) = outcome else { return false };
-            let worked_on = start.binding.condition(UPGRADE_SUCCEEDED).map(transition_time);
-            worked_on.max(Some(start.binding.created())) < Some(self.run.created())
-        };
-        count(self.outcomes(snapshot, index).iter().filter(|(_, outcome)| is_untouched(outcome)).count())
     }
 }

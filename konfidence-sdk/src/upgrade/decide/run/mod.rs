@@ -4,6 +4,7 @@
 //! (counts and results), `starts` (gates and slots) and `fence`. `write` then turns the draft into steps.
 
 mod begin;
+mod checkpoint;
 mod consistency;
 mod fence;
 mod groups;
@@ -22,6 +23,7 @@ use konfidence_types::upgrade::{
 };
 use kube::core::{Resource, ResourceExt};
 
+use self::checkpoint::Checkpoint;
 use self::fence::Unstarted;
 use super::notes::Notes;
 use super::{Checked, Deciding};
@@ -123,14 +125,18 @@ impl<'a> RunDraft<'a, '_> {
         self.run.state() == Some(RunState::InProgress)
     }
 
-    /// Adds what is missing of finalizer, identity and owner (U8), and returns whether something was.
+    /// Adds what is missing of finalizer, identity, checkpoint and owner (U8), and returns whether something was.
     fn adopt(&mut self) -> bool {
         let mut metadata = self.run.metadata.clone();
         if !self.run.finalizers().iter().any(|finalizer| finalizer == RUN_FINALIZER) {
             metadata.finalizers.get_or_insert_default().push(RUN_FINALIZER.into());
         }
         let identity = format!("{}/{}", self.run.name(), self.run.id());
-        metadata.annotations.get_or_insert_default().insert(annotation::RUN.into(), identity);
+        let earlier = metadata.annotations.get_or_insert_default().insert(annotation::RUN.into(), identity.clone());
+        // A copy under another name brings the checkpoint of its original.
+        if earlier != Some(identity) || Checkpoint::read(self.run).is_none() {
+            Checkpoint::of(&self.status).store(&mut metadata);
+        }
         let owners = self.run.owner_references();
         let plan = self.view.plan_of(self.run).filter(|plan| !plan.is_deleting());
         if let Some(plan) = plan.filter(|plan| owners.iter().all(|owner| owner.uid != plan.id())) {

@@ -77,6 +77,7 @@ impl RunDraft<'_, '_> {
         if !self.has_ended() && groups.any(|(old, new)| counts(old) != counts(new) && new.starting.len() < MAX_LISTED) {
             self.deciding.plan.pace = Some(PACE);
         }
+        self.advance_checkpoint();
         let action = if self.evaluated.is_some() { UpgradeAction::Record } else { UpgradeAction::Report };
         let write = Write::edit_status(self.run, |run| run.status = Some(self.status));
         let write = steps::write(action(self.run.name().into()), write);
