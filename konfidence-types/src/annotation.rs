@@ -22,6 +22,9 @@ pub const CORRECTIONS: &str = "konfidence.cloud/corrections";
 /// Promotion: the source vector that a manual promotion overrules, as JSON `{vector, by}` (P52).
 pub const OVERRULES: &str = "konfidence.cloud/overrules";
 
+/// Promotion: name of the promotion that it retries (P18). Admission policies read it; decisions do not.
+pub const RETRIES: &str = "konfidence.cloud/retries";
+
 /// Config: uid of the promotion whose hold a user released (P52).
 pub const RELEASED: &str = "konfidence.cloud/released";
 

@@ -150,10 +150,11 @@ fn next_promotion(
     // An empty source has nothing to overrule: its first vector counts as new.
     let overruled =
         source.as_ref().map(|source| &source.vector).filter(|vector| !vector.is_empty() && **vector != *request.vector);
-    let annotations = overruled.map_or_else(BTreeMap::new, |vector| {
+    let mut annotations = overruled.map_or_else(BTreeMap::new, |vector| {
         let overrule = Overrule { vector: vector.clone(), by: request.by.to_owned() };
         BTreeMap::from([(annotation::OVERRULES.to_owned(), overrule.text())])
     });
+    annotations.extend(request.retries.map(|retried| (annotation::RETRIES.to_owned(), retried.name_any())));
     let new = NewPromotion {
         sequence,
         vector: request.vector.to_owned(),
