@@ -16,15 +16,16 @@ fn router(health: Health, metrics: Metrics) -> Router {
     Router::new()
         .route("/healthz", get(|State(health): State<Health>| async move { checked(health.is_alive()) }))
         .route("/readyz", get(|State(health): State<Health>| async move { checked(health.is_ready()) }))
+        .route("/metrics", get(move |State(health): State<Health>| async move { exposed(&metrics, &health) }))
         .with_state(health)
-        .route("/metrics", get(move || async move { exposed(&metrics) }))
 }
 
 fn checked((passes, text): (bool, String)) -> (StatusCode, String) {
     (if passes { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, text)
 }
 
-fn exposed(metrics: &Metrics) -> Response {
+fn exposed(metrics: &Metrics, health: &Health) -> Response {
+    metrics.sample(health);
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     match metrics.text() {
         Ok(text) => ([(header::CONTENT_TYPE, kind)], text).into_response(),

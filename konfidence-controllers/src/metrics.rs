@@ -9,6 +9,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use konfidence_kube::health::Health;
 use konfidence_kube::process::Controller;
 use konfidence_kube::telemetry::{PassResult, Telemetry};
 use konfidence_sdk::promotion::Promotions;
@@ -16,6 +17,7 @@ use konfidence_sdk::upgrade::Upgrades;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::{Family, MetricConstructor};
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
@@ -45,6 +47,12 @@ struct WriteLabels {
     verb: &'static str,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct CheckLabels {
+    probe: &'static str,
+    check: String,
+}
+
 #[derive(Clone)]
 struct Buckets(&'static [f64]);
 
@@ -61,6 +69,8 @@ pub struct Metrics {
     reconciles: Family<ReconcileLabels, Counter>,
     durations: Family<DomainLabel, Histogram, Buckets>,
     writes: Family<WriteLabels, Counter>,
+    leader: Family<DomainLabel, Gauge>,
+    checks: Family<CheckLabels, Gauge>,
     promotion: PromotionMetrics,
     upgrade: UpgradeMetrics,
 }
@@ -74,9 +84,13 @@ impl Default for Metrics {
         registry.register_with_unit("reconcile_duration", "How long reconciles take", Unit::Seconds, durations.clone());
         let writes = Family::default();
         registry.register("write_requests", "Write requests to the API server, events apart", writes.clone());
+        let leader = Family::default();
+        registry.register("leader", "1 while this process leads the domain", leader.clone());
+        let checks = Family::default();
+        registry.register("check_failing", "1 while a check of /healthz or /readyz fails", checks.clone());
         let promotion = PromotionMetrics::register(&mut registry);
         let upgrade = UpgradeMetrics::register(&mut registry);
-        Self { registry: Arc::new(registry), reconciles, durations, writes, promotion, upgrade }
+        Self { registry: Arc::new(registry), reconciles, durations, writes, leader, checks, promotion, upgrade }
     }
 }
 
@@ -85,6 +99,10 @@ impl Telemetry for Metrics {
         let outcome = ended.as_str();
         self.reconciles.get_or_create_owned(&ReconcileLabels { domain, outcome }).inc();
         self.durations.get_or_create_owned(&DomainLabel { domain }).observe(took.as_secs_f64());
+    }
+
+    fn leads(&self, domain: &'static str, leads: bool) {
+        self.leader.get_or_create(&DomainLabel { domain }).set(leads.into());
     }
 
     fn wrote(&self, kind: &str, verb: &'static str) {
@@ -104,6 +122,13 @@ impl Metrics {
         let metrics = Arc::new(self.upgrade.clone());
         metrics.start();
         Controller::new(upgrades).observed_by(metrics.clone()).on_change(move |change| metrics.count_runs(change))
+    }
+
+    /// Records the present result of every health check.
+    pub(crate) fn sample(&self, health: &Health) {
+        health.for_each(|probe, check, passes| {
+            self.checks.get_or_create(&CheckLabels { probe, check: check.to_owned() }).set((!passes).into());
+        });
     }
 
     /// Encodes all metrics in the `OpenMetrics` text format.

@@ -45,6 +45,15 @@ impl Health {
     pub fn is_ready(&self) -> (bool, String) {
         report(&self.0.gates)
     }
+
+    /// Runs every check, and calls `visit` with its probe (`healthz` or `readyz`), its name and whether it passes.
+    pub fn for_each(&self, mut visit: impl FnMut(&'static str, &str, bool)) {
+        for (probe, checks) in [("healthz", &self.0.progress), ("readyz", &self.0.gates)] {
+            for (name, check) in checks.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+                visit(probe, name, check().is_ok());
+            }
+        }
+    }
 }
 
 fn report(checks: &Mutex<Vec<(String, Check)>>) -> (bool, String) {

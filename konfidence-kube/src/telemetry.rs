@@ -53,6 +53,11 @@ pub trait Telemetry: Send + Sync {
         let _ = (domain, ended, took);
     }
 
+    /// Records whether this process leads `domain`: at its start, and at every change.
+    fn leads(&self, domain: &'static str, leads: bool) {
+        let _ = (domain, leads);
+    }
+
     /// Records a write request, before it is sent.
     fn wrote(&self, kind: &str, verb: &'static str) {
         let _ = (kind, verb);

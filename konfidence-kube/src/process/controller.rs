@@ -19,6 +19,7 @@ use crate::runtime::installation::wait_until_installed;
 use crate::runtime::queue::{Queue, QueueStats};
 use crate::runtime::workers::Workers;
 use crate::store::{Change, KubeStore};
+use crate::telemetry::Telemetry;
 
 /// Timeout for posting the remaining events at shutdown.
 const LAST_EVENTS: Duration = Duration::from_secs(3);
@@ -109,6 +110,7 @@ impl<D: Domain> Controller<D> {
         let Process { client, clock, election, health, telemetry, .. } = process;
         let (queue, tuning) = (self.waker.0, self.tuning.unwrap_or(process.tuning).in_real_time(clock));
         queue.tune(tuning);
+        telemetry.leads(D::NAME, false);
 
         let wanted = kinds::definitions::<D>();
         let gate = health.latch(format!("{}/crds", D::NAME), "not checked yet");
@@ -138,6 +140,7 @@ impl<D: Domain> Controller<D> {
         let (leadership, leads) = watch::channel(election.is_none());
         let definitions = Definitions::new(wanted);
         let mut tasks = definitions.follow(client, report, &events, &leads);
+        tasks.spawn(report_leadership(D::NAME, leads.clone(), telemetry.clone()));
         for follower in watches.followers {
             tasks.spawn(follower);
         }
@@ -164,6 +167,7 @@ impl<D: Domain> Controller<D> {
         workers.run(leads, definitions.complete(), stop).await;
 
         tasks.shutdown().await;
+        telemetry.leads(D::NAME, false);
         // Posting ends when the last owner of the sink is gone and the queued events are sent.
         drop((workers, events));
         if tokio::time::timeout(LAST_EVENTS, posting).await.is_err() {
@@ -175,6 +179,13 @@ impl<D: Domain> Controller<D> {
         {
             warn!(domain = D::NAME, "the election task failed");
         }
+    }
+}
+
+async fn report_leadership(domain: &'static str, mut leads: watch::Receiver<bool>, telemetry: Arc<dyn Telemetry>) {
+    leads.mark_changed();
+    while leads.changed().await.is_ok() {
+        telemetry.leads(domain, *leads.borrow_and_update());
     }
 }
 
