@@ -205,9 +205,11 @@ impl Layout {
         ];
         let controllers = vec![
             format!("--kubeconfig={}", kubeconfig(&self.directory, Role::Admin).display()),
-            "--controllers=garbage-collector-controller,namespace-controller".to_owned(),
+            "--controllers=garbage-collector-controller,namespace-controller,clusterrole-aggregation-controller"
+                .to_owned(),
             "--leader-elect=false".to_owned(),
-            "--use-service-account-credentials=false".to_owned(),
+            // As in a cluster: the administrator is exempt from the admission policies.
+            "--use-service-account-credentials=true".to_owned(),
             "--secure-port=0".to_owned(),
         ];
         [
