@@ -323,18 +323,10 @@ mod tests {
 
     #[test]
     fn every_folder_with_manifests_is_tested() {
-        // Roles and policies are tested in xtask, examples/fleet-upgrade in tests/upgrade.rs.
-        let known = [
-            "deploy/admission",
-            "deploy/crds",
-            "deploy/kratix",
-            "deploy/rbac",
-            "examples/fleet-upgrade",
-            "examples/fleet-upgrade/runs",
-            "examples/three-stages",
-        ];
+        // examples/fleet-upgrade is tested in tests/upgrade.rs.
+        let known = ["examples/fleet-upgrade", "examples/fleet-upgrade/runs", "examples/three-stages"];
         let mut found = Vec::new();
-        let mut folders = vec![repository().join("deploy"), repository().join("examples")];
+        let mut folders = vec![repository().join("examples")];
         while let Some(folder) = folders.pop() {
             for entry in fs::read_dir(&folder).expect("a folder") {
                 let path = entry.expect("an entry").path();

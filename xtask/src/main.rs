@@ -3,7 +3,8 @@
 //! | command | does |
 //! |---|---|
 //! | `cargo xtask crds [--check]` | writes `deploy/crds/` from the types; with `--check` fails if they are stale |
-//! | `cargo xtask rbac [--check]` | writes `deploy/rbac/` and `deploy/kratix/` from the domains' tables; with `--check` fails if they are stale |
+//! | `cargo xtask rbac [--check]` | writes `deploy/chart/permissions/` from the domains' tables; with `--check` fails if they are stale |
+//! | `cargo xtask manifests [--check]` | writes `deploy/manifests/` from the chart; with `--check` fails if they are stale |
 //! | `cargo xtask ablation [--check]` | writes `docs/rule-ablation.md`, which shows what each rule prevents; with `--check` fails if it is stale |
 //! | `cargo xtask api [--check]` | writes `docs/api/` from rustdoc; with `--check` fails if the public API has changed |
 //! | `cargo xtask mutants` | mutates the decisions and lists the mutants that no test notices |
@@ -23,6 +24,7 @@ mod apiserver;
 mod crds;
 mod generated;
 mod layering;
+mod manifests;
 mod mutants;
 mod program;
 mod rbac;
@@ -63,7 +65,13 @@ enum Task {
         #[arg(long)]
         check: bool,
     },
-    /// Write the roles of the controllers to deploy/rbac and deploy/kratix
+    /// Render the chart to deploy/manifests
+    Manifests {
+        /// Write nothing; fail if a file is stale
+        #[arg(long)]
+        check: bool,
+    },
+    /// Write the permissions of the controllers to deploy/chart/permissions
     Rbac {
         /// Write nothing; fail if a file is stale
         #[arg(long)]
@@ -137,6 +145,7 @@ fn main() -> ExitCode {
     let root = root();
     let done = match Arguments::parse().task {
         Task::Crds { check } => generated::bring_up_to_date(&root.join("deploy/crds"), "crds", &crds::files, check),
+        Task::Manifests { check } => manifests::run(&root, check),
         Task::Rbac { check } => rbac::run(&root, check),
         Task::Ablation { check, release } => ablation::run(&root, check, release),
         Task::Mutants { files } => mutants::run(&root, &files),

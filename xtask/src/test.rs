@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::program::{self, succeed};
-use crate::{TaskError, TaskResult, api, crds, generated, layering, rbac, statements};
+use crate::{TaskError, TaskResult, api, crds, generated, layering, manifests, rbac, statements};
 
 /// Runs all checks and tests. The demo and the examples are run by tests of their packages.
 pub(crate) fn run(root: &Path) -> TaskResult {
@@ -13,6 +13,7 @@ pub(crate) fn run(root: &Path) -> TaskResult {
     statements::check(root)?;
     generated::bring_up_to_date(&root.join("deploy/crds"), "crds", &crds::files, true)?;
     rbac::run(root, true)?;
+    manifests::run(root, true)?;
     cargo(&["fmt", "--all", "--check"])?;
     cargo(&["clippy", "--workspace", "--all-targets", "--all-features", "--", "--deny", "warnings"])?;
     // The SDK as a third party builds it: without the features that all other steps enable.

@@ -6,7 +6,6 @@ use std::path::Path;
 
 use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
 use k8s_openapi::api::core::v1::{Namespace, ServiceAccount};
-use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, PolicyRule, RoleRef, Subject};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_types::{Landscape, VectorPromotionConfig};
 use kube::api::{ApiResource, DynamicObject, ListParams, Patch, PatchParams, PostParams};
@@ -21,31 +20,26 @@ pub const NAMESPACE: &str = "konfidence-system";
 const ACCOUNT: &str = "konfidence-controllers";
 const TOKEN_SECONDS: i64 = 3600;
 
-/// The permissions of the tests' user: to read, approve and request promotions.
-pub(crate) const APPROVER: &[(&str, &[&str])] = &[
-    ("landscapes", &["get"]),
-    ("stages", &["get"]),
-    ("vectorpromotionconfigs", &["get", "patch"]),
-    ("vectorpromotions", &["get", "list", "create"]),
-    ("vectorpromotions/status", &["patch"]),
-    ("vectortemplates", &["get"]),
-];
-
-/// Returns the documents of a folder below `deploy/`, ordered by file name.
+/// Returns the documents of `deploy/manifests/<folder>` with the names of their objects, in kubectl's order.
 pub fn manifests(folder: &str) -> Vec<(String, Value)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy").join(folder);
-    let mut files: Vec<_> = fs::read_dir(&folder).expect("the folder is there").map(|it| it.unwrap().path()).collect();
-    files.sort();
-    let read = |path: &Path| {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/manifests").join(folder);
+    let entries = fs::read_dir(&folder).expect("the folder is there").map(|it| it.unwrap().path());
+    let files: BTreeSet<_> = entries.filter(|path| path.is_file()).collect();
+    let documents = files.iter().flat_map(|path| {
         let text = fs::read_to_string(path).expect("the file is there");
-        serde_saphyr::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
-    };
-    files.iter().map(|path| (path.file_name().unwrap().to_string_lossy().into_owned(), read(path))).collect()
+        serde_saphyr::from_multiple::<Value>(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+    });
+    documents.map(|it| (it["metadata"]["name"].as_str().unwrap().to_owned(), it)).collect()
 }
 
-/// Returns every permission of the roles among `manifests`, as `patch konfidence.cloud/stages`.
-pub fn granted(manifests: impl Iterator<Item = (String, Value)>) -> BTreeSet<String> {
-    let roles = manifests.filter(|(_, it)| it["kind"] == "ClusterRole" || it["kind"] == "Role");
+/// Returns every permission of the controllers' service account, as `patch konfidence.cloud/stages`, except those
+/// that it has for the domains `others`.
+pub fn granted(others: &[&str]) -> BTreeSet<String> {
+    let all = [manifests("."), manifests("kratix")].concat();
+    let bound = all.iter().filter(|(_, it)| it["subjects"][0]["name"] == ACCOUNT).map(|(_, it)| &it["roleRef"]);
+    let roles =
+        bound.flat_map(|to| all.iter().filter(move |(name, it)| it["kind"] == to["kind"] && to["name"] == *name));
+    let roles = roles.filter(|(name, _)| !others.iter().any(|domain| name.contains(domain)));
     let mut rights = BTreeSet::new();
     for (_, role) in roles {
         for rule in role["rules"].as_array().unwrap() {
@@ -98,16 +92,20 @@ pub async fn apply_manifest(admin: &Client, manifest: Value) {
     apply(&api, &object).await;
 }
 
-/// Installs `crds` and everything in `deploy/rbac` and `deploy/admission`, and gives `approver` a role. Returns a token
+/// Installs `crds` and `deploy/manifests`, and makes `approver` an approver of promotions. Returns a token
 /// of the controllers' service account.
 pub(crate) async fn install(admin: &Client, crds: Vec<CustomResourceDefinition>, approver: &str) -> String {
     define(admin, &crds).await;
-    for (_, manifest) in manifests("rbac").into_iter().chain(manifests("admission")) {
+    for (_, manifest) in manifests(".") {
         apply_manifest(admin, manifest).await;
     }
-    let (role, binding) = approver_role(approver);
-    apply(&Api::<ClusterRole>::all(admin.clone()), &role).await;
-    apply(&Api::<ClusterRoleBinding>::all(admin.clone()), &binding).await;
+    for role in ["konfidence-promotion-viewer", "konfidence-promotion-approver"] {
+        let binding = serde_json::json!({
+            "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "metadata": {"name": role},
+            "roleRef": {"kind": "ClusterRole", "name": role}, "subjects": [{"kind": "User", "name": approver}],
+        });
+        apply_manifest(admin, binding).await;
+    }
 
     let accounts: Api<ServiceAccount> = Api::namespaced(admin.clone(), NAMESPACE);
     let wanted = TokenRequest {
@@ -146,36 +144,6 @@ pub(crate) async fn check_users_cluster(client: &Client) {
             assert!(foreign.is_empty(), "the controllers of the tests would act on objects in {foreign:?}: {remedy}");
         }
         (Err(error), _) | (_, Err(error)) => panic!("{error}: {remedy}"),
-    }
-}
-
-fn approver_role(user: &str) -> (ClusterRole, ClusterRoleBinding) {
-    let mut role = ClusterRole::default();
-    role.metadata.name = Some("e2e-approver".to_owned());
-    let mut rules: Vec<_> =
-        APPROVER.iter().map(|(resource, verbs)| rule("konfidence.cloud", resource, verbs)).collect();
-    rules.push(rule("", "events", &["create"]));
-    // A Landscape's recorded namespace counts only if the namespace's labels agree.
-    rules.push(rule("", "namespaces", &["get"]));
-    role.rules = Some(rules);
-    let binding = ClusterRoleBinding {
-        metadata: role.metadata.clone(),
-        role_ref: RoleRef {
-            api_group: Some("rbac.authorization.k8s.io".to_owned()),
-            kind: "ClusterRole".to_owned(),
-            name: role.name_any(),
-        },
-        subjects: Some(vec![Subject { kind: "User".to_owned(), name: user.to_owned(), ..Subject::default() }]),
-    };
-    (role, binding)
-}
-
-fn rule(group: &str, resource: &str, verbs: &[&str]) -> PolicyRule {
-    PolicyRule {
-        api_groups: Some(vec![group.to_owned()]),
-        resources: Some(vec![resource.to_owned()]),
-        verbs: verbs.iter().map(|verb| (*verb).to_owned()).collect(),
-        ..PolicyRule::default()
     }
 }
 

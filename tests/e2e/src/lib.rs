@@ -11,7 +11,7 @@
 //!
 //! Each test gets a new embedded server. Real servers are pooled and run one test at a time, since controllers see the
 //! whole cluster. The crate `real-apiserver` builds them; if it cannot, tests are skipped, or fail with `CI=true`.
-//! There the controllers run as the service account of `deploy/rbac`, and the user has a role of their own.
+//! There the controllers run as the service account of `deploy/manifests`, and the user has a role of their own.
 //!
 //! `KUBECONFIG` may name an existing cluster instead. It needs the CRDs of `deploy/crds` and must hold no Konfidence
 //! objects. The tests create only namespaces of their own, delete them afterwards, and use the kubeconfig's

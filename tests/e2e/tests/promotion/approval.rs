@@ -34,7 +34,7 @@ async fn p15_an_approval_is_one_conditional_status_write(fixture: &Fixture) {
     );
     assert!(writes[0].body.pointer("/metadata/resourceVersion").is_some(), "{:?}", writes[0].body);
     let status = approved.status.clone().unwrap();
-    assert_eq!(status.approval.unwrap().approved_by, "anna");
+    assert_eq!(status.approval.unwrap().approved_by, "approver");
     let granted = condition(&status.conditions, condition_type::APPROVED).unwrap();
     assert_eq!((granted.status.as_str(), granted.reason.as_str()), ("True", "ManuallyApproved"));
     assert_eq!(status.state.as_deref(), Some("Ready"));
@@ -98,8 +98,8 @@ async fn p18_a_rejected_vector_returns_only_on_request(fixture: &Fixture) {
     let rejected = fixture.reject("menu-to-dev-1").await.unwrap();
     let result = succeeded(&rejected);
     assert_eq!((result.status.as_str(), result.reason.as_str()), ("False", "PromotionRejected"));
-    assert!(result.message.contains("anna") && result.message.contains("it is burnt"), "{}", result.message);
-    assert_eq!(rejected.status.as_ref().unwrap().rejection.as_ref().unwrap().rejected_by, "anna");
+    assert!(result.message.contains("approver") && result.message.contains("it is burnt"), "{}", result.message);
+    assert_eq!(rejected.status.as_ref().unwrap().rejection.as_ref().unwrap().rejected_by, "approver");
     fixture.nudge("menu-to-dev").await;
     fixture.rest().await;
     assert_eq!(fixture.states("menu-to-dev").await, ["Failed"]);

@@ -498,19 +498,19 @@ impl Fixture {
     }
 
     pub(crate) async fn approve(&self, promotion: &str) -> Result<Arc<VectorPromotion>, Refusal> {
-        self.operations().approve(&self.key(promotion), "anna").await
+        self.operations().approve(&self.key(promotion), "approver").await
     }
 
     pub(crate) async fn reject(&self, promotion: &str) -> Result<Arc<VectorPromotion>, Refusal> {
-        self.operations().reject(&self.key(promotion), "anna", "it is burnt").await
+        self.operations().reject(&self.key(promotion), "approver", "it is burnt").await
     }
 
     pub(crate) async fn retry(&self, promotion: &str) -> Result<Arc<VectorPromotion>, Refusal> {
-        self.operations().retry(&self.key(promotion), "anna").await
+        self.operations().retry(&self.key(promotion), "approver").await
     }
 
     pub(crate) async fn promote(&self, config: &str, vector: &str) -> Result<Arc<VectorPromotion>, Refusal> {
-        self.operations().promote(&Key::new(&self.project, config), vector, "anna").await
+        self.operations().promote(&Key::new(&self.project, config), vector, "approver").await
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use e2e::{Call, Fault, granted, manifests};
+use e2e::{Call, Fault, granted};
 use http::StatusCode;
 use jiff::SignedDuration;
 use k8s_openapi::api::coordination::v1::Lease;
@@ -71,8 +71,7 @@ async fn the_requests_of_a_whole_life_are_the_generated_roles(fixture: &Fixture)
     fixture.stop().await;
 
     let asked: BTreeSet<_> = fixture.wire.calls().iter().map(Call::right).collect();
-    let roles = manifests("rbac").into_iter().filter(|(file, _)| !file.contains("upgrade"));
-    assert_eq!(asked, granted(roles));
+    assert_eq!(asked, granted(&["upgrade"]));
 }
 
 /// Applies only where the server enforces RBAC.
@@ -111,7 +110,7 @@ fn lease(name: &str) -> Lease {
     serde_json::from_value(json!({"metadata": {"name": name}})).unwrap()
 }
 
-/// The admission policy in `deploy/admission`, where the server has it.
+/// The admission policy in `deploy/manifests`, where the server has it.
 async fn r62_the_controllers_reach_only_managed_namespaces(fixture: &Fixture) {
     if !fixture.server.enforces_rights {
         return;

@@ -74,9 +74,10 @@ async fn p47_each_transition_is_an_event_once(fixture: &Fixture) {
 async fn p47_an_approval_emits_its_own_event(fixture: &Fixture) {
     fixture.candidates(1).await;
     let client = fixture.user_wire.client(&fixture.server.approver);
-    let (events, posting) = PostedEvents::start(client, Arc::new(fixture.clock.clone()), "bakery.example/tool", "anna");
+    let (events, posting) =
+        PostedEvents::start(client, Arc::new(fixture.clock.clone()), "bakery.example/tool", "approver");
     let key = fixture.key("menu-to-dev-1");
-    fixture.operations().with_events(events).approve(&key, "anna").await.unwrap();
+    fixture.operations().with_events(events).approve(&key, "approver").await.unwrap();
     posting.await.unwrap();
     assert!(fixture.events("menu-to-dev-1").await.contains(&"PromotionApproved".to_owned()));
 }
@@ -165,13 +166,13 @@ async fn p52_a_manual_vector_stays_until_it_is_released(fixture: &Fixture) {
     fixture.nudge("menu-to-dev").await;
     until("it says who holds it", async || {
         let (reason, message) = fixture.ready("menu-to-dev").await;
-        reason == "TargetResolved" && message.contains("anna") && message.contains("menu:2")
+        reason == "TargetResolved" && message.contains("approver") && message.contains("menu:2")
     })
     .await;
     fixture.rest().await;
     assert_eq!(fixture.vector("dev").await, "menu:1");
     let key = Key::new(&fixture.project, "menu-to-dev");
-    fixture.operations().release(&key, "anna").await.unwrap();
+    fixture.operations().release(&key, "approver").await.unwrap();
     fixture.await_vector("dev", "menu:2").await;
 }
 
@@ -183,5 +184,5 @@ async fn p52_a_new_source_vector_ends_a_hold(fixture: &Fixture) {
     fixture.await_vector("dev", "menu:1").await;
     fixture.assemble("menu:3").await;
     fixture.await_vector("dev", "menu:3").await;
-    until("nobody holds it", async || !fixture.ready("menu-to-dev").await.1.contains("anna")).await;
+    until("nobody holds it", async || !fixture.ready("menu-to-dev").await.1.contains("approver")).await;
 }

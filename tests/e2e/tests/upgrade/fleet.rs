@@ -60,7 +60,7 @@ pub(crate) struct Fleet {
 }
 
 impl Fleet {
-    /// Installs and starts Kratix with the revisions `v1` and `v2`, and applies `deploy/kratix`.
+    /// Installs and starts Kratix with the revisions `v1` and `v2`, and applies `deploy/manifests/kratix`.
     pub(crate) async fn install_kratix(&self) {
         let admin = &self.server.admin;
         for name in [KRATIX, e2e::NAMESPACE, "east", "north", "west"] {
@@ -79,7 +79,7 @@ impl Fleet {
         self.kratix.replace(Some(running));
     }
 
-    /// Starts the upgrade controller as the service account of `deploy/rbac`; it runs until it is dropped.
+    /// Starts the upgrade controller as the service account of `deploy/manifests`; it runs until it is dropped.
     pub(crate) async fn controller(&self, election: Option<Election>) -> Controllers {
         let running = Controllers::start(&self.wire, &self.server.controllers, &self.clock, |process, metrics| {
             let process = process.with(metrics.instrument_upgrades(Upgrades::default()));

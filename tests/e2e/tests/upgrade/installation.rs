@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use e2e::{Call, Fault, granted, manifests, redefine, until};
+use e2e::{Call, Fault, granted, redefine, until};
 use futures::FutureExt;
 use http::StatusCode;
 use jiff::{SignedDuration, Timestamp};
@@ -54,8 +54,7 @@ pub(crate) async fn u16_a_schedule_takes_exactly_the_generated_roles(fleet: &Fle
     controller.stop().await;
 
     let calls = fleet.wire.calls();
-    let roles = manifests("rbac").into_iter().filter(|(file, _)| file.contains("upgrade") || file.contains("process"));
-    assert_eq!(calls.iter().flat_map(rights).collect::<BTreeSet<_>>(), granted(roles.chain(manifests("kratix"))));
+    assert_eq!(calls.iter().flat_map(rights).collect::<BTreeSet<_>>(), granted(&["promotion", "landscape"]));
     assert!(calls.iter().all(|call| call.resource != "configmaps" || call.namespace == KRATIX));
     assert_eq!(fleet.wire.forbidden(), []);
     assert_eq!(may_list_config_maps(fleet, "east").await, !fleet.server.enforces_rights);

@@ -1,0 +1,157 @@
+rights:
+  promote: {verb: promote, resource: vectorpromotions}
+  retry: {verb: retry, resource: vectorpromotions}
+  approve: {verb: approve, resource: vectorpromotions}
+  reject: {verb: reject, resource: vectorpromotions}
+
+roles:
+  viewer:
+  - resources: [landscapes, stages, vectorpromotionconfigs, vectorpromotions, vectortemplates]
+    verbs: [get, list, watch]
+  # A Landscape's recorded namespace counts only if the labels of that namespace agree (P1).
+  - {apiGroups: [""], resources: [namespaces], verbs: [get]}
+  - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [get, list, watch]}
+  editor:
+  - {resources: [stages, vectortemplates], verbs: [create, update, patch]}
+  - {resources: [vectorpromotionconfigs], verbs: [create, update, patch, delete]}
+  - {resources: [vectorpromotions], verbs: [create, promote, retry]}
+  - {apiGroups: [""], resources: [events], verbs: [create]}
+  approver:
+  - {resources: [vectorpromotions], verbs: [create, promote, retry, approve, reject]}
+  - {resources: [vectorpromotions/status, vectorpromotionconfigs], verbs: [patch]}
+  - {apiGroups: [""], resources: [events], verbs: [create]}
+  admin:
+  - {resources: [stages, vectortemplates], verbs: [delete]}
+  - {resources: [vectorpromotions], verbs: [update, patch, delete]}
+  - {resources: [vectortemplates/status], verbs: [patch]}
+
+policies:
+  promotion-requests:
+    resources: [vectorpromotions]
+    operations: [CREATE]
+    rules:
+    # A retry needs this too: a policy cannot read the earlier promotion to compare the vectors.
+    - {action: creating a promotion, needs: promote, when: "true"}
+    - action: retrying a promotion
+      needs: retry
+      when: "'konfidence.cloud/retries' in variables.changedAnnotations"
+    - action: creating a promotion that requires no approval
+      needs: approve
+      when: "!object.spec.?requireApproval.orValue(false)"
+    - reserved: counting attempts, failures and corrections
+      when: "['attempt', 'failures', 'corrections'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"
+    - expression: >-
+        !('konfidence.cloud/overrules' in variables.changedAnnotations)
+        || object.metadata.annotations['konfidence.cloud/overrules']
+        .endsWith(',"by":' + strings.quote(request.userInfo.username) + '}')
+      messageExpression: "'the author of a hold must be your own user name, ' + request.userInfo.username"
+
+  promotions:
+    resources: [vectorpromotions]
+    operations: [UPDATE, DELETE]
+    rules:
+    # Drift brings back the vector of a deleted rejection, and a deleted hold no longer holds.
+    - action: deleting a promotion, or changing its ttlAfterFinished,
+      needs: approve
+      when: variables.new.?spec != variables.old.?spec
+    - reserved: changing the owners of a promotion, its config label or its annotations of konfidence.cloud
+      when: >-
+        request.operation == 'UPDATE' && (variables.changesOwners
+        || variables.changedAnnotations.exists(key, key.startsWith('konfidence.cloud/'))
+        || object.metadata.?labels[?'konfidence.cloud/promotion-config'] != oldObject.metadata.?labels[?'konfidence.cloud/promotion-config'])
+
+  # Decisions read the conditions, not `approval` and `rejection`: a user writes each pair together, and nothing else.
+  promotion-status:
+    resources: [vectorpromotions/status]
+    operations: [UPDATE]
+    variables:
+    - {name: before, expression: "variables.old.?status.orValue({})"}
+    - {name: after, expression: "variables.new.?status.orValue({})"}
+    - {name: was, expression: "variables.before.?conditions.orValue([])"}
+    - {name: is, expression: "variables.after.?conditions.orValue([])"}
+    - {name: outcome, expression: "variables.was.filter(c, c.type == 'Succeeded')"}
+    - name: approves
+      expression: >-
+        variables.after.?approval != variables.before.?approval
+        || variables.is.filter(c, c.type == 'Approved') != variables.was.filter(c, c.type == 'Approved')
+    - name: rejects
+      expression: >-
+        variables.after.?rejection != variables.before.?rejection
+        || variables.is.exists(c, c.reason == 'PromotionRejected' && !(c in variables.was))
+    - name: written
+      expression: "(variables.approves ? ['Approved'] : []) + (variables.rejects ? ['Succeeded'] : [])"
+    - name: state
+      expression: >-
+        variables.rejects ? 'Failed' : !variables.approves ? variables.before.?state.orValue('')
+        : size(variables.outcome) == 0 ? 'Ready' : variables.outcome[0].status == 'Unknown' ? 'Failed' : 'Blocked'
+    rules:
+    - {action: approving a promotion, needs: approve, when: variables.approves}
+    - {action: rejecting a promotion, needs: reject, when: variables.rejects}
+    - reserved: changing the status of a promotion that has started or ended
+      when: >-
+        variables.after != variables.before && !variables.outcome.all(c,
+        c.status == 'Unknown' || c.status == 'False' && c.reason == 'PromotionTargetUnresolved')
+    - expression: "!variables.approves || variables.after.?approval.?approvedBy.orValue('') == request.userInfo.username"
+      messageExpression: "'status.approval.approvedBy must be your own user name, ' + request.userInfo.username"
+    - expression: "!variables.rejects || variables.after.?rejection.?rejectedBy.orValue('') == request.userInfo.username"
+      messageExpression: "'status.rejection.rejectedBy must be your own user name, ' + request.userInfo.username"
+    - expression: >-
+        !variables.approves || !has(variables.before.approval)
+        && variables.is.filter(c, c.type == 'Approved').map(c, c.status + '/' + c.reason) == ['True/ManuallyApproved']
+      message: an approval is written once, with the condition Approved=True/ManuallyApproved; use `konfidence approve`
+    - expression: >-
+        !variables.rejects
+        || variables.is.filter(c, c.type == 'Succeeded').map(c, c.status + '/' + c.reason) == ['False/PromotionRejected']
+      message: a rejection is written with the condition Succeeded=False/PromotionRejected; use `konfidence reject`
+    - reserved: any status of a promotion beyond an approval or a rejection and the state that follows from it
+      when: >-
+        variables.is.filter(c, !(c.type in variables.written)) != variables.was.filter(c, !(c.type in variables.written))
+        || !(variables.after.?state.orValue('') in [variables.state, variables.before.?state.orValue('')])
+        || [variables.before, variables.after].exists(status, status.exists(field,
+        !(field in ['approval', 'rejection', 'conditions', 'state']) && variables.before[?field] != variables.after[?field]))
+
+  # A config without a gate approves every vector of its source for its target in advance.
+  configs:
+    resources: [vectorpromotionconfigs]
+    operations: [CREATE, UPDATE, DELETE]
+    variables:
+    # The default of the gate depends on the kind of the source (P10).
+    - name: wasOpen
+      expression: oldObject != null && !oldObject.spec.?requireApproval.orValue(oldObject.spec.source.kind == 'Stage')
+    - name: isOpen
+      expression: object != null && !object.spec.?requireApproval.orValue(object.spec.source.kind == 'Stage')
+    - name: releases
+      expression: request.operation == 'UPDATE' && 'konfidence.cloud/released' in variables.changedAnnotations
+    rules:
+    - action: clearing requireApproval
+      needs: approve
+      when: >-
+        object != null && variables.old.?spec.?requireApproval.orValue(false)
+        && !object.spec.?requireApproval.orValue(false)
+    - action: declaring a flow without approval, or changing its source or target,
+      needs: approve
+      when: >-
+        variables.isOpen && !(variables.wasOpen
+        && object.spec.source == oldObject.spec.source && object.spec.target == oldObject.spec.target)
+    - action: resuming or deleting a suspended config, or changing its owners,
+      needs: approve
+      when: >-
+        variables.old.?spec.?suspend.orValue(false)
+        && (!variables.new.?spec.?suspend.orValue(false) || variables.changesOwners)
+    - {action: releasing a hold, needs: promote, when: variables.releases}
+    - {action: releasing the hold of a flow without approval, needs: approve, when: variables.releases && variables.isOpen}
+
+  config-status:
+    resources: [vectorpromotionconfigs/status]
+    operations: [UPDATE]
+    rules:
+    - reserved: the status of a config
+
+  stages:
+    resources: [stages]
+    operations: [CREATE, UPDATE]
+    rules:
+    - reserved: spec.vector of a Stage, which `konfidence promote` changes for you,
+      when: variables.new.?spec.?vector.orValue('') != variables.old.?spec.?vector.orValue('')
+    - reserved: the record of a Stage (its annotations promotions, promoted-by and fenced)
+      when: "['promotions', 'promoted-by', 'fenced'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"

@@ -1,0 +1,2 @@
+group: platform.syntasso.io
+namespaceFlag: --snapshot-namespace

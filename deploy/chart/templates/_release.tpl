@@ -1,0 +1,95 @@
+{{/*
+The release as JSON, joined from the values and the tables:
+  prefix     of names outside the release's namespace
+  domains    each enabled domain: its values and tables, and the `account` that it runs as
+  processes  each Deployment: `component`, `arguments` and the `leases` of its domains
+*/}}
+{{- define "konfidence.release" -}}
+{{- $domains := dict }}
+{{- $processes := dict }}
+{{- range $name, $values := .Values.domains }}
+  {{- $tables := $.Files.Glob (printf "domains/%s/*.yaml" $name) }}
+  {{- if not $tables }}{{ fail (printf "domains.%s: there is no such domain" $name) }}{{ end }}
+  {{- if $values.enabled }}
+    {{- $domain := merge ($.Files.Get (printf "permissions/%s.yaml" $name) | fromYaml) $values }}
+    {{- range $path, $_ := $tables }}
+      {{- $domain = merge $domain ($.Files.Get $path | fromYaml) }}
+      {{- with $domain.Error }}{{ fail (printf "%s: %s" $path .) }}{{ end }}
+    {{- end }}
+    {{- if and $.Values.namespaces (not $domain.namespaced) }}
+      {{- fail (printf "the domain %s cannot be limited to namespaces: set domains.%s.enabled=false, and run it in a cluster-wide release" $name $name) }}
+    {{- end }}
+    {{- $component := eq $.Values.layout "separate" | ternary (printf "%s-controller" $name) "controllers" }}
+    {{- $account := printf "%s-%s" $.Release.Name $component }}
+    {{- $process := get $processes $account | default (dict "arguments" list "leases" list) }}
+    {{- $arguments := append $process.arguments (printf "--domains=%s" $name) }}
+    {{- with $domain.namespaceFlag }}
+      {{- $arguments = append $arguments (printf "%s=%s" . (required (printf "domains.%s.namespace is missing" $name) $domain.namespace)) }}
+    {{- end }}
+    {{- $_ := set $processes $account (dict "component" $component "arguments" $arguments "leases" (append $process.leases $domain.lease)) }}
+    {{- $_ := set $domains $name (set $domain "account" $account) }}
+  {{- end }}
+{{- end }}
+{{- if not $domains }}{{ fail "no domain is enabled: set domains.NAME.enabled=true" }}{{ end }}
+{{- /* Namespaced releases may all have the same name. */}}
+{{- $prefix := empty .Values.namespaces | ternary .Release.Name (printf "%s-%s" .Release.Name .Release.Namespace) }}
+{{- dict "prefix" $prefix "domains" $domains "processes" $processes | toJson }}
+{{- end }}
+
+{{- define "konfidence.labels" -}}
+app.kubernetes.io/name: konfidence
+app.kubernetes.io/instance: {{ quote .Release.Name }}
+{{- end }}
+
+{{/* Metadata that ends with its labels. Takes (list $ name namespace); the namespace may be empty. */}}
+{{- define "konfidence.metadata" -}}
+metadata:
+  name: {{ index . 1 | quote }}
+  {{- with index . 2 }}
+  namespace: {{ quote . }}
+  {{- end }}
+  labels:
+    {{- include "konfidence.labels" (first .) | nindent 4 }}
+{{- end }}
+
+{{/* A role and its binding. Takes (list $ name namespace rules accounts); without a namespace they are cluster-wide. */}}
+{{- define "konfidence.grant" }}
+{{- $root := first . }}
+{{- $kind := empty (index . 2) | ternary "ClusterRole" "Role" }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: {{ $kind }}
+{{ include "konfidence.metadata" . }}
+rules:
+{{- range index . 3 }}
+- {{ toJson . }}
+{{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: {{ $kind }}Binding
+{{ include "konfidence.metadata" . }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: {{ $kind }}, name: {{ index . 1 | quote }}}
+subjects:
+{{- range index . 4 }}
+- {kind: ServiceAccount, name: {{ quote . }}, namespace: {{ quote $root.Release.Namespace }}}
+{{- end }}
+{{- end }}
+
+{{/* Grants rules wherever the release works. Takes (list $ name rules accounts). */}}
+{{- define "konfidence.grantInScope" }}
+{{- $root := first . }}
+{{- $cluster := list }}
+{{- $namespaced := list }}
+{{- range index . 2 }}
+  {{- /* A Role cannot grant a watch of a cluster-scoped kind. */}}
+  {{- if or (not $root.Values.namespaces) (has (first .resources) (list "namespaces" "customresourcedefinitions")) }}
+    {{- $cluster = append $cluster . }}
+  {{- else }}
+    {{- $namespaced = append $namespaced . }}
+  {{- end }}
+{{- end }}
+{{- include "konfidence.grant" (list $root (index . 1) "" $cluster (last .)) }}
+{{- range $root.Values.namespaces }}
+  {{- include "konfidence.grant" (list $root (index $ 1) . $namespaced (last $)) }}
+{{- end }}
+{{- end }}

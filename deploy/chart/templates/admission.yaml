@@ -1,0 +1,83 @@
+{{- /* One policy for each entry of a domain's `policies`; README.md describes the table. */}}
+{{- if .Values.rights.enforce }}
+{{- $release := include "konfidence.release" . | fromJson }}
+{{- $groups := .Values.rights.breakGlassGroups }}
+{{- range $domain := $release.domains }}
+{{- $account := printf "system:serviceaccount:%s:%s" $.Release.Namespace .account }}
+{{- range $key, $policy := .policies }}
+{{- $name := printf "%s-%s" $release.prefix $key }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+{{ include "konfidence.metadata" (list $ $name "") }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    {{- /* Defaults are spelled out: this struct is atomic, so that a server-side apply without them would conflict. */}}
+    matchPolicy: Equivalent
+    objectSelector: {}
+    {{- with empty .local | ternary $.Values.namespaces (list $domain.namespace) }}
+    namespaceSelector:
+      matchExpressions:
+      - {key: kubernetes.io/metadata.name, operator: In, values: {{ toJson . }}}
+    {{- else }}
+    namespaceSelector: {}
+    {{- end }}
+    resourceRules:
+    - apiGroups: [{{ dig "group" $domain.group . | quote }}]
+      apiVersions: ["*"]
+      resources: {{ toJson .resources }}
+      operations: {{ toJson .operations }}
+      scope: "*"
+  matchConditions:
+  {{- if .limitsControllers }}
+  - name: by-the-controllers
+    expression: request.userInfo.username == '{{ $account }}'
+  {{- else }}
+  - name: by-a-user
+    expression: >-
+      !(request.userInfo.username in ['{{ $account }}',
+      'system:serviceaccount:kube-system:generic-garbage-collector',
+      'system:serviceaccount:kube-system:namespace-controller', 'system:kube-controller-manager'])
+      && !request.userInfo.?groups.orValue([]).exists(group, group in {{ toJson $groups }})
+  {{- end }}
+  {{- /* Common variables come first, and only where the table uses them. */}}
+  {{- $variables := list }}
+  {{- range reverse ($.Files.Get "process/variables.yaml" | fromYamlArray) }}
+    {{- if regexMatch (printf "variables\\.%s\\b" .name) (toJson (list $policy $variables)) }}
+      {{- $variables = prepend $variables (set . "expression" (tpl .expression $)) }}
+    {{- end }}
+  {{- end }}
+  {{- with concat $variables (.variables | default list) }}
+  variables:
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+  validations:
+  {{- range .rules }}
+    {{- $rule := pick . "expression" "message" "messageExpression" }}
+    {{- if .needs }}
+      {{- $right := get $domain.rights .needs }}
+      {{- $path := splitList "/" $right.resource }}
+      {{- $check := printf "authorizer.group('%s').resource('%s')" $domain.group (first $path) }}
+      {{- range rest $path }}{{ $check = printf "%s.subresource('%s')" $check . }}{{ end }}
+      {{- if eq (first $path) (first $policy.resources | trimSuffix "/status") }}
+        {{- $check = printf "%s.name(request.?name.orValue(''))" $check }}
+      {{- end }}
+      {{- $_ := set $rule "expression" (printf "!(%s) || %s.namespace(request.?namespace.orValue('')).check('%s').allowed()" .when $check $right.verb) }}
+      {{- $_ := set $rule "message" (printf "%s needs the right %s on %s" .action $right.verb $right.resource) }}
+    {{- else if .reserved }}
+      {{- $_ := set $rule "expression" (printf "!(%s)" (.when | default "true")) }}
+      {{- $_ := set $rule "message" (printf "%s is reserved for the Konfidence controllers and the break-glass groups (%s)" .reserved (join ", " $groups | default "none")) }}
+    {{- end }}
+    {{- list (set $rule "reason" "Forbidden") | toYaml | nindent 2 }}
+  {{- end }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+{{ include "konfidence.metadata" (list $ $name "") }}
+spec:
+  policyName: {{ $name }}
+  validationActions: [Deny]
+{{- end }}
+{{- end }}
+{{- end }}

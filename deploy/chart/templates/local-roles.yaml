@@ -1,0 +1,7 @@
+{{- /* What a domain needs in one namespace only. That namespace is another product's, so it is never created here. */}}
+{{- $release := include "konfidence.release" . | fromJson }}
+{{- range $name, $domain := $release.domains }}
+{{- if .local }}
+{{- include "konfidence.grant" (list $ (printf "%s-%s-controller" $release.prefix $name) .namespace .local (list .account)) }}
+{{- end }}
+{{- end }}

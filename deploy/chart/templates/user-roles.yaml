@@ -1,0 +1,44 @@
+{{- $release := include "konfidence.release" . | fromJson }}
+{{- $label := $release.prefix | trunc 63 | trimAll "-." | quote }}
+{{- $includes := dict "viewer" list "editor" (list "viewer") "approver" (list "viewer") "admin" (list "viewer" "editor" "approver") }}
+{{- range $role, $others := $includes }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+{{ include "konfidence.metadata" (list $ (printf "%s-%s" $release.prefix $role) "") }}
+aggregationRule:
+  clusterRoleSelectors:
+  {{- range append $others $role }}
+  - matchLabels: {konfidence.cloud/aggregate-to-{{ . }}: {{ $label }}}
+  {{- end }}
+{{- end }}
+
+{{- range $name, $domain := $release.domains }}
+{{- range $role, $rules := .roles }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+{{ include "konfidence.metadata" (list $ (printf "%s-%s-%s" $release.prefix $name $role) "") }}
+    konfidence.cloud/aggregate-to-{{ $role }}: {{ $label }}
+rules:
+{{- range $rules }}
+- {{ merge . (dict "apiGroups" (list $domain.group)) | toJson }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- range $name, $project := .Values.projects }}
+{{- range $role, $subjects := .roles }}
+{{- range $project.namespaces }}
+{{- if and $.Values.namespaces (not (has . $.Values.namespaces)) }}
+{{- fail (printf "projects.%s: the policies of this release do not cover %s: add it to namespaces" $name .) }}
+{{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+{{ include "konfidence.metadata" (list $ (printf "%s-%s-%s" $release.prefix $name $role) .) }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $release.prefix }}-{{ $role }}}
+subjects: {{ toJson $subjects }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,110 @@
+{{- $release := include "konfidence.release" . | fromJson }}
+{{- $image := .Values.image }}
+{{- range $name, $process := $release.processes }}
+{{- $labels := printf "%s\napp.kubernetes.io/component: %s" (include "konfidence.labels" $) .component }}
+---
+apiVersion: apps/v1
+kind: Deployment
+{{ include "konfidence.metadata" (list $ $name $.Release.Namespace) }}
+spec:
+  replicas: {{ $.Values.replicas }}
+  selector:
+    matchLabels:
+      {{- $labels | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- $labels | nindent 8 }}
+      {{- with $.Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
+    spec:
+      serviceAccountName: {{ $name }}
+      enableServiceLinks: false
+      securityContext: {{ toJson $.Values.podSecurityContext }}
+      {{- range $field, $value := set (pick $.Values "priorityClassName" "nodeSelector" "tolerations" "affinity") "imagePullSecrets" $image.pullSecrets }}
+      {{- if $value }}
+      {{ $field }}: {{ toJson $value }}
+      {{- end }}
+      {{- end }}
+      topologySpreadConstraints:
+      - topologyKey: kubernetes.io/hostname
+        maxSkew: 1
+        whenUnsatisfiable: ScheduleAnyway
+        labelSelector:
+          matchLabels:
+            {{- $labels | nindent 12 }}
+      containers:
+      - name: controllers
+        image: "{{ $image.repository }}{{ with $image.digest }}@{{ . }}{{ else }}:{{ $image.tag | default $.Chart.AppVersion }}{{ end }}"
+        imagePullPolicy: {{ $image.pullPolicy }}
+        args:
+        - --leader-elect=true
+        {{- with $.Values.namespaces }}
+        - --namespaces={{ join "," . }}
+        {{- end }}
+        {{- range concat .arguments $.Values.extraArgs }}
+        - {{ toYaml . }}
+        {{- end }}
+        env:
+        - name: POD_NAME
+          valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.name}}
+        - name: POD_NAMESPACE
+          valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.namespace}}
+        - name: RUST_LOG
+          value: {{ quote $.Values.logLevel }}
+        ports:
+        - {name: http, containerPort: 8080}
+        livenessProbe:
+          httpGet: {path: /healthz, port: http}
+          periodSeconds: 20
+          timeoutSeconds: 5
+        readinessProbe:
+          httpGet: {path: /readyz, port: http}
+          periodSeconds: 5
+          timeoutSeconds: 5
+        resources: {{ toJson $.Values.resources }}
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities: {drop: [ALL]}
+{{- if $.Values.podDisruptionBudget.enabled }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+{{ include "konfidence.metadata" (list $ $name $.Release.Namespace) }}
+spec:
+  maxUnavailable: 1
+  {{- /* A missing definition makes all replicas unready, which must not block the drain of a node. */}}
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      {{- $labels | nindent 6 }}
+{{- end }}
+{{- end }}
+
+{{- if .Values.networkPolicy.enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+{{ include "konfidence.metadata" (list $ .Release.Name .Release.Namespace) }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "konfidence.labels" . | nindent 6 }}
+  policyTypes: [Ingress, Egress]
+  ingress:
+  - ports:
+    - {protocol: TCP, port: 8080}
+    {{- with .Values.networkPolicy.metricsFrom }}
+    from: {{ toJson . }}
+    {{- end }}
+  egress:
+  - ports:
+    {{- range .Values.networkPolicy.apiServerPorts }}
+    - {protocol: TCP, port: {{ . }}}
+    {{- end }}
+    {{- with .Values.networkPolicy.apiServerPeers }}
+    to: {{ toJson . }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,81 @@
+image:
+  # A placeholder: no image is published. Build and push one as docs/image.md describes.
+  repository: registry.example/konfidence
+  # Default: the chart's appVersion. A digest (sha256:...) takes precedence.
+  tag: ""
+  digest: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# One entry for each folder in domains/. A domain that is off installs no definition, role or policy.
+domains:
+  promotion:
+    enabled: true
+  landscape:
+    enabled: true
+  upgrade:
+    # Leave it off where SKE runs upgrades: the kinds have the same names.
+    enabled: false
+    # Namespace of the snapshots. It has to exist.
+    namespace: kratix-platform-system
+
+# combined: one Deployment for all domains. separate: a Deployment and a service account for each.
+layout: combined
+
+# Limits the release to these namespaces: those of its projects and of their Landscapes. Empty: the whole cluster.
+namespaces: []
+
+crds:
+  # Whether the release installs and upgrades the definitions: true, false, or auto (unless `namespaces` is set).
+  install: auto
+
+rights:
+  # Whether the admission policies are installed. Without them, a user who may write a status can forge an approval.
+  enforce: true
+  # Members are exempt from the policies, but not from RBAC: for emergencies, and for the tool that restores backups.
+  breakGlassGroups: ["system:masters", "konfidence:break-glass"]
+
+# Role bindings, by project. The namespaces have to exist.
+#   bakery:
+#     namespaces: [bakery, bakery-eu]
+#     roles:
+#       approver: [{kind: Group, name: head-bakers}]
+projects: {}
+
+# One replica leads each domain; the others are standbys with warm caches.
+replicas: 2
+logLevel: info
+extraArgs: []
+# No memory limit, since the caches grow with the number of objects: see docs/performance.md.
+resources:
+  requests: {cpu: 50m, memory: 128Mi}
+podAnnotations: {}
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  seccompProfile: {type: RuntimeDefault}
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+affinity: {}
+
+podDisruptionBudget:
+  enabled: true
+
+networkPolicy:
+  enabled: true
+  # Peers that may read metrics and health. Empty: all.
+  metricsFrom: []
+  # The only egress. Ports are those of the API server itself, behind the Service `kubernetes`. Empty peers: all.
+  apiServerPorts: [443, 6443, 8443, 16443]
+  apiServerPeers: []
+
+monitoring:
+  # These two need the definitions of the Prometheus operator.
+  podMonitor: false
+  alerts: false
+  # A ConfigMap with the label that Grafana's sidecar looks for.
+  dashboard: false
+  # Labels for all three, such as the one by which your Prometheus selects.
+  labels: {}

@@ -1,0 +1,45 @@
+//! Plain manifests: the chart, rendered with the values of `deploy/chart/ci/manifests-values.yaml`.
+
+use std::io::ErrorKind;
+use std::path::Path;
+use std::process::Command;
+
+use crate::generated::{Files, bring_up_to_date, header};
+use crate::{TaskError, TaskResult, program};
+
+const NAMESPACE: &str = "konfidence-system";
+
+/// Templates that can be applied only where another product is installed, and their folders.
+const OPTIONAL: [(&str, &str); 2] = [("local-roles.yaml", "kratix"), ("monitoring.yaml", "monitoring")];
+
+/// Writes `deploy/manifests`, or with `check` fails if it is stale.
+pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
+    let mut helm = Command::new("helm");
+    helm.current_dir(root.join("deploy/chart")).args(["template", "konfidence", ".", "--namespace", NAMESPACE]);
+    let output = match helm.arg("--values=ci/manifests-values.yaml").output() {
+        Err(error) if check && error.kind() == ErrorKind::NotFound => {
+            return program::skip("the check of deploy/manifests needs helm");
+        }
+        output => output.map_err(|error| TaskError::new(format!("helm: {error}; install Helm 4")))?,
+    };
+    if !output.status.success() {
+        return Err(TaskError::new(String::from_utf8_lossy(&output.stderr)));
+    }
+    let mut files = Files::new();
+    let mut add = |name: &str, document: &str| {
+        files.entry(name.to_owned()).or_insert_with(|| header("manifests")).extend(["---\n", document.trim(), "\n"]);
+    };
+    // `kubectl apply` applies a folder by name, and the namespace has to come before its objects.
+    add("0-namespace.yaml", &format!("apiVersion: v1\nkind: Namespace\nmetadata:\n  name: {NAMESPACE}"));
+    let rendered = String::from_utf8_lossy(&output.stdout);
+    for (name, document) in rendered.split("---\n# Source: konfidence/templates/").filter_map(|it| it.split_once('\n'))
+    {
+        add(name, document);
+    }
+    let folder = root.join("deploy/manifests");
+    for (name, below) in OPTIONAL {
+        let optional = Files::from_iter(files.remove_entry(name));
+        bring_up_to_date(&folder.join(below), "manifests", &|| Ok(optional.clone()), check)?;
+    }
+    bring_up_to_date(&folder, "manifests", &|| Ok(files.clone()), check)
+}
