@@ -1,0 +1,158 @@
+//! A real API server, a shell to operate it, and processes that stand in for pods.
+
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use std::{env, fs};
+
+use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::{Client, Config};
+use real_apiserver::{Disk, Role, Server};
+use serde_json::Value;
+use tempfile::TempDir;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::time::{Instant, sleep};
+
+/// Timeout for an expected state, generous for busy machines.
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(2);
+
+/// Returns whether `programs` are installed. If not, the test is skipped, or fails with `CI=true`.
+pub(crate) fn has(programs: &[&str]) -> bool {
+    let missing = programs.iter().find(|program| Command::new(program).arg("--help").output().is_err());
+    let Some(missing) = missing else { return true };
+    assert!(env::var_os("CI").is_none_or(|ci| ci != "true"), "{missing} is missing");
+    eprintln!("SKIPPED: {missing} is missing");
+    false
+}
+
+/// Runs scripts in the repository, with a folder `$T` of their own that also holds the kubeconfig.
+pub(crate) struct Shell(pub(crate) TempDir);
+
+impl Shell {
+    pub(crate) fn new() -> Self {
+        Self(TempDir::new().unwrap())
+    }
+
+    /// Returns the standard output, or after a failure all output.
+    pub(crate) fn attempt(&self, script: &str) -> Result<String, String> {
+        let (mut bash, folder) = (Command::new("bash"), self.0.path());
+        bash.current_dir("..").env("T", folder).env("KUBECACHEDIR", folder).env("KUBECONFIG", folder.join("admin"));
+        let output = bash.args(["-eo", "pipefail", "-c", script]).output().unwrap();
+        let [out, err] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+        if output.status.success() { Ok(out) } else { Err(out + &err) }
+    }
+
+    pub(crate) fn run(&self, script: &str) -> String {
+        self.attempt(script).unwrap_or_else(|output| panic!("{script}\n{output}"))
+    }
+
+    pub(crate) fn fails(&self, script: &str, message: &str) {
+        let output = self.attempt(script).unwrap_err();
+        assert!(output.contains(message), "{script}\n{output}");
+    }
+
+    /// Repeats a script until it succeeds and prints `wanted`.
+    pub(crate) async fn until(&self, script: &str, wanted: &str) {
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            match self.attempt(script) {
+                Ok(output) if output.contains(wanted) => return,
+                other => assert!(Instant::now() < deadline, "{script}: no {wanted} in {other:?}"),
+            }
+            sleep(Duration::from_millis(200)).await;
+        }
+    }
+}
+
+pub(crate) struct Cluster {
+    server: Server,
+    pub(crate) shell: Shell,
+}
+
+impl Cluster {
+    pub(crate) fn start() -> Option<Self> {
+        has(&["go", "helm", "kubectl"]).then(|| {
+            let (server, shell) = (Server::start(Disk::Unsynced).unwrap(), Shell::new());
+            fs::copy(server.kubeconfig(Role::Admin), shell.0.path().join("admin")).unwrap();
+            Self { server, shell }
+        })
+    }
+
+    /// Returns a client that impersonates `user+group+group`.
+    pub(crate) async fn client(&self, who: &str) -> Client {
+        let admin = Kubeconfig::read_from(self.server.kubeconfig(Role::Admin)).unwrap();
+        let mut config = Config::from_custom_kubeconfig(admin, &KubeConfigOptions::default()).await.unwrap();
+        let mut names = who.split('+').map(str::to_owned);
+        config.auth_info.impersonate = names.next();
+        config.auth_info.impersonate_groups = Some(names.collect());
+        Client::try_from(config).unwrap()
+    }
+
+    /// Starts the binary with the arguments, environment and service account of an installed Deployment.
+    pub(crate) async fn pod(&self, namespace: &str, name: &str) -> Pod {
+        let text = |value: &Value| value.as_str().unwrap().to_owned();
+        let spec =
+            self.shell.run(&format!("kubectl -n {namespace} get deploy {name} -o jsonpath={{.spec.template.spec}}"));
+        let spec: Value = serde_json::from_str(&spec).unwrap();
+        let token = self.shell.run(&format!("kubectl -n {namespace} create token {}", spec["serviceAccountName"]));
+        let admin = fs::read_to_string(self.server.kubeconfig(Role::Admin)).unwrap();
+        let kubeconfig = self.shell.0.path().join(format!("{namespace}.{name}"));
+        fs::write(&kubeconfig, admin.replace(&Role::Admin.token(), token.trim())).unwrap();
+
+        let container = spec["containers"][0].clone();
+        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_konfidence-controllers"));
+        command.env_clear().env("KUBECONFIG", kubeconfig).env("KONFIDENCE_LISTEN", "127.0.0.1:0");
+        for variable in container["env"].as_array().unwrap() {
+            let value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
+                Some("metadata.name") => name,
+                Some("metadata.namespace") => namespace,
+                _ => variable["value"].as_str().unwrap(),
+            };
+            command.env(text(&variable["name"]), value);
+        }
+        command.args(container["args"].as_array().unwrap().iter().map(text));
+        let mut process = command.stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+        let mut log = BufReader::new(process.stderr.take().unwrap()).lines();
+        let first = log.next_line().await.unwrap().unwrap();
+        let first: Value = serde_json::from_str(&first).unwrap_or_else(|_| panic!("{first}"));
+        tokio::spawn(async move {
+            while let Ok(Some(line)) = log.next_line().await {
+                eprintln!("{line}");
+            }
+        });
+        Pod { address: text(&first["fields"]["address"]), container, _process: process }
+    }
+
+    pub(crate) async fn await_probes(&self, pod: &Pod) {
+        for probe in ["readinessProbe", "livenessProbe"] {
+            self.shell.until(&pod.get(pod.container[probe]["httpGet"]["path"].as_str().unwrap()), "[+]").await;
+        }
+    }
+
+    /// Applies `examples/three-stages` as `project`, and publishes `menu:1`.
+    pub(crate) async fn declare(&self, project: &str) {
+        let apply = format!("sed -s -e s/bakery/{project}/ -e 1i--- examples/three-stages/* | kubectl apply -f -");
+        // It fails until the Landscapes have their namespaces.
+        self.shell.until(&apply, "").await;
+        let status = r#"--subresource status --type merge -p '{"status": {"latestVector": "menu:1"}}'"#;
+        self.shell.run(&format!("kubectl -n {project} patch vectortemplate menu {status}"));
+    }
+
+    pub(crate) async fn await_vector(&self, project: &str, stage: &str, vector: &str) {
+        let get = format!("kubectl -n {project}-lab get stage {stage} -o jsonpath={{.spec.vector}}");
+        self.shell.until(&get, vector).await;
+    }
+}
+
+/// A running binary; it is killed when dropped.
+pub(crate) struct Pod {
+    address: String,
+    container: Value,
+    _process: tokio::process::Child,
+}
+
+impl Pod {
+    /// Returns the command that reads one of its endpoints.
+    pub(crate) fn get(&self, path: &str) -> String {
+        format!("kubectl --server http://{} get --raw {path}", self.address)
+    }
+}

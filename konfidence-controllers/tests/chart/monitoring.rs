@@ -1,0 +1,76 @@
+//! Alerts and dashboard.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::cluster::{Shell, has};
+
+/// Returns the groups of alerts, and one that records the query of each panel.
+fn groups() -> Vec<Value> {
+    let text = fs::read_to_string("../deploy/manifests/monitoring/monitoring.yaml").unwrap();
+    let documents: Vec<Value> = serde_saphyr::from_multiple(&text).unwrap();
+    let of = |kind| documents.iter().find(|it| it["kind"] == kind).unwrap();
+    let dashboard = of("ConfigMap")["data"]["konfidence-system.konfidence.json"].as_str().unwrap();
+    let dashboard: Value = serde_json::from_str(dashboard).unwrap();
+    let record =
+        |panel: &Value| json!({"record": format!("panel{}", panel["id"]), "expr": panel["targets"][0]["expr"]});
+    let panels: Vec<_> = dashboard["panels"].as_array().unwrap().iter().map(record).collect();
+    let mut groups = of("PrometheusRule")["spec"]["groups"].as_array().unwrap().clone();
+    groups.push(json!({"name": "panels", "rules": panels}));
+    groups
+}
+
+/// Asserts that `exported` has every metric, label and label value that a query names.
+pub(crate) fn assert_queries_match(exported: &str) {
+    for rule in groups().iter().flat_map(|group| group["rules"].as_array().unwrap()) {
+        let query = rule["expr"].as_str().unwrap();
+        let grouping = query.split("by (").skip(1).flat_map(|rest| rest.split_once(')').unwrap().0.split(", "));
+        assert!(query.contains("konfidence_"), "{query}");
+        for selector in query.split("konfidence_").skip(1) {
+            let (name, rest) = selector.split_once(r#"{namespace="konfidence-system""#).unwrap();
+            let name = format!("konfidence_{name}{{");
+            let series: String = exported.lines().filter(|line| line.starts_with(&name)).collect();
+            assert!(!series.is_empty(), "{query}: no such metric");
+            let matchers = rest.split_once('}').unwrap().0.split(|it: char| !it.is_alphabetic());
+            let words: Vec<_> = series.split(|it: char| !it.is_alphabetic()).collect();
+            for word in matchers.chain(grouping.clone()) {
+                assert!(words.contains(&word), "{query}: no {word} in {series}");
+            }
+        }
+    }
+}
+
+/// Each alert, and a series (one value a minute) that makes it fire beside a leader.
+const CAUSES: [(&str, &str, &str, &str); 10] = [
+    ("Down", "leader", r#"domain="promotion""#, "_"),
+    ("NoLeader", "leader", r#"domain="upgrade""#, "1x5"),
+    ("LeaseFlapping", "leader", r#"domain="upgrade""#, "1 0 1 0 1 0 1 0 1x20"),
+    ("WatchFailing", "check_failing", r#"probe="readyz",check="promotion/watch/Stage""#, "1x20"),
+    ("NotReady", "check_failing", r#"probe="readyz",check="promotion/crds""#, "1x20"),
+    ("QueueStalled", "reconciles_total", r#"domain="promotion",outcome="unavailable""#, "0+1x20"),
+    ("PromotionBlocked", "promotions", r#"state="Blocked""#, "1x20"),
+    ("PromotionStalled", "promotions", r#"state="InProgress""#, "1x20"),
+    ("UpgradeBlocked", "upgrade_runs_waiting", r#"reason="StartRefused""#, "1x20"),
+    ("UpgradeFailed", "upgrade_run_duration_seconds_count", r#"reason="HealthCheckFailed""#, "0x10 1x10"),
+];
+
+#[test]
+fn each_alert_fires_for_its_cause_and_no_other() {
+    if !has(&["promtool"]) {
+        return;
+    }
+    let series = |name, labels, values| json!({"series": format!(r#"konfidence_{name}{{namespace="konfidence-system",{labels}}}"#), "values": values});
+    let tests = CAUSES.map(|(alert, name, labels, values)| {
+        let leader = series("leader", r#"domain="landscape""#, if alert == "Down" { "_" } else { "1x20" });
+        json!({"interval": "1m", "input_series": [leader, series(name, labels, values)], "promql_expr_test": [{
+            "expr": r#"count by (alertname) (ALERTS{alertstate="firing"})"#, "eval_time": "20m",
+            "exp_samples": [{"labels": format!(r#"{{alertname="Konfidence{alert}"}}"#), "value": 1}],
+        }]})
+    });
+    let (shell, rules) = (Shell::new(), json!({"groups": groups()}).to_string());
+    assert_eq!(rules.matches(r#""alert":"#).count(), CAUSES.len());
+    fs::write(shell.0.path().join("rules"), rules).unwrap();
+    fs::write(shell.0.path().join("tests"), json!({"rule_files": ["rules"], "tests": tests}).to_string()).unwrap();
+    shell.run("promtool check rules $T/rules; promtool test rules $T/tests");
+}
