@@ -119,7 +119,7 @@ metadata:
     app.kubernetes.io/instance: "konfidence"
 rules:
 - {"apiGroups":["coordination.k8s.io"],"resources":["leases"],"verbs":["create"]}
-- {"apiGroups":["coordination.k8s.io"],"resourceNames":["konfidence-landscape","konfidence-promotion","konfidence-upgrade"],"resources":["leases"],"verbs":["get","patch"]}
+- {"apiGroups":["coordination.k8s.io"],"resourceNames":["konfidence-landscape","konfidence-promotion","konfidence-upgrade"],"resources":["leases"],"verbs":["get","watch","patch"]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

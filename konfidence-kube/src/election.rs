@@ -1,16 +1,18 @@
 //! Leader election. A lease makes two active controllers rare; it does not fence, and safety does not rely on it.
 //!
 //! As in client-go, clocks are never compared: a candidate measures on its own clock how long the lease has been
-//! unchanged, and the holder stops well before that. A renewal is one patch, conditional on the previous version.
+//! unchanged, and the holder stops well before that. A renewal is one patch, conditional on the previous version. Only
+//! a standby reads: when its watch reports a change, and when the lease expires.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::kernel::{ApiVerb, Permission};
-use kube::api::{Patch, PatchParams, PostParams};
+use kube::api::{Patch, PatchParams, PostParams, WatchParams};
 use kube::core::ObjectMeta;
 use kube::{Api, Client};
 use serde_json::{Value, json};
@@ -21,10 +23,7 @@ use tracing::{debug, info, warn};
 
 use crate::health::Latch;
 
-/// Default and minimum duration of a lease in seconds: a shorter one leaves no time to repeat a failed renewal.
-const LEASE: u16 = 15;
-
-/// Interval between reads of another holder's lease, and between failed attempts.
+/// Interval between failed attempts, and between reads while the lease cannot be watched.
 const RETRY: Duration = Duration::from_secs(2);
 
 /// Timeout for one attempt to take or renew it.
@@ -42,16 +41,21 @@ pub struct Election {
 }
 
 impl Election {
+    /// Default duration of a lease in seconds, which takes six renewals a minute.
+    pub const DEFAULT_SECONDS: u16 = 30;
+    /// Minimum duration of a lease in seconds: a shorter one leaves no time to repeat a failed renewal.
+    pub const MIN_SECONDS: u16 = 15;
+
     /// Returns an election with leases in `namespace`. No two processes may have the same `identity`.
     pub fn new(namespace: impl Into<String>, identity: impl Into<String>) -> Self {
-        Self { namespace: namespace.into(), identity: identity.into(), seconds: LEASE }
+        Self { namespace: namespace.into(), identity: identity.into(), seconds: Self::DEFAULT_SECONDS }
     }
 
-    /// Sets how long candidates have to see a lease unchanged before they take it; 15 s is the default and the minimum.
+    /// Sets how long candidates have to see a lease unchanged before they take it, at least 15 s.
     /// The holder renews after a third of that time, and stops working after two thirds without a renewal.
     #[must_use]
     pub fn with_lease_seconds(self, seconds: u16) -> Self {
-        Self { seconds: seconds.max(LEASE), ..self }
+        Self { seconds: seconds.max(Self::MIN_SECONDS), ..self }
     }
 
     /// Returns the namespace of the leases.
@@ -72,7 +76,7 @@ pub fn lease_name(domain: &str) -> String {
 
 /// Returns the permission that an election needs, in the namespace of its leases only.
 pub fn permission() -> Permission {
-    Permission::on::<Lease>([ApiVerb::Get, ApiVerb::Create, ApiVerb::Patch])
+    Permission::on::<Lease>([ApiVerb::Get, ApiVerb::Watch, ApiVerb::Create, ApiVerb::Patch])
 }
 
 /// Competes for the lease `name` until `end`, then releases it. Publishes in `leads` whether it is held. The
@@ -124,23 +128,7 @@ struct Candidate {
 impl Candidate {
     async fn run(&mut self, leads: &watch::Sender<bool>, ready: &Latch) {
         loop {
-            let asked = Instant::now();
-            match timeout(ATTEMPT, self.take()).await {
-                Ok(Ok(())) => ready.set(None),
-                Ok(Err(error)) => {
-                    if let kube::Error::Api(status) = &error
-                        && matches!(status.code, 401 | 403)
-                    {
-                        ready.set(Some(format!(
-                            "{}; grant get, create and patch of Lease {}",
-                            status.message, self.name
-                        )));
-                    }
-                    warn!(lease = self.name, %error, "the lease is not read or taken; it will be tried again");
-                }
-                Err(_) => warn!(lease = self.name, "the API server does not answer about the lease"),
-            }
-            if self.held.is_some() {
+            if let Some(asked) = self.stand_by(ready).await {
                 info!(lease = self.name, "leadership is taken");
                 leads.send_replace(true);
                 self.keep(asked).await;
@@ -152,8 +140,44 @@ impl Candidate {
         }
     }
 
-    /// Takes the lease if it is free, or has been seen unchanged for as long as it lasts.
-    async fn take(&mut self) -> Result<(), kube::Error> {
+    /// Waits for the lease, and returns when the attempt began that took it. `None` after a failure, or when the watch ends.
+    async fn stand_by(&mut self, ready: &Latch) -> Option<Instant> {
+        // The watch comes first, so that no release is missed. It only prompts reads: a silent one expires no lease.
+        let (leases, named) =
+            (self.leases.clone(), WatchParams::default().fields(&format!("metadata.name={}", self.name)));
+        let mut changes = timeout(ATTEMPT, leases.watch(&named, "0")).await.ok().and_then(Result::ok).map(Box::pin);
+        loop {
+            let asked = Instant::now();
+            let left = match timeout(ATTEMPT, self.take()).await {
+                Ok(Ok(left)) => left,
+                Ok(Err(error)) => {
+                    if let kube::Error::Api(status) = &error
+                        && matches!(status.code, 401 | 403)
+                    {
+                        let remedy = "grant get, watch, create and patch of Lease";
+                        ready.set(Some(format!("{}; {remedy} {}", status.message, self.name)));
+                    }
+                    warn!(lease = self.name, %error, "the lease is not read or taken; it will be tried again");
+                    return None;
+                }
+                Err(_) => {
+                    warn!(lease = self.name, "the API server does not answer about the lease");
+                    return None;
+                }
+            };
+            ready.set(None);
+            if self.held.is_some() {
+                return Some(asked);
+            }
+            if let Ok(None | Some(Err(_))) = timeout(left, changes.as_mut()?.next()).await {
+                return None;
+            }
+        }
+    }
+
+    /// Takes the lease if it is free, or has been seen unchanged for as long as it lasts. Returns the time until the next
+    /// attempt, in case it is not held.
+    async fn take(&mut self) -> Result<Duration, kube::Error> {
         let Some(lease) = self.leases.get_opt(&self.name).await? else {
             let now = MicroTime(self.clock.now());
             let spec = LeaseSpec {
@@ -167,7 +191,7 @@ impl Candidate {
             let metadata = ObjectMeta { name: Some(self.name.clone()), ..ObjectMeta::default() };
             let created = self.leases.create(&PostParams::default(), &Lease { metadata, spec: Some(spec) }).await;
             self.held = unless_conflict(created)?;
-            return Ok(());
+            return Ok(RETRY);
         };
         let version = lease.metadata.resource_version.unwrap_or_default();
         let spec = lease.spec.unwrap_or_default();
@@ -177,7 +201,7 @@ impl Candidate {
         };
         self.seen = Some((version.clone(), since));
         let lasts =
-            Duration::from_secs(u64::try_from(spec.lease_duration_seconds.unwrap_or(LEASE.into())).unwrap_or(0));
+            Duration::from_secs(u64::try_from(spec.lease_duration_seconds.unwrap_or(self.seconds.into())).unwrap_or(0));
         let holder = spec.holder_identity.unwrap_or_default();
         if holder.is_empty() || holder == self.identity || since.elapsed() >= lasts {
             let now = MicroTime(self.clock.now());
@@ -189,8 +213,9 @@ impl Candidate {
                 "leaseTransitions": spec.lease_transitions.unwrap_or_default().saturating_add(1),
             });
             self.held = unless_conflict(self.patch(&version, taken).await)?;
+            return Ok(RETRY);
         }
-        Ok(())
+        Ok(lasts.saturating_sub(since.elapsed()))
     }
 
     /// Renews the lease, last requested at `renewed`, until it is lost or about to expire.

@@ -96,7 +96,7 @@ async fn a_renewal_is_one_patch_and_nothing_else() {
     cluster.calls();
     sleep(Duration::from_secs(61)).await;
     let words: Vec<_> = cluster.calls().iter().map(Call::summary).collect();
-    assert_eq!(words, vec![format!("patch leases {LEASE}"); 12]);
+    assert_eq!(words, vec![format!("patch leases {LEASE}"); 6]);
     candidate.stop().await;
 }
 
@@ -116,7 +116,7 @@ async fn a_lease_expires_regardless_of_its_holders_clock() {
         let last_renewal = Instant::now();
         candidate.elected().await;
         let waited = last_renewal.elapsed().as_secs();
-        assert!((15..=19).contains(&waited), "{renewed}: {waited} s");
+        assert_eq!(waited, 15, "{renewed}");
         candidate.stop().await;
     }
 }
@@ -144,7 +144,7 @@ async fn a_renewal_whose_answer_is_lost_costs_no_leadership() {
     one.elected().await;
     one.leads.borrow_and_update();
     cluster.inject(|call| (call.verb == "patch").then_some(Fault::AnswerLost));
-    sleep(Duration::from_secs(6)).await;
+    sleep(Duration::from_secs(11)).await;
     cluster.clear_faults();
     sleep(Duration::from_secs(30)).await;
     assert!(one.leads() && !one.leads.has_changed().unwrap());
@@ -157,25 +157,27 @@ async fn a_lease_taken_by_another_writer_is_not_taken_back() {
     let one = Candidate::start(cluster.client(), "one");
     one.elected().await;
     write(&cluster, json!({"holderIdentity": "other"})).await;
-    sleep(Duration::from_secs(6)).await;
+    sleep(Duration::from_secs(11)).await;
     assert!(!one.leads());
     one.stop().await;
     assert_eq!(holder(&cluster).await.as_deref(), Some("other"));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_released_lease_is_taken_at_the_next_poll() {
-    let cluster = Cluster::new().await;
-    let one = Candidate::start(cluster.client(), "one");
-    one.elected().await;
-    let two = Candidate::start(cluster.client(), "two");
-    sleep(Duration::from_secs(7)).await;
-    one.stop().await;
-    assert_eq!(holder(&cluster).await, None);
-    let handed_over = Instant::now();
-    two.elected().await;
-    assert!(handed_over.elapsed() <= Duration::from_secs(3), "{:?}", handed_over.elapsed());
-    two.stop().await;
+async fn a_released_lease_is_taken_at_once_or_at_the_next_poll() {
+    for (may_watch, within) in [(true, 20), (false, 2_000)] {
+        let cluster = Cluster::new().await;
+        cluster
+            .inject(move |call| (call.verb == "watch" && !may_watch).then_some(Fault::Refused(StatusCode::FORBIDDEN)));
+        let one = Candidate::start(cluster.client(), "one");
+        one.elected().await;
+        let two = Candidate::start(cluster.client(), "two");
+        sleep(Duration::from_secs(7)).await;
+        let stopped = Instant::now();
+        one.stop().await;
+        two.elected().await;
+        assert!(stopped.elapsed().as_millis() <= within, "{:?}", stopped.elapsed());
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -21,5 +21,6 @@ local:
   - leases
   verbs:
   - get
+  - watch
   - create
   - patch

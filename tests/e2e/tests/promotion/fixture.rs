@@ -180,7 +180,7 @@ impl Fixture {
     /// Returns an election in the namespace in which the controllers may hold leases.
     pub(crate) fn election(&self, identity: &str) -> Election {
         let own = self.server.enforces_rights.then(|| e2e::NAMESPACE.to_owned());
-        Election::new(own.unwrap_or_else(|| self.project.clone()), identity)
+        Election::new(own.unwrap_or_else(|| self.project.clone()), identity).with_lease_seconds(Election::MIN_SECONDS)
     }
 
     /// Deletes the leases that an earlier test left.
