@@ -41,6 +41,7 @@ pub struct Process {
     controllers: Vec<Run>,
     clock: Arc<dyn Clock>,
     election: Option<Election>,
+    namespaces: Option<BTreeSet<String>>,
     tuning: Tuning,
     health: Health,
     telemetry: Arc<dyn Telemetry>,
@@ -54,6 +55,7 @@ impl Process {
             controllers: Vec::new(),
             clock: Arc::new(SystemClock),
             election: None,
+            namespaces: None,
             tuning: Tuning::DEFAULT,
             health: Health::default(),
             telemetry: Arc::new(NoTelemetry),
@@ -84,6 +86,14 @@ impl Process {
         Self { election: Some(election), ..self }
     }
 
+    /// Confines watches, reads and writes of namespaced kinds to `namespaces`, so that Roles suffice for them (P62).
+    ///
+    /// An object elsewhere is [unreadable](konfidence_sdk::store::Unreadable::out_of_scope), and a list of all namespaces
+    /// returns these only. So it is not for a domain that decides on such lists, as landscapes and upgrades do.
+    pub fn with_namespaces(self, namespaces: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        Self { namespaces: Some(namespaces.into_iter().map(Into::into).collect()), ..self }
+    }
+
     /// Sets the tuning of every controller that has none of its own.
     pub fn with_tuning(self, tuning: Tuning) -> Self {
         Self { tuning, ..self }
@@ -102,7 +112,7 @@ impl Process {
     /// Runs until `stop`, then drains running reconciles, posts the last events and releases the leases.
     pub async fn run(mut self, stop: &CancellationToken) {
         let telemetry = self.telemetry.clone();
-        let store = KubeStore::cached(self.client.clone())
+        let store = KubeStore::confined(self.client.clone(), self.namespaces.take())
             .with_write_observer(Arc::new(move |kind, verb| telemetry.wrote(kind, verb)));
         let mut running = Vec::new();
         for run in std::mem::take(&mut self.controllers) {

@@ -25,6 +25,8 @@ pub(super) const CONFLICT_WAIT: Duration = Duration::from_secs(2);
 /// A cache that can be waited for.
 pub(super) struct Cache<K> {
     pub(super) scope: CacheScope,
+    /// The part of the scope that it holds, if the process is confined to namespaces.
+    pub(super) part: Option<String>,
     /// Whether it is a state, and not an error, that the kind is not served.
     pub(super) optional: bool,
     /// Removes what is not kept of an object.
@@ -33,7 +35,7 @@ pub(super) struct Cache<K> {
     /// Fires whenever the state changes.
     moved: watch::Sender<()>,
     /// Fires when the watch recovers from an error.
-    recovered: watch::Sender<()>,
+    pub(super) recovered: watch::Sender<()>,
     /// Requests a full list, because the watch failed to deliver an own write.
     stalled: Notify,
 }
@@ -42,6 +44,7 @@ impl<K: Object> Cache<K> {
     pub(super) fn new(scope: CacheScope, optional: bool) -> Self {
         Self {
             scope,
+            part: None,
             optional,
             trim: None,
             state: Mutex::default(),
@@ -57,7 +60,7 @@ impl<K: Object> Cache<K> {
 
     /// Returns the only namespace that is watched, if there is one.
     pub(super) fn namespace(&self) -> Option<&str> {
-        if let CacheScope::Namespace(namespace) = &self.scope { Some(namespace) } else { None }
+        if let CacheScope::Namespace(namespace) = &self.scope { Some(namespace) } else { self.part.as_deref() }
     }
 
     /// Returns the selector that watched objects match, if there is one.
@@ -133,9 +136,9 @@ impl<K: Object> Cache<K> {
         self.recovered.subscribe()
     }
 
-    /// Returns all changes from now on, in order, after an addition for each existing object.
-    pub(super) fn subscribe(&self) -> mpsc::UnboundedReceiver<Change<K>> {
-        self.state().subscribe()
+    /// Sends all changes from now on, in order, after an addition for each existing object.
+    pub(super) fn subscribe(&self, sender: mpsc::UnboundedSender<Change<K>>) {
+        self.state().subscribe(sender);
     }
 
     /// Calls `observer` with an addition for each existing object, then with every change.

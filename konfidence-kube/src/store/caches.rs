@@ -2,56 +2,74 @@
 //!
 //! Different scopes of one kind are not merged. A wider watch would need permissions that no domain declared, and what a
 //! domain lists would depend on which others run beside it.
+//!
+//! The API watches one namespace or all, so a process that is confined to namespaces has a cache for each (P62).
 
 use std::any::{Any, TypeId};
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use konfidence_sdk::kernel::CacheScope;
 use konfidence_sdk::store::Object;
 use kube::Client;
+use kube::core::ClusterResourceScope;
+use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use super::cache::Cache;
 use super::feed::feed;
 
-/// A `Cache<K>` of any kind, and the task that feeds it.
+/// The caches of one kind and scope: one, or one per namespace.
+pub(super) type Parts<K> = Arc<Vec<Arc<Cache<K>>>>;
+
+/// The [`Parts`] of any kind, and the tasks that feed them.
 struct Running {
-    cache: Arc<dyn Any + Send + Sync>,
-    feed: AbortHandle,
+    parts: Arc<dyn Any + Send + Sync>,
+    feeds: Vec<AbortHandle>,
 }
 
 impl Running {
-    fn cache<K: Object>(&self) -> Option<Arc<Cache<K>>> {
-        self.cache.clone().downcast().ok()
+    fn parts<K: Object>(&self) -> Option<Parts<K>> {
+        self.parts.clone().downcast().ok()
     }
 }
 
 impl Drop for Running {
     fn drop(&mut self) {
-        self.feed.abort();
+        self.feeds.iter().for_each(AbortHandle::abort);
     }
 }
 
 /// The cache that a store reads each kind from, chosen from a shared pool.
 #[derive(Default)]
 pub(super) struct Caches {
+    /// `None`: all.
+    namespaces: Option<BTreeSet<String>>,
     pool: Arc<Mutex<Vec<Arc<Running>>>>,
     chosen: Mutex<HashMap<TypeId, Arc<Running>>>,
 }
 
 impl Caches {
-    /// Returns an empty choice from the same pool.
-    pub(super) fn fork(&self) -> Self {
-        Self { pool: self.pool.clone(), chosen: Mutex::default() }
+    pub(super) fn within(namespaces: Option<BTreeSet<String>>) -> Self {
+        Self { namespaces, ..Self::default() }
     }
 
-    pub(super) fn of<K: Object>(&self) -> Option<Arc<Cache<K>>> {
-        self.running::<K>()?.cache()
+    /// Returns the namespaces that requests for `K` are confined to, if they are.
+    pub(super) fn namespaces<K: Object>(&self) -> Option<&BTreeSet<String>> {
+        self.namespaces.as_ref().filter(|_| TypeId::of::<K::Scope>() != TypeId::of::<ClusterResourceScope>())
+    }
+
+    /// Returns an empty choice from the same pool.
+    pub(super) fn fork(&self) -> Self {
+        Self { pool: self.pool.clone(), ..Self::within(self.namespaces.clone()) }
+    }
+
+    pub(super) fn of<K: Object>(&self) -> Option<Parts<K>> {
+        self.running::<K>()?.parts()
     }
 
     pub(super) fn is_watching<K: Object>(&self) -> bool {
-        self.running::<K>().is_some_and(|running| !running.feed.is_finished())
+        self.running::<K>().is_some_and(|running| !running.feeds.iter().any(AbortHandle::is_finished))
     }
 
     fn running<K: Object>(&self) -> Option<Arc<Running>> {
@@ -65,25 +83,36 @@ impl Caches {
         scope: CacheScope,
         optional: bool,
         trim: Option<fn(&mut K)>,
-    ) -> Option<Arc<Cache<K>>> {
+    ) -> Option<Parts<K>> {
         let mut chosen = self.chosen.lock().unwrap_or_else(PoisonError::into_inner);
         let running = chosen.entry(TypeId::of::<K>()).or_insert_with(|| {
             let mut pool = self.pool.lock().unwrap_or_else(PoisonError::into_inner);
             // What one domain trims, another may read.
-            let is_equal = |cache: Arc<Cache<K>>| {
-                cache.scope == scope && cache.optional == optional && cache.trim.or(trim).is_none()
+            let is_equal = |parts: Parts<K>| {
+                parts
+                    .first()
+                    .is_some_and(|it| it.scope == scope && it.optional == optional && it.trim.or(trim).is_none())
             };
-            if let Some(running) = pool.iter().find(|running| running.cache().is_some_and(is_equal)) {
+            if let Some(running) = pool.iter().find(|running| running.parts().is_some_and(is_equal)) {
                 return running.clone();
             }
-            let mut cache = Cache::new(scope, optional);
-            cache.trim = trim;
-            let cache = Arc::new(cache);
-            let feed = tokio::spawn(feed(client.clone(), cache.clone())).abort_handle();
-            let running = Arc::new(Running { cache, feed });
+            let recovered = watch::Sender::new(());
+            let cache = |part: Option<&String>| {
+                let mut cache = Cache::new(scope.clone(), optional);
+                (cache.part, cache.trim, cache.recovered) = (part.cloned(), trim, recovered.clone());
+                Arc::new(cache)
+            };
+            let parts: Vec<_> = match self.namespaces::<K>() {
+                Some(all) => {
+                    all.iter().map(Some).map(cache).filter(|it| it.namespace() == it.part.as_deref()).collect()
+                }
+                None => vec![cache(None)],
+            };
+            let feeds = parts.iter().map(|it| tokio::spawn(feed(client.clone(), it.clone())).abort_handle()).collect();
+            let running = Arc::new(Running { parts: Arc::new(parts), feeds });
             pool.push(running.clone());
             running
         });
-        running.cache()
+        running.parts()
     }
 }

@@ -17,6 +17,7 @@ mod answer;
 mod cache;
 mod caches;
 mod change;
+mod confinement;
 mod entry;
 mod expectation;
 mod feed;
@@ -30,7 +31,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use konfidence_sdk::kernel::{CacheScope, Domain, KindUse};
-use konfidence_sdk::store::{Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StoreError};
+use konfidence_sdk::store::{
+    Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StoreError, Unreadable,
+};
 use kube::Client;
 use kube::api::{DeleteParams, GetParams, Patch as Merge, PatchParams, PostParams, Preconditions, Request};
 use serde_json::{Map, Value, json};
@@ -38,7 +41,7 @@ use tokio::sync::{mpsc, watch as signal};
 use tokio::time::Instant;
 
 use cache::{CONFLICT_WAIT, Cache};
-use caches::Caches;
+use caches::{Caches, Parts};
 pub use change::Change;
 pub use entry::Content;
 use entry::{Entry, Received};
@@ -123,40 +126,46 @@ impl KubeStore {
     /// Starts the cache that a row of `domain`'s table asks for, if any. The first scope given for a kind stays.
     pub fn start_cache<K: Object, D: Domain>(&self, domain: &D, usage: &KindUse<K, D>) {
         if let (Some(caches), Some(scope)) = (&self.caches, usage.scope)
-            && let Some(cache) = caches.start(&self.client, scope(domain), usage.optional, usage.trim)
+            && let Some(parts) = caches.start(&self.client, scope(domain), usage.optional, usage.trim)
         {
-            usage.indexes.iter().for_each(|index| cache.keep(*index));
+            for cache in parts.iter() {
+                usage.indexes.iter().for_each(|index| cache.keep(*index));
+            }
         }
     }
 
     /// Returns all changes of the kind from now on, in order, after an addition for each existing object. Starts a cache
     /// of everything if the kind has none. `None` for a direct store.
     pub fn changes<K: Object>(&self) -> Option<mpsc::UnboundedReceiver<Change<K>>> {
-        Some(self.followed::<K>()?.subscribe())
+        let (sender, receiver) = mpsc::unbounded_channel();
+        self.followed::<K>()?.iter().for_each(|cache| cache.subscribe(sender.clone()));
+        Some(receiver)
     }
 
     /// Returns a signal that fires when the kind's watch recovers from an error. `None` if there is no watch.
     pub fn recoveries<K: Object>(&self) -> Option<signal::Receiver<()>> {
-        Some(self.cache::<K>()?.recoveries())
+        Some(self.parts::<K>()?.first()?.recoveries())
     }
 
     /// Calls `observer` with every change of the kind's cache, if it has one, before a read can see the change.
     pub(crate) fn observe<K: Object>(&self, observer: impl Fn(&Change<K>) + Send + Sync + 'static) {
-        if let Some(cache) = self.cache::<K>() {
-            cache.observe(Box::new(observer));
+        let observer = Arc::new(observer);
+        for cache in self.parts::<K>().unwrap_or_default().iter() {
+            let observer = observer.clone();
+            cache.observe(Box::new(move |change| observer(change)));
         }
     }
 
     /// Waits until the first list of the kind is complete. Starts a cache of everything if the kind has none.
     pub async fn filled<K: Object>(&self) {
-        if let Some(cache) = self.followed::<K>() {
+        for cache in self.followed::<K>().unwrap_or_default().iter() {
             cache.filled().await;
         }
     }
 
     /// Returns the current error of the kind's watch, if any.
     pub fn watch_error<K: Object>(&self) -> Option<String> {
-        self.cache::<K>()?.watch_error()
+        self.parts::<K>()?.iter().find_map(|cache| cache.watch_error())
     }
 
     /// Returns whether the task of the kind's watch is running; it ends only by a panic.
@@ -164,18 +173,21 @@ impl KubeStore {
         self.caches.as_ref().is_some_and(|caches| caches.is_watching::<K>())
     }
 
-    /// Returns the cache of the kind, if there is one.
-    fn cache<K: Object>(&self) -> Option<Arc<Cache<K>>> {
+    /// Returns the caches of the kind, if there are any.
+    fn parts<K: Object>(&self) -> Option<Parts<K>> {
         self.caches.as_ref()?.of()
     }
 
     /// Returns the cache of the kind if it watches `namespace`; `None` stands for all namespaces.
     fn cache_in<K: Object>(&self, namespace: Option<&str>) -> Option<Arc<Cache<K>>> {
-        self.cache().filter(|cache| cache.namespace().is_none_or(|own| Some(own) == namespace && !cache.is_unserved()))
+        self.parts::<K>()?
+            .iter()
+            .find(|cache| cache.namespace().is_none_or(|own| Some(own) == namespace && !cache.is_unserved()))
+            .cloned()
     }
 
     /// Returns the cache of the kind, starting one of everything if it has none.
-    fn followed<K: Object>(&self) -> Option<Arc<Cache<K>>> {
+    fn followed<K: Object>(&self) -> Option<Parts<K>> {
         self.caches.as_ref()?.start(&self.client, CacheScope::Everything, false, None)
     }
 
@@ -185,6 +197,7 @@ impl KubeStore {
         verb: &'static str,
         request: Result<http::Request<Vec<u8>>, kube::core::request::Error>,
     ) -> Result<Arc<Entry<K>>, StoreError> {
+        self.check_scope(key)?;
         self.report_write::<K>(verb);
         let received: Received<K> =
             live::send(&self.client, ObjectRef::named(key), self.write_timeout, request).await?;
@@ -261,6 +274,9 @@ impl<K: Object> ObjectStore<K> for KubeStore {
     }
 
     async fn list(&self, query: &Query<K>) -> Result<Listed<K>, StoreError> {
+        if let Some(queries) = self.split(query) {
+            return confinement::union(queries.iter().map(|query| self.list(query)).collect()).await;
+        }
         match self.cache_in(query.namespace.as_deref()) {
             Some(cache) => cache.list(query, self.waits).await,
             None => self.list_live(query).await,
@@ -273,6 +289,9 @@ impl<K: Object> ObjectStore<K> for KubeStore {
         if live::check(key).is_err() {
             return Ok(None);
         }
+        if self.check_scope(key).is_err() {
+            return Err(StoreError::Unreadable(Box::new(Unreadable::out_of_scope(ObjectRef::named(key)))));
+        }
         let get = if K::metadata_api() { Request::get_metadata } else { Request::get };
         let request = get(&live::path::<K>(Some(key.namespace())), key.name(), &GetParams::default());
         match live::send::<Received<K>>(&self.client, ObjectRef::named(key), live::READ, request).await {
@@ -283,6 +302,10 @@ impl<K: Object> ObjectStore<K> for KubeStore {
     }
 
     async fn list_live(&self, query: &Query<K>) -> Result<Listed<K>, StoreError> {
+        if let Some(queries) = self.split(query) {
+            return confinement::union(queries.iter().map(|query| self.list_live(query)).collect()).await;
+        }
+        self.check_scope(&Key::<K>::new(query.namespace.clone().unwrap_or_default(), ""))?;
         let (received, version) = live::list(&self.client, query, None).await?;
         Ok(live::select(received, version, query))
     }
@@ -325,6 +348,7 @@ impl<K: Object> ObjectStore<K> for KubeStore {
             uid: precondition.uid.clone(),
             resource_version: precondition.resource_version.clone(),
         });
+        self.check_scope(key)?;
         self.report_write::<K>("delete");
         let request = live::path::<K>(Some(key.namespace())).delete(key.name(), &params);
         // Either the object, which stays while it has finalizers, or a Status that names its uid.

@@ -213,14 +213,12 @@ impl<K: Object> State<K> {
     }
 
     /// Adds a subscriber and sends it the existing objects.
-    pub(super) fn subscribe(&mut self) -> mpsc::UnboundedReceiver<Change<K>> {
-        let (sender, receiver) = mpsc::unbounded_channel();
+    pub(super) fn subscribe(&mut self, sender: mpsc::UnboundedSender<Change<K>>) {
         for entry in self.objects.values() {
-            // The receiver is at hand, so this cannot fail.
+            // A closed channel is removed at the next change.
             let _ = sender.send(Change { before: None, after: Some(entry.content.clone()) });
         }
         self.subscribers.push(sender);
-        receiver
     }
 
     /// Adds an observer and calls it with the existing objects.

@@ -82,8 +82,8 @@ pub enum StoreError {
         /// The object of the request; without a name for a list or a watch.
         object: ObjectRef,
     },
-    /// The object exists and does not parse.
-    #[error("{} cannot be read: {}; a newer version or a broken schema wrote it", .0.object, .0.message)]
+    /// The object exists and does not parse, or is outside of the store's namespaces.
+    #[error("{} cannot be read: {}{}", .0.object, .0.message, .0.cause())]
     Unreadable(Box<Unreadable>),
 }
 

@@ -139,7 +139,7 @@ impl<K> Default for Listed<K> {
     }
 }
 
-/// An object that exists and does not parse.
+/// An object that exists and does not parse, or one that is [out of scope](Self::out_of_scope).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unreadable {
     /// Reference to the object.
@@ -148,4 +148,21 @@ pub struct Unreadable {
     pub message: String,
     /// The object as the server holds it, so that its version and conditions can still be read.
     pub raw: Arc<serde_json::Value>,
+}
+
+impl Unreadable {
+    /// Describes an object outside of the namespaces that a store is confined to. It may exist, so no decision may take
+    /// it for absent (P62).
+    pub fn out_of_scope(object: ObjectRef) -> Self {
+        Self { object, message: "its namespace is not among those of this process".into(), raw: Arc::default() }
+    }
+
+    pub(crate) fn is_out_of_scope(&self) -> bool {
+        self.raw.is_null()
+    }
+
+    /// Returns the likely cause, to follow the message.
+    fn cause(&self) -> &'static str {
+        if self.is_out_of_scope() { "" } else { "; a newer version or a broken schema wrote it" }
+    }
 }

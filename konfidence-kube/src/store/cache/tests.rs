@@ -230,7 +230,8 @@ async fn after_a_taken_name_the_next_read_waits_until_it_is_seen() {
 async fn subscribers_see_each_change_once_across_a_relist() {
     let cache = empty();
     fill(&cache, vec![promotion("menu-1", 5)]);
-    let mut changes = cache.subscribe();
+    let (sender, mut changes) = tokio::sync::mpsc::unbounded_channel();
+    cache.subscribe(sender);
     cache.apply(Event::Apply(promotion("menu-2", 6)));
     fill(&cache, vec![promotion("menu-2", 6), promotion("menu-3", 8)]);
     cache.apply(Event::Apply(promotion("menu-3", 8)));

@@ -4,7 +4,7 @@ use std::fmt;
 
 use konfidence_types::{Landscape, ReadyReason, Stage, VectorTemplate, annotation, label};
 
-use crate::store::{Key, ObjectRef};
+use crate::store::{Key, ObjectRef, Unreadable};
 
 /// Maximum length of an object's name, in bytes.
 const MAX_NAME: usize = 253;
@@ -40,9 +40,16 @@ pub enum Missing {
     },
     /// The object exists but does not parse. Decisions wait until it does.
     Unreadable(ObjectRef),
+    /// The object is outside of the namespaces that the controller is confined to (P62).
+    OutOfScope(ObjectRef),
 }
 
 impl Missing {
+    pub(super) fn of(unreadable: &Unreadable) -> Self {
+        let reason = if unreadable.is_out_of_scope() { Self::OutOfScope } else { Self::Unreadable };
+        reason(unreadable.object.clone())
+    }
+
     /// Returns a short description of the problem, to follow the name of the source or target.
     pub(crate) fn predicate(&self) -> &'static str {
         match self {
@@ -50,7 +57,7 @@ impl Missing {
             Self::ManagedNamespace(_) | Self::ForeignNamespace { .. } => "its landscape is not ready",
             Self::Stage(_) | Self::SourceTemplate(_) | Self::SourceStage(_) => "does not exist",
             Self::Record { .. } => "has a record that cannot be read",
-            Self::Unreadable(_) => "cannot be read",
+            Self::Unreadable(_) | Self::OutOfScope(_) => "cannot be read",
         }
     }
 
@@ -58,7 +65,9 @@ impl Missing {
     pub fn reason(&self) -> ReadyReason {
         match self {
             Self::Landscape(_) => ReadyReason::LandscapeNotFound,
-            Self::ManagedNamespace(_) | Self::ForeignNamespace { .. } => ReadyReason::LandscapeNotReady,
+            Self::ManagedNamespace(_) | Self::ForeignNamespace { .. } | Self::OutOfScope(_) => {
+                ReadyReason::LandscapeNotReady
+            }
             Self::Stage(_) => ReadyReason::StageNotFound,
             Self::SourceTemplate(_) | Self::SourceStage(_) => ReadyReason::SourceNotFound,
             Self::Record { .. } | Self::Unreadable(_) => ReadyReason::ObjectUnreadable,
@@ -100,6 +109,13 @@ impl fmt::Display for Missing {
                 stage.name(),
                 stage.namespace(),
             ),
+            Self::OutOfScope(object) => {
+                write!(
+                    f,
+                    "{object} is outside of the controller's namespaces: add {} to --namespaces",
+                    object.namespace
+                )
+            }
             Self::Unreadable(object) => write!(
                 f,
                 "{object} does not parse; a newer version or a broken schema wrote it: correct it, or upgrade Konfidence"

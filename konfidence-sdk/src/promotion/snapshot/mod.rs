@@ -109,7 +109,7 @@ impl Snapshot {
     pub fn managed_namespace(&self, landscape: &str) -> Result<&str, Missing> {
         let key = Key::new(self.key.namespace(), landscape);
         match self.landscapes.get(landscape) {
-            Some(Seen::Unreadable(unreadable)) => Err(Missing::Unreadable(unreadable.object.clone())),
+            Some(Seen::Unreadable(unreadable)) => Err(Missing::of(unreadable)),
             Some(seen) => match seen.present() {
                 None => Err(Missing::Landscape(key)),
                 Some(landscape) => match recorded_namespace(landscape) {
@@ -137,7 +137,7 @@ impl Snapshot {
     pub fn target_stage(&self, target: &TargetRef) -> Result<&Arc<Stage>, Missing> {
         let key = self.target_key(target)?;
         match self.stages.get(&key) {
-            Some(Seen::Unreadable(unreadable)) => Err(Missing::Unreadable(unreadable.object.clone())),
+            Some(Seen::Unreadable(unreadable)) => Err(Missing::of(unreadable)),
             Some(seen) => match seen.present() {
                 Some(stage) if self.has_unreadable_record(stage) => {
                     Err(Missing::Record { stage: key, config: self.key.name().to_owned() })
@@ -163,13 +163,13 @@ impl Snapshot {
     pub fn source(&self, source: &SourceRef) -> Result<SourceView, Missing> {
         match self.source_key(source)? {
             SourceKey::Template(key) => match &self.template {
-                Seen::Unreadable(unreadable) => Err(Missing::Unreadable(unreadable.object.clone())),
+                Seen::Unreadable(unreadable) => Err(Missing::of(unreadable)),
                 seen => {
                     seen.present().map(|template| SourceView::of_template(template)).ok_or(Missing::SourceTemplate(key))
                 }
             },
             SourceKey::Stage(key) => match self.stages.get(&key) {
-                Some(Seen::Unreadable(unreadable)) => Err(Missing::Unreadable(unreadable.object.clone())),
+                Some(Seen::Unreadable(unreadable)) => Err(Missing::of(unreadable)),
                 seen => seen
                     .and_then(Seen::present)
                     .map(|stage| SourceView::of_stage(stage))
