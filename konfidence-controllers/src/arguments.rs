@@ -3,6 +3,7 @@
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::IsTerminal;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -10,6 +11,7 @@ use clap::{ArgAction, Args, ValueEnum};
 use konfidence_kube::access::{Access, AccessError, Choice};
 use konfidence_kube::election::Election;
 use konfidence_kube::process::{Process, Tuning};
+use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::landscape::{Landscapes, Settings};
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::text::OneLine;
@@ -48,6 +50,14 @@ pub struct Arguments {
     #[arg(long, env = "KONFIDENCE_LEADER_ELECT", default_value_t = true, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub leader_elect: bool,
 
+    /// Time after which a standby takes a lease that is not renewed. The holder renews it three times as often.
+    #[arg(long, env = "KONFIDENCE_LEASE_SECONDS", default_value_t = Election::DEFAULT_SECONDS, value_parser = clap::value_parser!(u16).range(i64::from(Election::MIN_SECONDS)..))]
+    pub lease_seconds: u16,
+
+    /// Work only in these namespaces: those of the projects and of their Landscapes. For promotion alone. Default: all.
+    #[arg(long, env = "KONFIDENCE_NAMESPACES", value_delimiter = ',', value_parser = namespace_name)]
+    pub namespaces: Vec<String>,
+
     /// Namespace that the process runs in; leases are in it. Default: that of the kubeconfig or the service account.
     #[arg(long, env = "POD_NAMESPACE")]
     pub namespace: Option<String>,
@@ -76,6 +86,9 @@ fn namespace_name(name: &str) -> Result<String, &'static str> {
 /// A failure to start.
 #[derive(Debug, thiserror::Error)]
 enum StartError {
+    /// A domain would take a part of the cluster for the whole (P62).
+    #[error("landscapes and upgrades have to see all namespaces; use --namespaces with --domains=promotion alone")]
+    Confined,
     /// No cluster is configured, or its configuration is invalid.
     #[error("{0}; set KUBECONFIG, or run in a pod with a service account")]
     NoCluster(#[from] AccessError),
@@ -95,13 +108,21 @@ enum StartError {
 impl Arguments {
     /// Installs the logger and runs `domains` until SIGTERM or SIGINT. Prints why if they cannot start.
     pub async fn run(self, domains: Vec<DomainName>) -> ExitCode {
+        self.run_with_clock(domains, Arc::new(SystemClock)).await
+    }
+
+    /// Runs as [`run`](Self::run) does, with another clock than the system's.
+    pub async fn run_with_clock(self, domains: Vec<DomainName>, clock: Arc<dyn Clock>) -> ExitCode {
         log();
-        let Err(error) = self.try_run(domains).await else { return ExitCode::SUCCESS };
+        let Err(error) = self.try_run(domains, clock).await else { return ExitCode::SUCCESS };
         eprintln!("error: {}", OneLine(error));
         ExitCode::FAILURE
     }
 
-    async fn try_run(self, domains: Vec<DomainName>) -> Result<(), StartError> {
+    async fn try_run(self, domains: Vec<DomainName>, clock: Arc<dyn Clock>) -> Result<(), StartError> {
+        if !self.namespaces.is_empty() && domains.iter().any(|domain| *domain != DomainName::Promotion) {
+            return Err(StartError::Confined);
+        }
         let access = Access::find(&Choice::default())?;
         let listener = TcpListener::bind(self.listen).await;
         let listener = listener.map_err(|source| StartError::Listen { address: self.listen, source })?;
@@ -111,12 +132,13 @@ impl Arguments {
         let stop = CancellationToken::new();
         stop_at_signal(&stop).map_err(StartError::Signals)?;
 
-        let client = access.connect("controllers")?;
+        let client = access.connect(&program())?;
         let namespace = self.namespace.unwrap_or_else(|| client.default_namespace().to_owned());
         let metrics = Metrics::default();
         let mut tuning = Tuning::default();
         tuning.concurrency = self.concurrency;
-        let mut process = Process::new(client).with_tuning(tuning).with_telemetry(Arc::new(metrics.clone()));
+        let mut process =
+            Process::new(client).with_clock(clock).with_tuning(tuning).with_telemetry(Arc::new(metrics.clone()));
         if domains.contains(&DomainName::Promotion) {
             process = process.with(metrics.instrument(Promotions::default()));
         }
@@ -127,8 +149,12 @@ impl Arguments {
             let settings = UpgradeSettings { namespace: self.snapshot_namespace, ..UpgradeSettings::default() };
             process = process.with(metrics.instrument_upgrades(Upgrades { settings }));
         }
+        if !self.namespaces.is_empty() {
+            process = process.with_namespaces(self.namespaces);
+        }
         if self.leader_elect {
-            process = process.with_election(Election::new(namespace, identity(&self.name)));
+            let election = Election::new(namespace, identity(&self.name));
+            process = process.with_election(election.with_lease_seconds(self.lease_seconds));
         }
         // Health endpoints stay up while the process drains.
         let ended = CancellationToken::new();
@@ -165,6 +191,13 @@ fn stop_at_signal(stop: &CancellationToken) -> std::io::Result<()> {
         stop.cancel();
     });
     Ok(())
+}
+
+/// Returns the name of the binary for the `User-Agent`, without the prefix that the client adds.
+fn program() -> String {
+    let path = PathBuf::from(std::env::args_os().next().unwrap_or_default());
+    let name = path.file_name().and_then(|name| name.to_str()).unwrap_or("controllers");
+    name.trim_start_matches("konfidence-").to_owned()
 }
 
 /// Returns a unique identity: two pods or shells may have the same name.

@@ -1,7 +1,7 @@
 //! The parts of the controller binaries: flags, logs, health endpoints and metrics.
 //!
 //! ```text
-//!   bin/  promotion-controller, upgrade-controller, konfidence-controllers
+//!   bin/  promotion-controller, landscape-controller, upgrade-controller, konfidence-controllers
 //!     |
 //!   arguments, usage   flags and their errors          http     /healthz /readyz /metrics
 //!     |                                                metrics  telemetry as OpenMetrics

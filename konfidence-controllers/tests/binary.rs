@@ -15,7 +15,7 @@ use k8s_openapi::api::events::v1::Event;
 use konfidence_controllers::metrics::Metrics;
 use konfidence_kube::election::Election;
 use konfidence_sdk::promotion::Promotions;
-use konfidence_sdk::types::Stage;
+use konfidence_sdk::types::{Stage, VectorPromotionConfig};
 use kube::api::ListParams;
 use kube::{Api, Client};
 use serde_json::{Value, json};
@@ -148,8 +148,40 @@ async fn a_wrong_command_line_is_shown_escaped() {
 }
 
 #[tokio::test]
-async fn an_empty_snapshot_namespace_is_refused() {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_upgrade-controller"));
-    let ended = command.arg("--snapshot-namespace=").env("KUBECONFIG", "/dev/null").output().await.unwrap();
-    assert!(String::from_utf8_lossy(&ended.stderr).contains("a namespace has 1 to 63"), "{ended:?}");
+async fn p62_namespaces_that_would_mislead_are_refused() {
+    for (binary, flag, message) in [
+        (env!("CARGO_BIN_EXE_upgrade-controller"), "--snapshot-namespace=", "a namespace has 1 to 63"),
+        (env!("CARGO_BIN_EXE_promotion-controller"), "--namespaces=", "a namespace has 1 to 63"),
+        (env!("CARGO_BIN_EXE_upgrade-controller"), "--namespaces=bakery", "have to see all"),
+        (env!("CARGO_BIN_EXE_landscape-controller"), "--namespaces=bakery", "have to see all"),
+    ] {
+        let ended = Command::new(binary).arg(flag).env("KUBECONFIG", "/dev/null").output().await.unwrap();
+        assert!(String::from_utf8_lossy(&ended.stderr).contains(message), "{ended:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn p62_a_confined_process_stays_in_its_namespaces() {
+    let cluster = Cluster::new().await;
+    cluster.flow().await;
+    cluster.assemble("menu:1").await;
+    for (namespaces, status) in [
+        (["default", MANAGED], "null"),
+        (["default", PROJECT], "add bakery-eu to --namespaces"),
+        ([PROJECT, MANAGED], "PromotionSucceeded"),
+    ] {
+        let running = cluster.run(|process| process.with(Promotions::default()).with_namespaces(namespaces));
+        cluster::rest().await;
+        let stored = json!(cluster.get::<VectorPromotionConfig>(PROJECT, "menu-to-dev").await.status).to_string();
+        assert!(stored.contains(status), "{stored}");
+        // Only a list across the namespaces leads from a Stage to its config.
+        cluster.change::<Stage>(MANAGED, "dev", json!({"spec": {"vector": "menu:0"}})).await;
+        cluster::rest().await;
+        running.stop().await;
+        for call in cluster.calls() {
+            let is_global = ["namespaces", "customresourcedefinitions"].contains(&&*call.resource) && !call.writes();
+            assert!(is_global || namespaces.contains(&&*call.namespace), "{call:?}");
+        }
+    }
+    assert!(on_stage(&cluster, "menu:1").await);
 }
