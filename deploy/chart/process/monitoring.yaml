@@ -41,6 +41,13 @@ alerts:
     severity: warning
     summary: The domain {{ $labels.domain }} has work, and no reconcile completes.
     remedy: The log of the leader names the objects and the errors.
+  KonfidenceQueueHung:
+    # A reconcile that never ends is never counted. The window outlasts the restart by the liveness probe.
+    query: max by (check) (max_over_time(konfidence_check_failing{$scope,check=~".*/queue"}[30m])) == 1
+    for: 1m
+    severity: warning
+    summary: The liveness check {{ $labels.check }} failed.
+    remedy: Read /healthz, or the log of the container before its restart.
 panels:
 - title: Leaders
   query: sum by (domain) (konfidence_leader{$scope})

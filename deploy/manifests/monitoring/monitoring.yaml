@@ -89,6 +89,13 @@ spec:
       annotations:
         summary: "The readiness check {{ $labels.check }} fails."
         description: "/readyz names the cause, such as a definition of another release."
+    - alert: KonfidenceQueueHung
+      expr: "max by (check) (max_over_time(konfidence_check_failing{namespace=\"konfidence-system\",check=~\".*/queue\"}[30m])) == 1"
+      for: 1m
+      labels: {severity: warning, namespace: "konfidence-system"}
+      annotations:
+        summary: "The liveness check {{ $labels.check }} failed."
+        description: "Read /healthz, or the log of the container before its restart."
     - alert: KonfidenceQueueStalled
       expr: "sum by (domain) (rate(konfidence_reconciles_total{namespace=\"konfidence-system\",outcome!=\"rest\"}[10m])) > 0 unless sum by (domain) (rate(konfidence_reconciles_total{namespace=\"konfidence-system\",outcome=\"rest\"}[10m])) > 0"
       for: 10m

@@ -42,13 +42,14 @@ pub(crate) fn assert_queries_match(exported: &str) {
 }
 
 /// Each alert, and a series (one value a minute) that makes it fire beside a leader.
-const CAUSES: [(&str, &str, &str, &str); 10] = [
+const CAUSES: [(&str, &str, &str, &str); 11] = [
     ("Down", "leader", r#"domain="promotion""#, "_"),
     ("NoLeader", "leader", r#"domain="upgrade""#, "1x5"),
     ("LeaseFlapping", "leader", r#"domain="upgrade""#, "1 0 1 0 1 0 1 0 1x20"),
     ("WatchFailing", "check_failing", r#"probe="readyz",check="promotion/watch/Stage""#, "1x20"),
     ("NotReady", "check_failing", r#"probe="readyz",check="promotion/crds""#, "1x20"),
     ("QueueStalled", "reconciles_total", r#"domain="promotion",outcome="unavailable""#, "0+1x20"),
+    ("QueueHung", "check_failing", r#"probe="healthz",check="promotion/queue""#, "0x5 1 0x15"),
     ("PromotionBlocked", "promotions", r#"state="Blocked""#, "1x20"),
     ("PromotionStalled", "promotions", r#"state="InProgress""#, "1x20"),
     ("UpgradeBlocked", "upgrade_runs_waiting", r#"reason="StartRefused""#, "1x20"),
