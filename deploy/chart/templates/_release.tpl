@@ -93,3 +93,21 @@ subjects:
   {{- include "konfidence.grant" (list $root (index $ 1) . $namespaced (last $)) }}
 {{- end }}
 {{- end }}
+
+{{/* Fails if another release has this policy for one of our namespaces. Takes (list $ key name installedPolicies). */}}
+{{- define "konfidence.refuseOverlap" }}
+{{- $root := first . }}
+{{- range last . }}
+  {{- $owner := list (dig "annotations" "meta.helm.sh/release-namespace" "" .metadata) (dig "annotations" "meta.helm.sh/release-name" "" .metadata) }}
+  {{- $own := or (eq .metadata.name (index $ 2)) (deepEqual $owner (list $root.Release.Namespace $root.Release.Name)) }}
+  {{- $product := dig "labels" "app.kubernetes.io/name" "" .metadata }}
+  {{- if and (not $own) (eq $product "konfidence") (hasSuffix (print "-" (index $ 1)) .metadata.name) }}
+    {{- $theirs := (dig "matchConstraints" "namespaceSelector" "matchExpressions" (list dict) .spec | first).values }}
+    {{- $overlaps := or (empty $theirs) (empty $root.Values.namespaces) }}
+    {{- range $theirs }}{{ $overlaps = or $overlaps (has . $root.Values.namespaces) }}{{ end }}
+    {{- if $overlaps }}
+      {{- fail (printf "this release overlaps the one with the policy %s (namespaces: %s), and each would deny the other's controllers: turn the domain off in one, or give them disjoint namespaces" .metadata.name (join ", " $theirs | default "all")) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}

@@ -2,10 +2,12 @@
 {{- if .Values.rights.enforce }}
 {{- $release := include "konfidence.release" . | fromJson }}
 {{- $groups := .Values.rights.breakGlassGroups }}
+{{- $installed := (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" "").items }}
 {{- range $domain := $release.domains }}
 {{- $account := printf "system:serviceaccount:%s:%s" $.Release.Namespace .account }}
 {{- range $key, $policy := .policies }}
 {{- $name := printf "%s-%s" $release.prefix $key }}
+{{- include "konfidence.refuseOverlap" (list $ $key $name $installed) }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

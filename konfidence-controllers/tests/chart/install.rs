@@ -72,6 +72,8 @@ async fn two_namespaced_releases_work_side_by_side() {
         let values = format!("domains.landscape.enabled=false,namespaces={{{project},{project}-lab,{project}-eu}}");
         shell.run(&format!("helm -n {project}-system {install} --set '{values}'"));
     }
+    let overlapping = format!("helm -n third {install} --set 'domains.landscape.enabled=false,namespaces={{east}}'");
+    shell.fails(&overlapping, "overlaps the one with the policy konfidence-east-system-");
     let edit = r#"patch stage dev --dry-run=server --type merge -p '{"spec": {"vector": "menu:9"}}'"#;
     shell.run("kubectl create clusterrolebinding root --clusterrole cluster-admin --user root");
     let mut pods = Vec::new();
