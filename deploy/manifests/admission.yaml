@@ -35,6 +35,41 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: "konfidence-namespace-labels"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    objectSelector: {}
+    namespaceSelector: {}
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: ["*"]
+      resources: ["namespaces","namespaces/*"]
+      operations: ["UPDATE"]
+      scope: "*"
+  matchConditions:
+  - name: by-a-user
+    expression: >-
+      !(request.userInfo.username in ['system:serviceaccount:konfidence-system:konfidence-controllers',
+      'system:serviceaccount:kube-system:generic-garbage-collector',
+      'system:serviceaccount:kube-system:namespace-controller', 'system:kube-controller-manager'])
+      && !request.userInfo.?groups.orValue([]).exists(group, group in ["system:masters","konfidence:break-glass"])
+  validations:
+  - expression: '!(oldObject.metadata.?labels[?''konfidence.cloud/parent''].hasValue()
+      && [''konfidence.cloud/parent'', ''konfidence.cloud/landscape''].exists(label,
+      object.metadata.?labels[?label] != oldObject.metadata.?labels[?label]))'
+    message: changing the labels parent and landscape of a Landscape's namespace is
+      reserved for the Konfidence controllers and the break-glass groups (system:masters,
+      konfidence:break-glass)
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: "konfidence-namespaces"
   labels:
     app.kubernetes.io/name: konfidence
@@ -194,6 +229,19 @@ spec:
     message: resuming or deleting a suspended config, or changing its owners, needs
       the right approve on vectorpromotions
     reason: Forbidden
+  - expression: '!(variables.old.?status.?sequence.orValue(0) > 0 && (object == null
+      || variables.changesOwners || object.spec.?ttlAfterFinished != oldObject.spec.?ttlAfterFinished
+      || object.spec.?keepLastPromotions.orValue(10) < oldObject.spec.?keepLastPromotions.orValue(10)))
+      || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
+    message: deleting a config that has had promotions, changing its owners or its TTL,
+      or keeping fewer promotions, needs the right approve on vectorpromotions
+    reason: Forbidden
+  - expression: '!([''requireApproval'', ''suspend''].exists(gate, !variables.old.?spec[?gate].hasValue()
+      && !variables.new.?spec[?gate].orValue(false) && variables.old.?metadata.?managedFields.orValue([]).exists(entry,
+      entry.?fieldsV1[?''f:spec''][?(''f:'' + gate)].hasValue()))) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
+    message: changing a config whose requireApproval or suspend an older definition
+      dropped, except to set it to true, needs the right approve on vectorpromotions
+    reason: Forbidden
   - expression: '!(variables.releases) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''promote'').allowed()'
     message: releasing a hold needs the right promote on vectorpromotions
     reason: Forbidden
@@ -246,6 +294,12 @@ spec:
     reason: Forbidden
   - expression: '!(!object.spec.?requireApproval.orValue(false)) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
     message: creating a promotion that requires no approval needs the right approve
+      on vectorpromotions
+    reason: Forbidden
+  - expression: '!(variables.new.metadata.?ownerReferences.orValue([]).exists(owner,
+      !owner.apiVersion.startsWith(''konfidence.cloud/'') || owner.kind != ''VectorPromotionConfig''
+      || owner.name != object.spec.vectorPromotionConfigName)) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
+    message: giving a promotion an owner other than its config needs the right approve
       on vectorpromotions
     reason: Forbidden
   - expression: '!([''attempt'', ''failures'', ''corrections''].exists(key, ''konfidence.cloud/''
@@ -439,6 +493,9 @@ spec:
   - expression: (variables.old.?metadata.?annotations.orValue({}).map(key, key) + variables.new.?metadata.?annotations.orValue({}).map(key,
       key)) .filter(key, variables.old.?metadata.?annotations[?key] != variables.new.?metadata.?annotations[?key])
     name: changedAnnotations
+  - expression: request.operation == 'UPDATE' && variables.old.metadata.?ownerReferences
+      != variables.new.metadata.?ownerReferences
+    name: changesOwners
   validations:
   - expression: '!(variables.new.?spec.?vector.orValue('''') != variables.old.?spec.?vector.orValue(''''))'
     message: spec.vector of a Stage, which `konfidence promote` changes for you, is
@@ -450,6 +507,48 @@ spec:
     message: the record of a Stage (its annotations promotions, promoted-by and fenced)
       is reserved for the Konfidence controllers and the break-glass groups (system:masters,
       konfidence:break-glass)
+    reason: Forbidden
+  - expression: '!(variables.changesOwners) || authorizer.group(''konfidence.cloud'').resource(''stages'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''delete'').allowed()'
+    message: changing the owners of a Stage needs the right delete on stages
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: "konfidence-templates"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    objectSelector: {}
+    namespaceSelector: {}
+    resourceRules:
+    - apiGroups: ["konfidence.cloud"]
+      apiVersions: ["*"]
+      resources: ["vectortemplates"]
+      operations: ["UPDATE"]
+      scope: "*"
+  matchConditions:
+  - name: by-a-user
+    expression: >-
+      !(request.userInfo.username in ['system:serviceaccount:konfidence-system:konfidence-controllers',
+      'system:serviceaccount:kube-system:generic-garbage-collector',
+      'system:serviceaccount:kube-system:namespace-controller', 'system:kube-controller-manager'])
+      && !request.userInfo.?groups.orValue([]).exists(group, group in ["system:masters","konfidence:break-glass"])
+  variables:
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
+    name: old
+  - expression: 'object == null ? dyn({}) : dyn(object)'
+    name: new
+  - expression: request.operation == 'UPDATE' && variables.old.metadata.?ownerReferences
+      != variables.new.metadata.?ownerReferences
+    name: changesOwners
+  validations:
+  - expression: '!(variables.changesOwners) || authorizer.group(''konfidence.cloud'').resource(''vectortemplates'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''delete'').allowed()'
+    message: changing the owners of a template needs the right delete on vectortemplates
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -495,6 +594,10 @@ spec:
   - expression: variables.added.all(item, item.approver == request.userInfo.username)
     messageExpression: '''the approver of an added approval must be your own user name,
       '' + request.userInfo.username'
+    reason: Forbidden
+  - expression: '!(variables.new.spec.?skip.orValue([]) != variables.old.?spec.?skip.orValue([]))
+      || authorizer.group(''platform.syntasso.io'').resource(''upgraderuns'').subresource(''approve'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''update'').allowed()'
+    message: changing which resources a run skips needs the right update on upgraderuns/approve
     reason: Forbidden
   - expression: '!(variables.changedAnnotations.exists(key, key == ''platform.syntasso.io/trigger-time''
       || request.operation == ''UPDATE'' && key.startsWith(''platform.syntasso.io/'')))'
@@ -590,6 +693,17 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  name: "konfidence-namespace-labels"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  policyName: konfidence-namespace-labels
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
   name: "konfidence-namespaces"
   labels:
     app.kubernetes.io/name: konfidence
@@ -662,6 +776,17 @@ metadata:
     app.kubernetes.io/instance: "konfidence"
 spec:
   policyName: konfidence-stages
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: "konfidence-templates"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  policyName: konfidence-templates
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -114,6 +114,7 @@ async fn send(cluster: &Cluster, request: &str, dry_run: bool) -> kube::Result<(
     let [who, verb, kind, name, body] = [(); 5].map(|()| words.next().unwrap_or_default());
     let (group, version, namespace) = match kind {
         "ConfigMap" => ("", "v1", Some("kratix-platform-system")),
+        "Namespace" => ("", "v1", None),
         "UpgradePlan" | "UpgradeRun" => ("platform.syntasso.io", "v1alpha1", None),
         _ => ("konfidence.cloud", "v1alpha1", Some("mill")),
     };

@@ -12,6 +12,18 @@ policies:
     rules:
     - reserved: the status of a Landscape
 
+  # These labels decide which project promotes into a namespace (P1). An absent parent may be set by hand (R62).
+  namespace-labels:
+    group: ""
+    resources: [namespaces, namespaces/*]
+    operations: [UPDATE]
+    rules:
+    - reserved: changing the labels parent and landscape of a Landscape's namespace
+      when: >-
+        oldObject.metadata.?labels[?'konfidence.cloud/parent'].hasValue()
+        && ['konfidence.cloud/parent', 'konfidence.cloud/landscape'].exists(label,
+        object.metadata.?labels[?label] != oldObject.metadata.?labels[?label])
+
   # RBAC grants the controllers verbs on all namespaces; this leaves those that carry the labels of a Landscape.
   namespaces:
     group: ""

@@ -3,6 +3,8 @@ rights:
   retry: {verb: retry, resource: vectorpromotions}
   approve: {verb: approve, resource: vectorpromotions}
   reject: {verb: reject, resource: vectorpromotions}
+  deleteStage: {verb: delete, resource: stages}
+  deleteTemplate: {verb: delete, resource: vectortemplates}
 
 roles:
   viewer:
@@ -38,6 +40,12 @@ policies:
     - action: creating a promotion that requires no approval
       needs: approve
       when: "!object.spec.?requireApproval.orValue(false)"
+    # Deleting that owner would delete the promotion, and free its name for another vector.
+    - action: giving a promotion an owner other than its config
+      needs: approve
+      when: >-
+        variables.new.metadata.?ownerReferences.orValue([]).exists(owner, !owner.apiVersion.startsWith('konfidence.cloud/')
+        || owner.kind != 'VectorPromotionConfig' || owner.name != object.spec.vectorPromotionConfigName)
     - reserved: counting attempts, failures and corrections
       when: "['attempt', 'failures', 'corrections'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"
     - expression: >-
@@ -138,6 +146,21 @@ policies:
       when: >-
         variables.old.?spec.?suspend.orValue(false)
         && (!variables.new.?spec.?suspend.orValue(false) || variables.changesOwners)
+    # Each of these deletes promotions, with their approvals and rejections.
+    - action: deleting a config that has had promotions, changing its owners or its TTL, or keeping fewer promotions,
+      needs: approve
+      when: >-
+        variables.old.?status.?sequence.orValue(0) > 0 && (object == null || variables.changesOwners
+        || object.spec.?ttlAfterFinished != oldObject.spec.?ttlAfterFinished
+        || object.spec.?keepLastPromotions.orValue(10) < oldObject.spec.?keepLastPromotions.orValue(10))
+    # Only managedFields still show such a gate (P57), and any writer can clear them.
+    - action: changing a config whose requireApproval or suspend an older definition dropped, except to set it to true,
+      needs: approve
+      when: >-
+        ['requireApproval', 'suspend'].exists(gate,
+        !variables.old.?spec[?gate].hasValue() && !variables.new.?spec[?gate].orValue(false)
+        && variables.old.?metadata.?managedFields.orValue([]).exists(entry,
+        entry.?fieldsV1[?'f:spec'][?('f:' + gate)].hasValue()))
     - {action: releasing a hold, needs: promote, when: variables.releases}
     - {action: releasing the hold of a flow without approval, needs: approve, when: variables.releases && variables.isOpen}
 
@@ -155,3 +178,10 @@ policies:
       when: variables.new.?spec.?vector.orValue('') != variables.old.?spec.?vector.orValue('')
     - reserved: the record of a Stage (its annotations promotions, promoted-by and fenced)
       when: "['promotions', 'promoted-by', 'fenced'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"
+    - {action: changing the owners of a Stage, needs: deleteStage, when: variables.changesOwners}
+
+  templates:
+    resources: [vectortemplates]
+    operations: [UPDATE]
+    rules:
+    - {action: changing the owners of a template, needs: deleteTemplate, when: variables.changesOwners}

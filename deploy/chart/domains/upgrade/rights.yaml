@@ -27,6 +27,10 @@ policies:
     - {action: adding an approval, needs: approve, when: size(variables.added) > 0}
     - expression: variables.added.all(item, item.approver == request.userInfo.username)
       messageExpression: "'the approver of an added approval must be your own user name, ' + request.userInfo.username"
+    # A group whose resources are all skipped closes without its approval or health check, and the next one starts.
+    - action: changing which resources a run skips
+      needs: approve
+      when: variables.new.spec.?skip.orValue([]) != variables.old.?spec.?skip.orValue([])
     # A new run may carry the others: that is how a restored one is recognized and stopped (U8).
     - reserved: changing a run's annotations of platform.syntasso.io, or marking a new run as scheduled,
       when: >-
