@@ -83,21 +83,20 @@ fn simplify(schema: &mut Value) {
         }
     }
     let open = flag(fields, "x-kubernetes-preserve-unknown-fields");
+    let is_root = fields.contains_key("x-kubernetes-group-version-kind");
     if flag(fields, "nullable") {
         fields.remove("nullable");
         fields.remove("type");
     }
     if open || !fields.contains_key("type") {
         fields.remove("items");
-        // The root of a kind keeps its properties, including `metadata`.
-        if !fields.contains_key("x-kubernetes-group-version-kind") {
+        // Where there are properties, kubectl refuses every other field, also at the root of a kind.
+        if open || !is_root {
             fields.remove("properties");
         }
     }
     let kind = fields.get("type").and_then(Value::as_str).unwrap_or_default();
-    if (kind == "array" && !fields.contains_key("items"))
-        || (open && kind == "object" && !fields.contains_key("properties"))
-    {
+    if (kind == "array" && !fields.contains_key("items")) || (open && kind == "object" && !is_root) {
         fields.remove("type");
     }
     for name in ["items", "additionalProperties"] {
@@ -141,5 +140,18 @@ fn operations(value: &mut Value) {
         }
         Value::Array(items) => items.iter_mut().for_each(operations),
         _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_kind_that_keeps_unknown_fields_has_no_properties() {
+        let mut schema = json!({"type": "object", "properties": {"kind": {"type": "string"}},
+            "x-kubernetes-preserve-unknown-fields": true, "x-kubernetes-group-version-kind": []});
+        simplify(&mut schema);
+        assert_eq!((&schema["type"], schema.get("properties")), (&json!("object"), None));
     }
 }
