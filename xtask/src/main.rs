@@ -7,6 +7,7 @@
 //! | `cargo xtask manifests [--check]` | writes `deploy/manifests/` from the chart; with `--check` fails if they are stale |
 //! | `cargo xtask ablation [--check]` | writes `docs/rule-ablation.md`, which shows what each rule prevents; with `--check` fails if it is stale |
 //! | `cargo xtask api [--check]` | writes `docs/api/` from rustdoc; with `--check` fails if the public API has changed |
+//! | `cargo xtask book [--check]` | writes `docs/kinds/`, checks the pages and builds `target/book`; with `--check` fails if `docs/kinds/` is stale |
 //! | `cargo xtask mutants` | mutates the decisions and lists the mutants that no test notices |
 //! | `cargo xtask image [--verify]` | builds the container image of the controllers into `target/image` |
 //! | `cargo xtask check` | checks that dependencies follow the layers |
@@ -21,6 +22,7 @@
 mod ablation;
 mod api;
 mod apiserver;
+mod book;
 mod crds;
 mod generated;
 mod layering;
@@ -92,6 +94,15 @@ enum Task {
         #[arg(long)]
         check: bool,
     },
+    /// Write the API reference to docs/kinds, check the pages, and build the book into target/book
+    Book {
+        /// Write nothing to docs; fail if the reference is stale
+        #[arg(long)]
+        check: bool,
+    },
+    /// Adapt the links of the pages to the book; mdbook runs this
+    #[command(hide = true)]
+    BookLinks { arguments: Vec<String> },
     /// Mutate the decisions with cargo-mutants and list the mutants that no test notices
     Mutants {
         /// Files of the decision's folder, without `.rs` [default: all]
@@ -150,6 +161,8 @@ fn main() -> ExitCode {
         Task::Ablation { check, release } => ablation::run(&root, check, release),
         Task::Mutants { files } => mutants::run(&root, &files),
         Task::Api { check } => api::run(&root, check),
+        Task::Book { check } => book::run(&root, check),
+        Task::BookLinks { arguments } => book::preprocess(&arguments),
         Task::Image { arguments } => program::run(&root, "dev", "oci-image", &arguments),
         Task::Check => layering::check(&root),
         Task::Sim { arguments } => program::run(&root, "search", "worlds", &arguments),

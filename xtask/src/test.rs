@@ -4,13 +4,14 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::program::{self, succeed};
-use crate::{TaskError, TaskResult, api, crds, generated, layering, manifests, rbac, statements};
+use crate::{TaskError, TaskResult, api, book, crds, generated, layering, manifests, rbac, statements};
 
 /// Runs all checks and tests. The demo and the examples are run by tests of their packages.
 pub(crate) fn run(root: &Path) -> TaskResult {
     let cargo = |arguments: &[&str]| succeed(&mut program::cargo(root, arguments));
     layering::check(root)?;
     statements::check(root)?;
+    book::build(root, true)?;
     generated::bring_up_to_date(&root.join("deploy/crds"), "crds", &crds::files, true)?;
     rbac::run(root, true)?;
     manifests::run(root, true)?;
