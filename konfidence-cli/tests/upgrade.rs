@@ -11,7 +11,6 @@ use serde_json::{Value, json};
 use support::{Dev, Ended, eventually, konfidence, run};
 
 const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/fleet-upgrade");
-const GUIDE: &str = include_str!("../../docs/upgrade/guide.md");
 
 /// Starts the example and waits until Kratix has deployed its ovens.
 fn bakery() -> Dev {
@@ -22,13 +21,6 @@ fn bakery() -> Dev {
 
 fn upgrade(dev: &Dev, line: &str) -> Ended {
     dev.konfidence(&["upgrade"].into_iter().chain(line.split(' ')).collect::<Vec<_>>())
-}
-
-/// Runs a command, and asserts that the guide shows it with this output.
-#[track_caller]
-fn as_in_the_guide(dev: &Dev, line: &str) {
-    let shown = format!("$ konfidence upgrade {line}\n{}", upgrade(dev, line).ok());
-    assert!(GUIDE.contains(&shown), "{shown}");
 }
 
 fn start_monday(dev: &Dev) {
@@ -64,25 +56,17 @@ impl Follower {
 }
 
 #[test]
-fn u98_the_rollout_of_the_guide_prints_what_it_shows() {
+fn u98_a_watch_follows_a_run_through_approval_and_skip() {
     let dev = bakery();
-    as_in_the_guide(&dev, "preview ovens");
     start_monday(&dev);
     let follower = Follower::start(&dev, "ovens");
     follower.until("waiting (Approval)");
-    as_in_the_guide(&dev, "status monday");
-    as_in_the_guide(&dev, "explain monday");
     assert_eq!(dev.konfidence(&["explain", "plan/ovens"]).ok(), upgrade(&dev, "explain ovens").ok());
     upgrade(&dev, "approve monday --group shops").fails(3, &["needs no approval"]);
-    as_in_the_guide(&dev, "approve monday --as anna");
+    upgrade(&dev, "approve monday --as anna").ok();
     follower.until("in flight: factory/line-2");
-    for line in
-        ["suspend monday", "resume monday", "suspend plan/ovens", "resume plan/ovens", "skip monday factory/line-2"]
-    {
-        as_in_the_guide(&dev, line);
-    }
+    upgrade(&dev, "skip monday factory/line-2").ok();
     follower.end().ok();
-    as_in_the_guide(&dev, "status ovens -w");
     let run: Value = upgrade(&dev, "status run/monday -o json").ok().parse().expect("JSON");
     assert_eq!(run["spec"]["approvals"], json!([{"group": "factory", "approver": "anna"}]));
 }

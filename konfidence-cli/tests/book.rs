@@ -1,0 +1,121 @@
+//! Transcripts and manifests of the book, run with the binary.
+//!
+//! In a `console` block, `$ konfidence dev` starts a new server, and every other command runs in a shell. In place of
+//! a long wait, the comment `<!-- clock: TIME -->` restarts the server with its objects at that time.
+#![allow(clippy::expect_used, reason = "what fails here fails its test")]
+
+mod support;
+
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+use std::{env, fs, thread};
+
+use support::{DEADLINE, Dev, eventually, folder, konfidence, run, three_stages};
+use tokio::time::Instant;
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+/// Commands that only read. They are repeated until the controllers have caught up with the page.
+const READS: [&str; 4] = ["get", "explain", "status", "preview"];
+
+/// Returns the text of the pages at the root and below `docs`.
+fn pages(folder: &Path) -> Vec<String> {
+    let mut found = Vec::new();
+    for path in fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path()) {
+        if path.is_dir() && path.starts_with(Path::new(ROOT).join("docs")) {
+            found.extend(pages(&path));
+        } else if path.extension().is_some_and(|extension| extension == "md") {
+            found.push(fs::read_to_string(path).expect("text"));
+        }
+    }
+    found
+}
+
+/// Starts a server with the options of a page, apart from its kubeconfig and the speed of its clock.
+fn serve(options: &str, data: &Path, time: Option<&str>) -> Dev {
+    let has_kratix = options.contains("--simulate-kratix");
+    // At this speed the shortest timeout of the upgrade example is still longer than `DEADLINE`.
+    let speed = if has_kratix { "10" } else { "1" };
+    let mut arguments = vec!["--data-dir", data.to_str().expect("text"), "--clock-speed", speed];
+    let mut words = options.split_whitespace();
+    while let Some(word) = words.next() {
+        match word {
+            "--kubeconfig" | "--clock-speed" => _ = words.next(),
+            "--clock-start" => arguments.extend([word, time.or(words.next()).expect("a time")]),
+            _ => arguments.push(word),
+        }
+    }
+    let mut command = konfidence();
+    command.current_dir(ROOT);
+    let dev = Dev::start_by(command, &arguments);
+    // A reader is never quick enough to begin a run before Kratix has deployed the resources.
+    let preview = || dev.konfidence(&["upgrade", "preview", "ovens"]).ok();
+    eventually("the ovens are deployed", || !has_kratix || !preview().contains("not applied yet"));
+    dev
+}
+
+/// Removes the last column of a table if it is the age.
+fn without_ages(output: &str) -> Vec<&str> {
+    let has_ages = output.lines().next().is_some_and(|header| header.ends_with(" AGE"));
+    output.lines().map(|line| line.rsplit_once(' ').filter(|_| has_ages).map_or(line, |(rest, _)| rest)).collect()
+}
+
+fn assert_prints(dev: &Dev, line: &str, shown: &str) {
+    let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder").display();
+    let mut shell = Command::new("sh");
+    shell.args(["-c", line]).current_dir(ROOT).env("PATH", format!("{programs}:{}", env::var("PATH").expect("a path")));
+    shell.env("KUBECONFIG", dev.folder.join("kubeconfig")).env("KUBECACHEDIR", dev.folder.join("cache"));
+    let (reads, began) = (line.split(' ').take(3).any(|word| READS.contains(&word)), Instant::now());
+    loop {
+        let ended = run(&mut shell);
+        if ended.code == Some(0) && without_ages(&ended.stdout) == without_ages(shown) {
+            return;
+        }
+        let printed = ended.stdout + &ended.stderr;
+        assert!(reads && began.elapsed() < DEADLINE, "$ {line}\n{printed}\nbut the page shows\n{shown}");
+        thread::sleep(Duration::from_millis(200));
+    }
+}
+
+/// Runs the transcripts of a page, and returns the number of their commands.
+fn replay(page: &str) -> usize {
+    let (mut dev, mut started, mut count) = (None, None, 0);
+    for part in page.split("```") {
+        if let Some((_, rest)) = part.split_once("\n<!-- clock: ") {
+            drop(dev.take());
+            dev = started
+                .clone()
+                .map(|(options, data): (String, Box<Path>)| serve(&options, &data, rest.split(' ').next()));
+        }
+        for step in part.strip_prefix("console").unwrap_or_default().replace("\\\n", "").split("\n$ ").skip(1) {
+            let (line, shown) = step.split_once('\n').unwrap_or((step, ""));
+            if let Some(options) = line.strip_prefix("konfidence dev") {
+                let data = folder().join("data");
+                dev = Some(serve(options, &data, None));
+                started = Some((options.to_owned(), data.into()));
+            } else {
+                assert_prints(dev.as_ref().expect("a page begins with `$ konfidence dev`"), line, shown);
+                count += 1;
+            }
+        }
+    }
+    count
+}
+
+#[test]
+fn u98_transcripts_show_what_the_commands_print() {
+    assert_ne!(pages(Path::new(ROOT)).iter().map(|page| replay(page)).sum::<usize>(), 0);
+}
+
+#[test]
+fn manifests_of_our_kinds_are_valid() {
+    let groups: Vec<String> = konfidence_types::crds::all().into_iter().map(|crd| crd.spec.group).collect();
+    let text = pages(Path::new(ROOT)).concat();
+    let mut manifests: Vec<&str> = text.split("```").filter_map(|part| part.strip_prefix("yaml\n")).collect();
+    manifests.retain(|manifest| groups.iter().any(|group| manifest.contains(&format!("apiVersion: {group}/"))));
+    assert!(!manifests.is_empty());
+    let file = folder().join("book.yaml");
+    fs::write(&file, manifests.join("---\n")).expect("a file");
+    // It is not ready if a manifest is refused, and unlike an API server it also validates schedules and patterns.
+    Dev::start(&["--apply", &three_stages(), "--apply", file.to_str().expect("text")]);
+}
