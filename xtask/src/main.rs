@@ -15,6 +15,7 @@
 //! | `cargo xtask statements` | checks that every statement of the specification is named by a test |
 //! | `cargo xtask apiserver build\|up\|down` | builds, starts or stops a real kube-apiserver with etcd |
 //! | `cargo xtask explore [--steps N] [--scenario NAME]` | explores every interleaving of small worlds |
+//! | `cargo xtask bench [--rows R] [--shrink N]` | measures the cost of promotions on a real API server |
 //! | `cargo xtask bench apiserver` | measures the embedded API server and a real one |
 //! | `cargo xtask bench upgrade [--server real]` | measures the upgrade of 10,000 resources |
 //! | `cargo xtask test` | runs all checks and searches above, format, lints, docs, tests, the demo and the examples |
@@ -35,7 +36,7 @@ mod test;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
 use clap::{Parser, Subcommand};
 
@@ -141,8 +142,8 @@ enum Task {
     /// Run a benchmark
     #[command(disable_help_flag = true)]
     Bench {
-        /// `apiserver` or `upgrade`, and its options; `--help` lists them
-        #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
+        /// Options, after `apiserver` or `upgrade` for those benchmarks; `--help` lists them
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<OsString>,
     },
     /// Run every check and every test
@@ -169,7 +170,7 @@ fn main() -> ExitCode {
         Task::Statements => statements::check(&root),
         Task::Apiserver { task } => apiserver::run(&task),
         Task::Explore { arguments } => program::run(&root, "search", "exhaustive", &arguments),
-        Task::Bench { arguments } => program::run(&root, "release", "bench", &arguments),
+        Task::Bench { arguments } => bench(&root, &arguments),
         Task::Test => test::run(&root),
     };
     match done {
@@ -179,6 +180,17 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// Builds the benchmarks and the programs that they measure, and runs them.
+fn bench(root: &Path, arguments: &[OsString]) -> TaskResult {
+    let build = ["build", "--release", "--package=bench", "--package=konfidence-controllers"];
+    program::succeed(program::cargo(root, &build).args([
+        "--bin=bench",
+        "--bin=decide",
+        "--bin=konfidence-controllers",
+    ]))?;
+    program::succeed(Command::new(program::target_directory()?.join("release/bench")).current_dir(root).args(arguments))
 }
 
 /// Returns the root of the workspace.

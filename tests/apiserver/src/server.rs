@@ -35,6 +35,7 @@ pub struct Server {
     directory: tempfile::TempDir,
     binaries: Binaries,
     port: u16,
+    etcd_port: u16,
 }
 
 impl Server {
@@ -56,7 +57,7 @@ impl Server {
                 layout.wait_until_ready(&binaries)?;
             }
         }
-        Ok(Self { _processes: processes, directory, binaries, port: layout.port })
+        Ok(Self { _processes: processes, directory, binaries, port: layout.port, etcd_port: layout.client })
     }
 
     /// Returns the path of a role's kubeconfig.
@@ -79,14 +80,18 @@ impl Server {
         &self.binaries
     }
 
-    /// Returns the resident memory of etcd and of the API server, in bytes.
+    /// Returns the URL of etcd, which needs no credentials.
+    pub fn etcd_url(&self) -> String {
+        format!("http://127.0.0.1:{}", self.etcd_port)
+    }
+
+    /// Returns the process ids of etcd and of the API server.
     ///
     /// # Errors
     /// [`Error::Start`] when one of them is gone.
-    pub fn resident_memory(&self) -> Result<[u64; 2], Error> {
+    pub fn process_ids(&self) -> Result<[u32; 2], Error> {
         let of = |name: &str| {
-            resident_memory(self.directory.path(), name)
-                .ok_or_else(|| Error::Start(format!("{name} does not run any more")))
+            process_id(self.directory.path(), name).ok_or_else(|| Error::Start(format!("{name} does not run any more")))
         };
         Ok([of("etcd")?, of("kube-apiserver")?])
     }
@@ -232,7 +237,7 @@ impl Layout {
                 return Ok(());
             }
             let gone = since.elapsed() > STARTED_WITHIN
-                && ["etcd", "kube-apiserver"].iter().any(|name| resident_memory(&self.directory, name).is_none());
+                && ["etcd", "kube-apiserver"].iter().any(|name| process_id(&self.directory, name).is_none());
             if gone || since.elapsed() > READY_WITHIN {
                 let ends = ["etcd", "kube-apiserver"].map(|name| end_of(&self.log(name))).join("\n");
                 let waited = since.elapsed().as_secs();
@@ -287,18 +292,15 @@ fn end_of(log: &Path) -> String {
     format!("{}:\n{}", log.display(), lines.get(last..).unwrap_or_default().join("\n"))
 }
 
-/// Returns the resident memory of the process that runs `binary` with `directory` in its arguments.
-fn resident_memory(directory: &Path, binary: &str) -> Option<u64> {
+/// Returns the id of the process that runs `binary` with `directory` in its arguments.
+fn process_id(directory: &Path, binary: &str) -> Option<u32> {
     let directory = directory.display().to_string();
     for entry in fs::read_dir("/proc").ok()?.flatten() {
         let runs =
             fs::read_link(entry.path().join("exe")).is_ok_and(|exe| exe.file_name().is_some_and(|name| name == binary));
         let arguments = fs::read(entry.path().join("cmdline")).unwrap_or_default();
         if runs && String::from_utf8_lossy(&arguments).contains(&directory) {
-            let status = fs::read_to_string(entry.path().join("status")).ok()?;
-            let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-            let kibibytes: u64 = line.split_whitespace().next()?.parse().ok()?;
-            return Some(kibibytes * 1024);
+            return entry.file_name().to_str()?.parse().ok();
         }
     }
     None

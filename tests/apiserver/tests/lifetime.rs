@@ -21,8 +21,8 @@ fn a_server_knows_its_roles_and_stops_with_its_value() {
         let message = String::from_utf8_lossy(&refused.stderr).into_owned();
         assert!(message.contains(&format!("User \"{}\" cannot list", role.user())), "{message}");
     }
-    let [etcd, api_server] = server.resident_memory().unwrap();
-    assert!(etcd > 1 << 20 && api_server > 1 << 20, "{etcd} {api_server}");
+    let [etcd, api_server] = server.process_ids().unwrap();
+    assert_ne!(etcd, api_server);
 
     let second = Server::start(real_apiserver::Disk::Synced).unwrap();
     let url = second.url();

@@ -1,8 +1,8 @@
 //! HTTP client with one request at a time on a connection. It does little work, so that the servers are measured and not
 //! the client. HTTP/1.1 for all servers, with TLS if the server requires it.
 
-use http::Request;
-use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST};
+use http::{Request, Response};
 use http_body_util::{BodyExt, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -19,6 +19,8 @@ use crate::{BenchResult, failed};
 pub(crate) struct Connection {
     sender: SendRequest<Full<Bytes>>,
     address: Address,
+    /// Value of the header `Accept`.
+    pub(crate) accept: Option<&'static str>,
 }
 
 impl Connection {
@@ -30,11 +32,21 @@ impl Connection {
             None => drive(stream).await?,
             Some(config) => {
                 let name = ServerName::try_from("127.0.0.1").map_err(|error| broken(&error))?;
-                let stream = TlsConnector::from(config.clone()).connect(name, stream).await;
-                drive(stream.map_err(|error| broken(&error))?).await?
+                let stream = Box::pin(TlsConnector::from(config.clone()).connect(name, stream)).await;
+                Box::pin(drive(stream.map_err(|error| broken(&error))?)).await?
             }
         };
-        Ok(Self { sender, address: address.clone() })
+        Ok(Self { sender, address: address.clone(), accept: None })
+    }
+
+    /// Sends a request with the credentials, and returns the response whatever its status.
+    pub(crate) async fn forward(&mut self, mut request: Request<Bytes>) -> BenchResult<Response<Incoming>> {
+        request.headers_mut().insert(HOST, self.address.authority.parse()?);
+        if !self.address.authorization.is_empty() {
+            request.headers_mut().insert(AUTHORIZATION, self.address.authorization.parse()?);
+        }
+        self.sender.ready().await?;
+        Ok(self.sender.send_request(request.map(Full::new)).await?)
     }
 
     /// Sends a request and returns the body as a stream.
@@ -46,16 +58,14 @@ impl Connection {
         body: String,
     ) -> BenchResult<Incoming> {
         let broken = failed(path);
-        let mut request = Request::builder().method(method).uri(path).header(HOST, &self.address.authority);
-        if !self.address.authorization.is_empty() {
-            request = request.header(AUTHORIZATION, &self.address.authorization);
+        let mut request = Request::builder().method(method).uri(path);
+        if let Some(accept) = self.accept {
+            request = request.header(ACCEPT, accept);
         }
         if !body.is_empty() {
             request = request.header(CONTENT_TYPE, content_type);
         }
-        let request = request.body(Full::new(Bytes::from(body))).map_err(|error| broken(&error))?;
-        self.sender.ready().await.map_err(|error| broken(&error))?;
-        let response = self.sender.send_request(request).await.map_err(|error| broken(&error))?;
+        let response = self.forward(request.body(body.into())?).await.map_err(|error| broken(&error))?;
         if response.status().is_success() {
             return Ok(response.into_body());
         }
@@ -86,8 +96,13 @@ async fn drive(stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> 
 
 /// Returns the resourceVersion of the first object in a response without parsing the JSON.
 pub(crate) fn version(response: &[u8]) -> Option<&str> {
-    const FIELD: &[u8] = b"\"resourceVersion\":\"";
-    let begin = response.windows(FIELD.len()).position(|window| window == FIELD)? + FIELD.len();
+    field(response, "resourceVersion")
+}
+
+/// Returns the first text field called `name` without parsing the JSON.
+pub(crate) fn field<'a>(response: &'a [u8], name: &str) -> Option<&'a str> {
+    let field = format!("\"{name}\":\"").into_bytes();
+    let begin = response.windows(field.len()).position(|it| it[1] == field[1] && it == field)? + field.len();
     let rest = response.get(begin..)?;
     let end = rest.iter().position(|byte| *byte == b'"')?;
     std::str::from_utf8(rest.get(..end)?).ok()

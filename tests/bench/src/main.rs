@@ -11,10 +11,11 @@
 //!          rounds in turn: each measures every load on every target; the median counts
 //! ```
 //!
-//! Both servers run without controllers. The other benchmark is [`upgrade`].
+//! Both servers run without controllers. The other benchmarks are [`promotion`] and [`upgrade`].
 
 mod client;
 mod load;
+mod promotion;
 mod report;
 mod serve;
 mod target;
@@ -23,7 +24,7 @@ mod upgrade;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::{Parser, Subcommand};
 use target::{Kind, Target};
 
 #[global_allocator]
@@ -41,9 +42,18 @@ fn failed(what: &str) -> impl Fn(&dyn std::fmt::Display) -> BenchError {
     move |why| format!("{what}: {why}").into()
 }
 
-/// Benchmarks of Konfidence
+/// Benchmarks of Konfidence; without a command, the cost of promotions on a real API server
 #[derive(Parser)]
-enum Cli {
+#[command(args_conflicts_with_subcommands = true)]
+struct Cli {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    promotion: promotion::Options,
+}
+
+#[derive(Subcommand)]
+enum Command {
     /// The embedded API server beside a real one
     Apiserver {
         /// Number of measurements of each load, of which the median is reported
@@ -56,16 +66,25 @@ enum Cli {
     Serve { kind: String, directory: Option<PathBuf> },
     #[command(hide = true)]
     Measured(upgrade::Measured),
+    #[command(hide = true)]
+    Bare {
+        location: String,
+        #[arg(long)]
+        least: bool,
+    },
 }
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    let done = match Cli::parse() {
-        Cli::Apiserver { rounds } => run(rounds).await,
-        Cli::Upgrade(options) => upgrade::run(&options).await,
-        Cli::Serve { kind, .. } if kind == Kind::Floor.name() => serve::floor().await,
-        Cli::Serve { directory, .. } => serve::embedded(directory.as_deref()).await,
-        Cli::Measured(measured) => measured.run().await,
+    let cli = Cli::parse();
+    let done = match cli.command {
+        None => promotion::run(&cli.promotion).await,
+        Some(Command::Apiserver { rounds }) => run(rounds).await,
+        Some(Command::Upgrade(options)) => upgrade::run(&options).await,
+        Some(Command::Serve { kind, .. }) if kind == Kind::Floor.name() => serve::floor().await,
+        Some(Command::Serve { directory, .. }) => serve::embedded(directory.as_deref()).await,
+        Some(Command::Measured(measured)) => measured.run().await,
+        Some(Command::Bare { location, least }) => promotion::bare::run(&location, least).await,
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

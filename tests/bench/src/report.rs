@@ -78,12 +78,17 @@ pub(crate) fn median(mut values: Vec<f64>) -> Option<f64> {
 }
 
 /// Prints a table of numbers as Markdown.
-pub(crate) fn print(mut table: Table) {
+pub(crate) fn print(table: Table) {
+    println!("{}", markdown(table));
+}
+
+/// Formats a table of numbers as Markdown.
+pub(crate) fn markdown(mut table: Table) -> String {
     table.load_style(ASCII_MARKDOWN);
     for column in table.column_iter_mut().skip(1) {
         column.set_cell_alignment(CellAlignment::Right);
     }
-    println!("{table}\n");
+    format!("{table}\n")
 }
 
 fn ratio(ours: Option<f64>, real: Option<f64>) -> String {

@@ -52,6 +52,28 @@ pub(crate) struct Address {
     pub(crate) tls: Option<Arc<rustls::ClientConfig>>,
 }
 
+impl Address {
+    /// Returns the address of a server without TLS and credentials.
+    pub(crate) fn plain(url: &str) -> Self {
+        Self { authority: url.trim_start_matches("http://").to_owned(), authorization: String::new(), tls: None }
+    }
+
+    /// Returns the address of a [`Target::location`].
+    pub(crate) async fn of(location: &str) -> BenchResult<Self> {
+        if location.starts_with("http://") {
+            return Ok(Self::plain(location));
+        }
+        let config = config(location).await?;
+        let mut tls = config.rustls_client_config()?;
+        tls.alpn_protocols = vec![b"http/1.1".to_vec()];
+        Ok(Self {
+            authority: config.cluster_url.authority().ok_or("the server has no address")?.to_string(),
+            authorization: format!("Bearer {}", Role::Admin.token()),
+            tls: Some(Arc::new(tls)),
+        })
+    }
+}
+
 enum Process {
     Ours { child: Child, _directory: Option<tempfile::TempDir> },
     Real(Server),
@@ -67,14 +89,7 @@ impl Target {
             }
             let server = tokio::task::spawn_blocking(|| Server::start(Disk::Synced)).await;
             let server = server.map_err(|error| broken(&error))?.map_err(|error| broken(&error))?;
-            let config = config(&server.kubeconfig(Role::Admin).to_string_lossy()).await?;
-            let mut tls = config.rustls_client_config().map_err(|error| broken(&error))?;
-            tls.alpn_protocols = vec![b"http/1.1".to_vec()];
-            let address = Address {
-                authority: server.url().trim_start_matches("https://").to_owned(),
-                authorization: format!("Bearer {}", Role::Admin.token()),
-                tls: Some(Arc::new(tls)),
-            };
+            let address = Address::of(&server.kubeconfig(Role::Admin).to_string_lossy()).await?;
             return Ok(Some(Self { kind, address, process: Process::Real(server) }));
         }
         let program = std::env::current_exe().map_err(|error| broken(&error))?;
@@ -93,11 +108,7 @@ impl Target {
         let stdout = child.stdout.take().ok_or_else(|| broken(&"it has no output"))?;
         let url = BufReader::new(stdout).lines().next_line().await.map_err(|error| broken(&error))?;
         let url = url.ok_or_else(|| broken(&"it does not start"))?;
-        let address = Address {
-            authority: url.trim_start_matches("http://").to_owned(),
-            authorization: String::new(),
-            tls: None,
-        };
+        let address = Address::plain(&url);
         Ok(Some(Self { kind, address, process: Process::Ours { child, _directory: directory } }))
     }
 
@@ -105,8 +116,17 @@ impl Target {
     pub(crate) fn resident_memory(&self) -> BenchResult<u64> {
         let broken = failed("memory");
         match &self.process {
-            Process::Real(server) => Ok(server.resident_memory().map_err(|error| broken(&error))?.into_iter().sum()),
+            Process::Real(server) => server.process_ids()?.into_iter().map(|id| memory(id, "VmRSS:")).sum(),
             Process::Ours { child, .. } => memory(child.id().ok_or_else(|| broken(&"the server has ended"))?, "VmRSS:"),
+        }
+    }
+
+    /// Returns the real server, if it is that.
+    pub(crate) fn real(&self) -> BenchResult<&Server> {
+        if let Process::Real(server) = &self.process {
+            Ok(server)
+        } else {
+            Err("the server is not the real one".into())
         }
     }
 
@@ -130,6 +150,14 @@ pub(crate) async fn config(location: &str) -> BenchResult<kube::Config> {
     // kube would take a proxy from the environment, also for this machine.
     config.proxy_url = None;
     Ok(config)
+}
+
+/// Returns the time for which the living threads of a process have run. Its own total counts only ticks of 10 ms.
+pub(crate) fn cpu_seconds(process: u32) -> BenchResult<f64> {
+    let threads = std::fs::read_dir(format!("/proc/{process}/task"))?.flatten();
+    let lines = threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("schedstat")).ok());
+    let nanoseconds = lines.filter_map(|line| line.split(' ').next()?.parse::<f64>().ok()).reduce(|a, b| a + b);
+    Ok(nanoseconds.ok_or("the kernel reports no scheduler statistics")? / 1e9)
 }
 
 /// Returns a size from the status of a process, in bytes.

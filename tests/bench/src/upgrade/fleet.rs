@@ -65,16 +65,22 @@ pub(super) fn upgraded(run: &UpgradeRun) -> i64 {
     run.status.as_ref().and_then(|status| status.completed_resources).unwrap_or_default()
 }
 
-/// Creates definitions, namespaces, revisions and bindings.
-pub(super) async fn install(client: &Client, bindings: u32) -> BenchResult {
-    let post = &PostParams::default();
+/// Creates the definitions of all domains and of Kratix.
+pub(crate) async fn define(client: &Client) -> BenchResult {
     for definition in crds::all().into_iter().chain(kratix::definitions()) {
         let (api, name) = (Api::all(client.clone()), definition.name_any());
         if api.get_opt(&name).await?.is_none() {
-            api.create(post, &definition).await?;
+            api.create(&PostParams::default(), &definition).await?;
         }
         await_condition(api, &name, conditions::is_crd_established()).await?;
     }
+    Ok(())
+}
+
+/// Creates definitions, namespaces, revisions and bindings.
+pub(super) async fn install(client: &Client, bindings: u32) -> BenchResult {
+    let post = &PostParams::default();
+    define(client).await?;
     for name in (0..SHOPS).map(shop).chain([UpgradeSettings::default().namespace]) {
         let namespace: Namespace = serde_json::from_value(json!({"metadata": {"name": name}}))?;
         Api::all(client.clone()).create(post, &namespace).await?;

@@ -22,10 +22,7 @@ use wire::Call;
 
 use crate::BenchResult;
 use crate::serve::parent_ends;
-use crate::target::{config, memory};
-
-/// Unit of the times in `/proc`, per second.
-const TICKS: f64 = 100.0;
+use crate::target::{config, cpu_seconds, memory};
 
 /// What a process has used since it started.
 #[derive(Default, Serialize, Deserialize)]
@@ -87,7 +84,7 @@ impl Measured {
             parent_ends().await;
         }
         let mut usage = usage.lock().unwrap_or_else(PoisonError::into_inner);
-        usage.cpu_seconds = cpu_seconds()?;
+        usage.cpu_seconds = cpu_seconds(std::process::id())?;
         usage.peak_megabytes = f64::from(u32::try_from(memory(std::process::id(), "VmHWM:")? / 1000)?) / 1e3;
         println!("{}", json!(*usage));
         Ok(())
@@ -128,12 +125,4 @@ async fn patch_all(client: &Client) -> BenchResult {
         api.patch(&name, &PatchParams::default(), &start).await?;
     }
     Ok(())
-}
-
-/// Returns the user and system time of this process.
-fn cpu_seconds() -> BenchResult<f64> {
-    let stat = std::fs::read_to_string("/proc/self/stat")?;
-    // They are the fields 14 and 15; the second, the name in parentheses, may contain spaces.
-    let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
-    Ok(fields.skip(11).take(2).map(str::parse::<f64>).sum::<Result<f64, _>>()? / TICKS)
 }

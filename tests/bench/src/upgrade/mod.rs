@@ -26,6 +26,7 @@ use kube::{Api, Client, ResourceExt};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::fleet::define;
 pub(crate) use self::measured::Measured;
 use self::measured::{Running, Usage};
 use crate::target::{Kind, Target, config};

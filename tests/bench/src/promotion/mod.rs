@@ -1,0 +1,110 @@
+//! Benchmark of the cost of promotions on a real API server; `docs/performance.md` explains its figures.
+//!
+//! ```text
+//!   this process   stores flows, changes their sources, watches the results
+//!   server         kube-apiserver, etcd and the garbage collector; a new one for each group of rows
+//!   controllers    the binary that users run      } processes of their own, which take turns
+//!   bare client    the same writes, no decision   } on the same flows
+//! ```
+
+#![expect(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
+
+mod api;
+pub(crate) mod bare;
+mod cluster;
+mod decide;
+mod driver;
+mod history;
+mod process;
+mod proxy;
+mod scale;
+mod speed;
+mod table;
+mod traffic;
+
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use serde_json::json;
+use tokio::time::Instant;
+
+use self::table::Figures;
+use crate::BenchResult;
+
+/// Number of workers of either side, and of connections that change sources.
+const WORKERS: usize = 16;
+
+/// Rows that are measured together.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Rows {
+    /// Latency, rate and processor time beside the bare client; a noisy namespace
+    Speed,
+    /// Requests and bytes of a promotion; rest, leases, User-Agent
+    Traffic,
+    /// Memory, cold start and cost per event against the number of flows
+    Scale,
+    /// New configs and new targets in a namespace with many promotions
+    History,
+    /// Instructions and allocations of one decision; needs valgrind
+    Decide,
+}
+
+/// Options of the benchmark.
+#[derive(Args)]
+pub(crate) struct Options {
+    /// Groups of rows to measure
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Rows::value_variants().to_vec())]
+    rows: Vec<Rows>,
+
+    /// Divisor of the numbers of flows and samples; the limits are meant for 1
+    #[arg(long, default_value = "1")]
+    shrink: NonZeroUsize,
+
+    /// Number of measurements, of which the median is reported
+    #[arg(long, default_value = "5")]
+    rounds: NonZeroUsize,
+
+    /// Path of konfidence-controllers; by default the one beside this program
+    #[arg(long)]
+    controllers: Option<PathBuf>,
+
+    /// Directory for promotion.md and promotion.json
+    #[arg(long, default_value = "target/bench")]
+    output: PathBuf,
+}
+
+impl Options {
+    fn size(&self, full: usize) -> usize {
+        full.div_ceil(self.shrink.get())
+    }
+}
+
+/// Returns the path of a program that was built with this one.
+fn sibling(name: &str) -> BenchResult<PathBuf> {
+    Ok(std::env::current_exe()?.with_file_name(name))
+}
+
+/// Measures and writes the table. Fails afterwards if a group failed or a figure misses what it must reach.
+pub(crate) async fn run(options: &Options) -> BenchResult {
+    let (mut figures, mut failures, begin) = (Figures::default(), Vec::new(), Instant::now());
+    for rows in &options.rows {
+        eprintln!("{:.0?}: {rows:?}", begin.elapsed());
+        let measured = match rows {
+            Rows::Speed => speed::measure(options, &mut figures).await,
+            Rows::Traffic => traffic::measure(options, &mut figures).await,
+            Rows::Scale => scale::measure(options, &mut figures).await,
+            Rows::History => history::measure(options, &mut figures).await,
+            Rows::Decide => decide::measure(options, &mut figures).await,
+        };
+        failures.extend(measured.err().map(|error| format!("{rows:?}: {error}")));
+        let run = json!({
+            "rounds": options.rounds, "shrink": options.shrink, "seconds": begin.elapsed().as_secs(),
+            "processors": std::thread::available_parallelism()?, "failures": failures,
+        });
+        figures.write(&options.output, &run)?;
+    }
+    println!("{}", figures.markdown());
+    failures.extend(figures.missed().map(|name| format!("missed: {name}")));
+    if failures.is_empty() { Ok(()) } else { Err(failures.join("\n").into()) }
+}

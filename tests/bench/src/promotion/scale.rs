@@ -1,0 +1,103 @@
+//! Memory, cold start and the cost of one event against the number of flows.
+
+use futures::future::try_join_all;
+use tokio::time::Instant;
+
+use super::Options;
+use super::api::{Flow, KINDS, list};
+use super::cluster::Cluster;
+use super::driver::Driver;
+use super::process::{Controllers, RECONCILES, until, until_idle};
+use super::proxy::Proxy;
+use super::table::Limit::AtMost;
+use super::table::{Figures, Limit, percentile};
+use crate::BenchResult;
+use crate::target::cpu_seconds;
+
+/// Maximum growth that counts as flat, for a thousand times as many configs.
+const FLAT: Limit = AtMost(1.25);
+
+/// Number of flows that change at each size.
+const CHANGED: usize = 10;
+
+pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchResult {
+    let cluster = Cluster::start(options, options.size(100) + 1, 100).await?;
+    let (mut stored, mut costs) = (0, Vec::new());
+    for (full, megabytes) in [(10, None), (1000, Some(25.0)), (10_000, Some(80.0))] {
+        let count = options.size(full).max(stored + CHANGED);
+        cluster.store_flows(stored..count).await?;
+        if let Some(megabytes) = megabytes {
+            let [must, aim] = [2.0, 1.0].map(|seconds| (full == 10_000).then_some(AtMost(seconds)));
+            let limits = [must, aim, Some(AtMost(megabytes))];
+            cold_starts(&cluster, &format!("{count} flows"), options.rounds.get(), limits, figures).await?;
+        }
+        // New flows, so that their own history is as long at every size.
+        costs.push((count, per_event(options, &cluster, &cluster.flows(stored..stored + CHANGED)).await?));
+        stored = count;
+    }
+    cluster.store_history(0..stored).await?;
+    cold_starts(&cluster, &format!("{} promotions", stored * 10), 1, [None; 3], figures).await?;
+
+    for (index, name) in ["requests", "cache entries read", "CPU ms"].into_iter().enumerate() {
+        for (count, cost) in &costs {
+            figures.add(format!("per event: {name}, {count} configs"), cost[index]);
+        }
+        let [few, more, many] = [0, 1, 2].map(|size| costs[size].1[index]);
+        figures.add(format!("per event: {name}, growth"), more.max(many) / few).must(FLAT);
+    }
+    Ok(())
+}
+
+/// Starts the controllers, in turn with a client that only downloads the same lists.
+async fn cold_starts(
+    cluster: &Cluster,
+    name: &str,
+    rounds: usize,
+    [must, aim, memory]: [Option<Limit>; 3],
+    figures: &mut Figures,
+) -> BenchResult {
+    let [_, server] = cluster.target.real()?.process_ids()?;
+    for round in 0..rounds {
+        until_idle(server).await?;
+        let begin = Instant::now();
+        let mut leader = Controllers::spawn(cluster, &[]).await?;
+        until("a config is decided", async || Ok(leader.metric(RECONCILES).await? > 0.0)).await?;
+        figures.add(format!("{name}: start to first decision, s"), begin.elapsed().as_secs_f64()).must(must).aim(aim);
+        leader.settle().await?;
+
+        until_idle(server).await?;
+        let begin = Instant::now();
+        try_join_all(KINDS.map(|kind| list(cluster.address(), kind))).await?;
+        figures.add(format!("{name}: bare lists, s"), begin.elapsed().as_secs_f64());
+        figures.add(format!("{name}: CPU until all are decided, s"), cpu_seconds(leader.id)?);
+        figures.add(format!("{name}: RSS, MB"), leader.megabytes("VmRSS:")?).aim(memory);
+        if round == 0 {
+            let standby = Controllers::start(cluster, &[]).await?;
+            figures.add(format!("{name}: RSS of a standby, MB"), standby.megabytes("VmRSS:")?);
+            standby.stop().await?;
+        }
+        leader.stop().await?;
+    }
+    Ok(())
+}
+
+/// Returns the requests, cache entries and milliseconds of CPU that a change of a source costs.
+async fn per_event(options: &Options, cluster: &Cluster, flows: &[Flow]) -> BenchResult<[f64; 3]> {
+    let (mut driver, proxy) = (Driver::open(cluster.address()).await?, Proxy::start(cluster.address()).await?);
+    let log = ("RUST_LOG", "info,konfidence_kube::store::state=trace");
+    let counted = Controllers::start(cluster, &[proxy.variable(), log]).await?;
+    let (before, _) = (counted.entries_read()?, proxy.take());
+    driver.in_turn(flows).await?;
+    until_idle(counted.id).await?;
+    let (entries, requests) = (counted.entries_read()? - before, proxy.take().calls.len() as f64);
+    counted.stop().await?;
+
+    let (timed, mut cpu) = (Controllers::start(cluster, &[]).await?, Vec::new());
+    for _ in 0..=2 * options.rounds.get() {
+        let before = cpu_seconds(timed.id)?;
+        driver.in_turn(flows).await?;
+        cpu.push((cpu_seconds(timed.id)? - before) * 1e3);
+    }
+    timed.stop().await?;
+    Ok([requests, entries, percentile(&cpu, 50)].map(|total| total / flows.len() as f64))
+}
