@@ -15,9 +15,15 @@ use crate::metrics::Metrics;
 fn router(health: Health, metrics: Metrics) -> Router {
     Router::new()
         .route("/healthz", get(|State(health): State<Health>| async move { checked(health.is_alive()) }))
-        .route("/readyz", get(|State(health): State<Health>| async move { checked(health.is_ready()) }))
+        .route("/readyz", get(|State(health): State<Health>| async move { checked(readiness(&health)) }))
         .route("/metrics", get(move |State(health): State<Health>| async move { exposed(&metrics, &health) }))
         .with_state(health)
+}
+
+/// Fails while there is no check: the endpoint listens before the controllers have added theirs.
+fn readiness(health: &Health) -> (bool, String) {
+    let (passes, text) = health.is_ready();
+    if text.is_empty() { (false, "[-] no controller has started yet\n".into()) } else { (passes, text) }
 }
 
 fn checked((passes, text): (bool, String)) -> (StatusCode, String) {
@@ -64,6 +70,12 @@ mod tests {
         let status = response.status();
         let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
         (status, String::from_utf8(body.to_vec()).unwrap())
+    }
+
+    #[tokio::test]
+    async fn a_process_is_not_ready_before_its_first_check() {
+        let router = router(Health::default(), Metrics::default());
+        assert_eq!(ask(&router, "/readyz").await.0, StatusCode::SERVICE_UNAVAILABLE);
     }
 
     #[tokio::test]
