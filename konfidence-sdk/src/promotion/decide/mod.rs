@@ -5,7 +5,7 @@
 //! ```text
 //!   checks    R2 R12       confirm the config's identity and number base
 //!   execute   P34-P37      finish or resume what is in progress, or `retire` it
-//!   queue     R5 P26 P7    supersede obsolete promotions; request approval
+//!   queue     R5 P26 P7    supersede obsolete and `restored` promotions; request approval
 //!   drift     P6-P8        decide on the next promotion, consulting `hold`, `pacing` and `staleness`
 //!   creation  P7 R10       create it, which ends the plan
 //!   choose    P24-P32      supersede lower promotions and start the next, or block it
@@ -28,6 +28,7 @@ mod hold;
 pub(crate) mod member;
 mod pacing;
 pub(crate) mod queue;
+mod restored;
 mod retire;
 pub(super) mod stage_failure;
 mod staleness;
@@ -127,6 +128,7 @@ impl<'a> Deciding<'a> {
         deciding.execute()?;
         let executed = deciding.plan.steps.len();
         deciding.supersede_obsolete();
+        deciding.supersede_restored();
         deciding.await_approval();
         deciding.creation = deciding.drift(deciding.base.is_none())?;
         if !deciding.create() {

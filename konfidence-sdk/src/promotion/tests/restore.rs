@@ -1,12 +1,13 @@
 //! Restores from a backup, which never promote backwards (R5). Objects have new uids, old annotations and no status.
 
+use futures::executor::block_on;
 use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig, annotation};
 use kube::core::ResourceExt;
 use serde_json::{Value, json};
 
 use super::fixture::{AUTO, Fixture, GATED, MANAGED, PROJECT, promotion};
 use crate::promotion::Phase;
-use crate::store::Object;
+use crate::store::{Key, Object};
 
 /// The treatment of owner references by a restore.
 #[derive(Clone, Copy, PartialEq)]
@@ -167,8 +168,8 @@ fn p52_r5_a_rollback_by_hand_still_holds_after_a_restore() {
         fixture.publish(vector);
         fixture.settle(AUTO);
     }
-    let key = crate::store::Key::new(PROJECT, AUTO);
-    futures::executor::block_on(fixture.client().promote(&key, "menu:1", "ada")).unwrap();
+    let key = Key::new(PROJECT, AUTO);
+    block_on(fixture.client().promote(&key, "menu:1", "ada")).unwrap();
     fixture.settle(AUTO);
     assert_eq!(fixture.vector("dev"), "menu:1");
     let backup = backup(&fixture, AUTO, false);
@@ -235,4 +236,34 @@ fn r5_a_restored_hand_made_promotion_does_not_run_again() {
     let before = fixture.stage("dev");
     fixture.settle(AUTO);
     assert_eq!((fixture.phase("by-hand"), fixture.stage("dev")), (Phase::Superseded, before));
+}
+
+#[test]
+fn p63_a_late_old_candidate_does_not_outrank_a_newer_vector() {
+    let fixture = Fixture::gated();
+    for vector in ["menu:1", "menu:2"] {
+        fixture.set_vector("dev", vector);
+        fixture.settle(GATED);
+    }
+    let (mut promotions, config) = backup(&fixture, GATED, false);
+    fixture.set_vector("dev", "menu:3");
+    restore(&fixture, &(Vec::new(), config), Owner::Lost);
+    fixture.settle(GATED);
+    approve_all(&fixture, GATED);
+    promotions[1]["metadata"]["ownerReferences"] = json!([]);
+    fixture.insert::<VectorPromotion>(promotions.remove(1));
+    fixture.settle(GATED);
+    assert_eq!((fixture.phase("dev-to-test-2"), &*fixture.vector("test")), (Phase::Superseded, "menu:3"));
+}
+
+#[test]
+fn p63_a_rejected_rollback_does_not_run_after_a_restore() {
+    let fixture = Fixture::automatic();
+    fixture.publish("menu:2");
+    fixture.settle(AUTO);
+    block_on(fixture.client().promote(&Key::new(PROJECT, AUTO), "menu:1", "ada")).unwrap();
+    block_on(fixture.client().reject(&Key::new(PROJECT, "menu-to-dev-2"), "ada", "")).unwrap();
+    restore(&fixture, &backup(&fixture, AUTO, false), Owner::Lost);
+    fixture.settle(AUTO);
+    assert_eq!(fixture.vector("dev"), "menu:2");
 }
