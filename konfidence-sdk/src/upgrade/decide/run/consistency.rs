@@ -7,9 +7,21 @@ use super::checkpoint::Checkpoint;
 use crate::upgrade::count;
 use crate::upgrade::snapshot::Snapshot;
 
+/// Returns the numbers of all resources and of those that have succeeded.
+fn sums(groups: &[GroupStatus]) -> [i64; 2] {
+    let sum = |of: fn(&GroupStatus) -> i64| groups.iter().map(of).fold(0, i64::saturating_add);
+    [sum(|it| it.total), sum(|it| it.succeeded)]
+}
+
 impl RunDraft<'_, '_> {
     /// Returns whether the status can be true. Otherwise the run waits.
     pub(super) fn is_consistent(&mut self, snapshot: Option<&Snapshot>) -> bool {
+        if snapshot.is_some() {
+            // The sums only repeat the groups, so a status without them contradicts nothing.
+            let [total, completed] = sums(&self.status.rollout_groups);
+            self.status.total_resources.get_or_insert(total);
+            self.status.completed_resources.get_or_insert(completed);
+        }
         let unconfirmed = || Checkpoint::read(self.run)?.contradiction(&self.status);
         let Some(problem) = self.contradiction(snapshot).or_else(unconfirmed) else { return true };
         let message = format!("The status contradicts the snapshot: {problem}; delete the run and create a new one");
@@ -28,8 +40,7 @@ impl RunDraft<'_, '_> {
         if !frozen.eq(groups.iter().map(|group| (&*group.name, group.total))) {
             return Some("it has other groups or totals".into());
         }
-        let sum = |of: fn(&GroupStatus) -> i64| Some(groups.iter().map(of).fold(0, i64::saturating_add));
-        if (status.total_resources, status.completed_resources) != (sum(|it| it.total), sum(|it| it.succeeded)) {
+        if [status.total_resources, status.completed_resources] != sums(groups).map(Some) {
             return Some("its sums are not those of its groups".into());
         }
         let mut is_reached = self.was_in_progress();
