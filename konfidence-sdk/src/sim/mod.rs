@@ -37,6 +37,7 @@
 //! println!("{}", trace.unwrap());
 //! ```
 
+mod audit;
 mod kernel;
 pub mod kratix;
 pub mod landscape;
@@ -45,4 +46,6 @@ pub mod promotion;
 mod tests;
 pub mod upgrade;
 
+#[doc(hidden)]
+pub use audit::Audit;
 pub use kernel::*;

@@ -114,6 +114,16 @@ impl Collection {
         })
     }
 
+    /// Repeats a write of another server as it is, with its uid and without any rule, and returns its event.
+    #[cfg(any(test, feature = "sim"))]
+    pub(crate) fn replay(&self, object: &Value, is_deleted: bool) -> Option<Arc<super::HistoryEntry>> {
+        let place = self.place(metadata::text(object, "namespace"), metadata::text(object, "name"));
+        let write = |state: &mut State, _| {
+            if is_deleted { state.remove(&place) } else { Some(state.put(&place, object.clone())) }
+        };
+        self.next_event(self.engine.write(write)?.revision() - 1).ok()?
+    }
+
     fn place(&self, namespace: &str, name: &str) -> Place {
         Place { resource: self.number, namespace: namespace.to_owned(), name: name.to_owned() }
     }

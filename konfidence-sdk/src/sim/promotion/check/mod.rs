@@ -107,7 +107,11 @@ impl WriteHistory for PromotionChecker {
 }
 
 impl PromotionChecker {
-    pub(super) fn new(flows: Vec<Key<VectorPromotionConfig>>, numbers_are_exact: bool, ahead: SignedDuration) -> Self {
+    pub(in crate::sim) fn new(
+        flows: Vec<Key<VectorPromotionConfig>>,
+        numbers_are_exact: bool,
+        ahead: SignedDuration,
+    ) -> Self {
         Self { flows, numbers: numbers_are_exact.then(number::Numbers::default), ahead, ..Self::default() }
     }
 

@@ -55,7 +55,7 @@ struct Life {
 }
 
 impl UpgradeChecker {
-    pub(super) fn new(store: MemoryStore, skew: SignedDuration) -> Self {
+    pub(in crate::sim) fn new(store: MemoryStore, skew: SignedDuration) -> Self {
         Self { store, skew, ..Self::default() }
     }
 
