@@ -14,6 +14,7 @@
 //! | `cargo xtask sim --steps N --seed S [--domain D] [--world W]` | runs random worlds and checks every statement after every step |
 //! | `cargo xtask statements` | checks that every statement of the specification is named by a test |
 //! | `cargo xtask apiserver build\|up\|down` | builds, starts or stops a real kube-apiserver with etcd |
+//! | `cargo xtask faults` | runs the tests with real processes and faults at their full sizes |
 //! | `cargo xtask explore [--steps N] [--scenario NAME]` | explores every interleaving of small worlds |
 //! | `cargo xtask bench [--rows R] [--shrink N]` | measures the cost of promotions on a real API server |
 //! | `cargo xtask bench apiserver` | measures the embedded API server and a real one |
@@ -132,6 +133,8 @@ enum Task {
         #[command(subcommand)]
         task: apiserver::Task,
     },
+    /// Run the tests with real processes and faults at their full sizes
+    Faults,
     /// Explore every interleaving of small worlds
     #[command(disable_help_flag = true)]
     Explore {
@@ -169,6 +172,7 @@ fn main() -> ExitCode {
         Task::Sim { arguments } => program::run(&root, "search", "worlds", &arguments),
         Task::Statements => statements::check(&root),
         Task::Apiserver { task } => apiserver::run(&task),
+        Task::Faults => test::faults(&root),
         Task::Explore { arguments } => program::run(&root, "search", "exhaustive", &arguments),
         Task::Bench { arguments } => bench(&root, &arguments),
         Task::Test => test::run(&root),

@@ -33,6 +33,12 @@ pub(crate) fn run(root: &Path) -> TaskResult {
     Ok(())
 }
 
+/// Runs the fault tests at their full sizes.
+pub(crate) fn faults(root: &Path) -> TaskResult {
+    build_real_server()?;
+    succeed(program::cargo(root, &["test", "--package", "e2e", "--test", "faults"]).env("KONFIDENCE_FAULTS", "full"))
+}
+
 /// Builds the real API server before the tests, so that no test waits minutes for it.
 fn build_real_server() -> TaskResult {
     if !real_apiserver::has_go() {

@@ -21,7 +21,7 @@ mod wanted;
 pub use build::{Binaries, build, has_go};
 pub use role::Role;
 pub use server::{Disk, Server, down, up};
-pub use wanted::{Real, real};
+pub use wanted::{Real, is_available, real};
 
 /// A failure to build, start or stop a real API server.
 #[derive(Debug, thiserror::Error)]

@@ -31,11 +31,10 @@ pub enum Disk {
 #[derive(Debug)]
 pub struct Server {
     /// In the order in which they have to stop: an API server without its etcd is slow to exit.
-    _processes: Vec<Supervised>,
+    processes: Vec<Supervised>,
     directory: tempfile::TempDir,
     binaries: Binaries,
-    port: u16,
-    etcd_port: u16,
+    layout: Layout,
 }
 
 impl Server {
@@ -44,12 +43,18 @@ impl Server {
     /// # Errors
     /// [`Error::Build`], or [`Error::Start`] with the end of the logs.
     pub fn start(disk: Disk) -> Result<Self, Error> {
+        Self::start_with(disk, &[])
+    }
+
+    /// Starts as [`start`](Self::start) does, with further flags for kube-apiserver.
+    pub fn start_with(disk: Disk, flags: &[&str]) -> Result<Self, Error> {
         let binaries = build()?;
         let directory = tempfile::Builder::new()
             .prefix("konfidence-apiserver-")
             .tempdir()
             .map_err(Error::file("make a directory for the API server"))?;
-        let layout = Layout::write(directory.path(), disk)?;
+        let flags = flags.iter().map(ToString::to_string).collect();
+        let layout = Layout { flags, ..Layout::write(directory.path(), disk)? };
         let mut processes = Vec::new();
         for (name, binary, arguments) in layout.commands(&binaries) {
             processes.insert(0, Supervised::start(&binary, &arguments, &layout.log(name))?);
@@ -57,7 +62,15 @@ impl Server {
                 layout.wait_until_ready(&binaries)?;
             }
         }
-        Ok(Self { _processes: processes, directory, binaries, port: layout.port, etcd_port: layout.client })
+        Ok(Self { processes, directory, binaries, layout })
+    }
+
+    /// Kills kube-apiserver, starts it again on the same port and etcd, and waits for `/readyz`.
+    pub fn restart(&mut self) -> Result<(), Error> {
+        let [_, (name, binary, arguments), _] = self.layout.commands(&self.binaries);
+        drop(self.processes.remove(1));
+        self.processes.insert(1, Supervised::start(&binary, &arguments, &self.layout.log(name))?);
+        self.layout.wait_until_ready(&self.binaries)
     }
 
     /// Returns the path of a role's kubeconfig.
@@ -67,7 +80,7 @@ impl Server {
 
     /// Returns `https://127.0.0.1:<port>`.
     pub fn url(&self) -> String {
-        format!("https://127.0.0.1:{}", self.port)
+        format!("https://127.0.0.1:{}", self.layout.port)
     }
 
     /// Returns the path of the server's PEM certificate.
@@ -82,7 +95,7 @@ impl Server {
 
     /// Returns the URL of etcd, which needs no credentials.
     pub fn etcd_url(&self) -> String {
-        format!("http://127.0.0.1:{}", self.etcd_port)
+        format!("http://127.0.0.1:{}", self.layout.client)
     }
 
     /// Returns the process ids of etcd and of the API server.
@@ -149,7 +162,10 @@ pub fn down(directory: &Path) -> Result<bool, Error> {
 const STATE: &str = "processes.json";
 
 /// The files and ports of one server.
+#[derive(Debug)]
 struct Layout {
+    /// Further flags of kube-apiserver.
+    flags: Vec<String>,
     directory: PathBuf,
     disk: Disk,
     port: u16,
@@ -173,7 +189,7 @@ impl Layout {
         for role in Role::ALL {
             write(&format!("{}.kubeconfig", role.user()), client_config(&directory, port, role).to_string())?;
         }
-        Ok(Self { directory, disk, port, client, peer })
+        Ok(Self { flags: Vec::new(), directory, disk, port, client, peer })
     }
 
     fn log(&self, name: &str) -> PathBuf {
@@ -219,7 +235,7 @@ impl Layout {
         ];
         [
             ("etcd", binaries.etcd(), etcd),
-            ("kube-apiserver", binaries.kube_apiserver(), api_server),
+            ("kube-apiserver", binaries.kube_apiserver(), [api_server, self.flags.clone()].concat()),
             ("kube-controller-manager", binaries.kube_controller_manager(), controllers),
         ]
     }

@@ -39,17 +39,25 @@ pub fn real() -> Option<Real> {
     started.clone()
 }
 
+/// Returns whether a server can be built, and prints the notice of a skip if not.
+///
+/// # Panics
+/// If Go is missing and `CI=true`.
+pub fn is_available() -> bool {
+    if has_go() {
+        return true;
+    }
+    assert!(env::var_os("CI").is_none_or(|ci| ci != "true"), "no Go toolchain: the real API server cannot be built");
+    eprintln!("SKIPPED on the real API server: no Go toolchain builds it");
+    false
+}
+
 #[allow(clippy::panic, reason = "how a test fails that has no server")]
 fn start() -> Option<Real> {
     if let Some(users) = env::var_os("KUBECONFIG").filter(|path| !path.is_empty()) {
         return Some(Real::Users(users.into()));
     }
-    if !has_go() {
-        assert!(
-            env::var_os("CI").is_none_or(|ci| ci != "true"),
-            "no Go toolchain: the real API server cannot be built"
-        );
-        eprintln!("SKIPPED on the real API server: no Go toolchain builds it");
+    if !is_available() {
         return None;
     }
     match Server::start(Disk::Unsynced) {

@@ -3,6 +3,7 @@
 //! ```text
 //!   tests/promotion/    the statements of promotion.md that the API shows, one test each and server
 //!   tests/upgrade/      runs against the simulated Kratix; roles, definitions and admission
+//!   tests/faults/       signals, outages and restores, with real processes
 //!   tests/conformance   the laws of a store
 //!            |
 //!   Server   in process | over TCP | real kube-apiserver, RBAC on        Wire         records requests, injects faults
@@ -42,7 +43,7 @@ pub use clock::ShiftedClock;
 pub use controllers::Controllers;
 pub use faults::{Fault, Wire};
 pub use install::{NAMESPACE, apply_manifest, define, granted, manifests, redefine};
-pub use server::{Kind, Server};
+pub use server::{Kind, Server, install_on};
 pub use turn::Turn;
 pub use wait::{soon, until};
 pub use wire::Call;

@@ -131,6 +131,13 @@ impl Server {
     }
 }
 
+/// Installs Konfidence on a server outside of the pool. Returns the clients of the administrator and of the controllers.
+pub async fn install_on(server: &real_apiserver::Server) -> [Client; 2] {
+    let admin = connect(&server.kubeconfig(Role::Admin), None).await;
+    let token = install::install(&admin, crds::all(), Role::Approver.user()).await;
+    [admin, connect(&server.kubeconfig(Role::Controllers), Some(token)).await]
+}
+
 /// Connects as the controllers do; `token` overrides that of the kubeconfig.
 async fn connect(kubeconfig: &Path, token: Option<String>) -> Client {
     let read = Kubeconfig::read_from(kubeconfig).expect("the kubeconfig is there");
