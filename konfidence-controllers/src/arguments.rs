@@ -11,6 +11,7 @@ use clap::{ArgAction, Args, ValueEnum};
 use konfidence_kube::access::{Access, AccessError, Choice};
 use konfidence_kube::election::Election;
 use konfidence_kube::process::{Process, Tuning};
+use konfidence_sdk::BoxFuture;
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::landscape::{Landscapes, Settings};
 use konfidence_sdk::promotion::Promotions;
@@ -112,11 +113,14 @@ impl Arguments {
     }
 
     /// Runs as [`run`](Self::run) does, with another clock than the system's.
-    pub async fn run_with_clock(self, domains: Vec<DomainName>, clock: Arc<dyn Clock>) -> ExitCode {
+    // Not an `async fn`, which would compile all controllers again in each binary.
+    pub fn run_with_clock(self, domains: Vec<DomainName>, clock: Arc<dyn Clock>) -> BoxFuture<'static, ExitCode> {
         log();
-        let Err(error) = self.try_run(domains, clock).await else { return ExitCode::SUCCESS };
-        eprintln!("error: {}", OneLine(error));
-        ExitCode::FAILURE
+        Box::pin(async move {
+            let Err(error) = self.try_run(domains, clock).await else { return ExitCode::SUCCESS };
+            eprintln!("error: {}", OneLine(error));
+            ExitCode::FAILURE
+        })
     }
 
     async fn try_run(self, domains: Vec<DomainName>, clock: Arc<dyn Clock>) -> Result<(), StartError> {
