@@ -19,6 +19,10 @@ pub(crate) struct Approve {
     #[arg(value_parser = name::promotion)]
     name: String,
 
+    /// Approve only if the promotion is for this vector
+    #[arg(long, value_parser = name::vector)]
+    vector: Option<String>,
+
     #[command(flatten)]
     outcome: OutcomeArgs,
 }
@@ -27,16 +31,20 @@ impl Approve {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.outcome.result.cluster.connect().await?;
-        let (approved, caller) = approve(&cluster, &self.name).await?;
+        let (approved, caller) = approve(&cluster, &self.name, self.vector.as_deref()).await?;
         let message = format!("promotion {}/{} approved by {caller}", cluster.namespace, self.name);
         self.outcome.report(&cluster, &approved, message).await
     }
 }
 
 /// Approves the promotion `name`; returns it and the caller.
-pub(crate) async fn approve(cluster: &Cluster, name: &str) -> Result<(Arc<VectorPromotion>, String), Failure> {
+pub(crate) async fn approve(
+    cluster: &Cluster,
+    name: &str,
+    vector: Option<&str>,
+) -> Result<(Arc<VectorPromotion>, String), Failure> {
     let key = Key::new(&cluster.namespace, name);
-    cluster.operate(async |caller, promotions| promotions.approve(&key, caller).await).await
+    cluster.operate(async |caller, promotions| promotions.approve_vector(&key, vector, caller).await).await
 }
 
 /// Reject a promotion that has not started, as the user that the server takes you for

@@ -120,6 +120,15 @@ fn an_object_that_does_not_exist_is_exit_code_4() {
 }
 
 #[test]
+fn p16_an_approval_can_be_tied_to_the_reviewed_vector() {
+    let dev = with_a_candidate();
+    let promotion = dev.object("bakery", "vp", "dev-to-test-1");
+    let vector = promotion["spec"]["vector"].as_str().unwrap();
+    dev.konfidence(&["approve", "dev-to-test-1", "--vector", "a//b:0"]).fails(3, &["another vector", vector]);
+    dev.konfidence(&["approve", "dev-to-test-1", "--vector", vector]).ok();
+}
+
+#[test]
 fn decisions_are_recorded_under_the_name_of_the_caller() {
     let dev = with_a_candidate();
     let output = dev.konfidence(&["approve", "dev-to-test-1", "--wait"]).ok();

@@ -61,7 +61,7 @@ async fn three_candidates(project: &Project, narrator: &mut Narrator) -> Result<
 async fn the_second_is_approved(project: &Project, narrator: &mut Narrator) -> Result<(), Failure> {
     narrator.chapter("Anna approves the second of the three.").await?;
     narrator.act("konfidence approve dev-to-test-2 -n bakery --as anna").await?;
-    approve(&project.as_user("anna").await?, "dev-to-test-2").await?;
+    approve(&project.as_user("anna").await?, "dev-to-test-2", None).await?;
     project.until_promotion_is("dev-to-test-2", "Succeeded", &menu("1.1.0")).await?;
     let approval = project.promotion("dev-to-test-2").await?.status.and_then(|status| status.approval);
     let by = approval.map(|approval| approval.approved_by);
@@ -79,7 +79,7 @@ async fn the_second_is_approved(project: &Project, narrator: &mut Narrator) -> R
 async fn a_second_approval_is_refused(project: &Project, narrator: &mut Narrator) -> Result<(), Failure> {
     narrator.chapter("Bert approves the same promotion again. That is refused, with the reason.").await?;
     narrator.act("konfidence approve dev-to-test-2 -n bakery --as bert").await?;
-    match approve(&project.as_user("bert").await?, "dev-to-test-2").await {
+    match approve(&project.as_user("bert").await?, "dev-to-test-2", None).await {
         Err(refusal @ Failure::Refused(_)) => quote(format!("error: {refusal}"))?,
         Err(other) => return Err(Failure::Other(format!("expected a refusal, found: {other}"))),
         Ok(_) => return Err(Failure::Other("expected a refusal, and the second approval was accepted".into())),
@@ -92,7 +92,7 @@ async fn a_second_approval_is_refused(project: &Project, narrator: &mut Narrator
 async fn the_third_is_approved(project: &Project, narrator: &mut Narrator) -> Result<(), Failure> {
     narrator.chapter("Anna approves the third, and it runs.").await?;
     narrator.act("konfidence approve dev-to-test-3 -n bakery --as anna").await?;
-    approve(&project.as_user("anna").await?, "dev-to-test-3").await?;
+    approve(&project.as_user("anna").await?, "dev-to-test-3", None).await?;
     project.until_promotion_is("dev-to-test-3", "Succeeded", &menu("1.2.0")).await?;
     let test = project.vector_of(LAB, "test").await?;
     check("stage test has its vector", &test, &menu("1.2.0"))?;
@@ -106,7 +106,7 @@ async fn a_target_is_deleted_and_created_again(project: &Project, narrator: &mut
     narrator.act(&format!("kubectl delete stage test -n {LAB}")).await?;
     project.delete_stage(LAB, "test").await?;
     narrator.act("konfidence approve dev-to-test-4 -n bakery --as anna").await?;
-    approve(&project.as_user("anna").await?, "dev-to-test-4").await?;
+    approve(&project.as_user("anna").await?, "dev-to-test-4", None).await?;
     project.until_promotion_is("dev-to-test-4", "Blocked", &menu("1.3.0")).await?;
     holds("promotion dev-to-test-4 is blocked")?;
     explained(project, narrator, "dev-to-test").await?;
@@ -153,7 +153,7 @@ async fn the_last_stage(project: &Project, narrator: &mut Narrator) -> Result<()
     project.until_promotion_is("test-to-prod-3", "Waiting", &menu("1.3.0")).await?;
     explained(project, narrator, "test-to-prod").await?;
     narrator.act("konfidence approve test-to-prod-3 -n bakery --as anna").await?;
-    approve(&project.as_user("anna").await?, "test-to-prod-3").await?;
+    approve(&project.as_user("anna").await?, "test-to-prod-3", None).await?;
     project.until_promotion_is("test-to-prod-3", "Succeeded", &menu("1.3.0")).await?;
     holds("promotion test-to-prod-3 succeeded")?;
     explained(project, narrator, "test-to-prod").await

@@ -27,8 +27,22 @@ impl Reconciler<Promotions> {
     /// approval or is already approved. After an uncertain [`Refusal::Store`], call again: an approval that was stored
     /// is reported as [`Refusal::AlreadyApproved`].
     pub async fn approve(&self, key: &Key<VectorPromotion>, approver: &str) -> Result<Arc<VectorPromotion>, Refusal> {
+        self.approve_vector(key, None, approver).await
+    }
+
+    /// Approves as [`approve`](Self::approve) does, if the promotion has the `reviewed` vector. A name alone may have
+    /// been given to another promotion since the approver looked at it.
+    ///
+    /// # Errors
+    /// Those of `approve`, and [`Refusal::OtherVector`].
+    pub async fn approve_vector(
+        &self,
+        key: &Key<VectorPromotion>,
+        reviewed: Option<&str>,
+        approver: &str,
+    ) -> Result<Arc<VectorPromotion>, Refusal> {
         let (approver, now) = (user_name(approver, key)?, self.clock().now());
-        let promotion = self.patch_promotion(key, |promotion| approval(promotion, approver, now)).await?;
+        let promotion = self.patch_promotion(key, |promotion| approval(promotion, reviewed, approver, now)).await?;
         let note = format!("vector {} is approved by {approver}", promotion.spec.vector);
         self.emit_operation(ObjectRef::of(&*promotion), EventReason::PromotionApproved, "Approve", note);
         Ok(promotion)
@@ -36,7 +50,15 @@ impl Reconciler<Promotions> {
 }
 
 /// Returns the status patch that approves `promotion`.
-fn approval(promotion: &VectorPromotion, approver: &str, now: Timestamp) -> Result<Value, Refusal> {
+fn approval(
+    promotion: &VectorPromotion,
+    reviewed: Option<&str>,
+    approver: &str,
+    now: Timestamp,
+) -> Result<Value, Refusal> {
+    if reviewed.is_some_and(|reviewed| reviewed != promotion.spec.vector) {
+        return Err(Refusal::OtherVector { promotion: Key::of(promotion), vector: promotion.spec.vector.clone() });
+    }
     undecided(promotion)?;
     if !needs_approval(promotion) {
         return Err(Refusal::ApprovalNotRequired { promotion: Key::of(promotion) });

@@ -49,6 +49,14 @@ pub enum Refusal {
         /// Key of the config.
         config: Key<VectorPromotionConfig>,
     },
+    /// The promotion has another vector than the approver named.
+    #[error("promotion {promotion} is for another vector, {vector}: review that one, or choose another promotion")]
+    OtherVector {
+        /// Key of the promotion.
+        promotion: Key<VectorPromotion>,
+        /// The vector that it has.
+        vector: String,
+    },
     /// The promotion is being deleted.
     #[error("promotion {promotion} is being deleted: choose another one, or promote its vector again")]
     Deleting {
