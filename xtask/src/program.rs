@@ -14,8 +14,15 @@ pub(crate) fn run(root: &Path, profile: &str, package: &str, arguments: &[OsStri
 
 /// Returns a cargo command in the workspace.
 pub(crate) fn cargo(root: &Path, arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO"));
-    command.current_dir(root).args(arguments);
+    let mut cargo = command(env!("CARGO"), root);
+    cargo.args(arguments);
+    cargo
+}
+
+/// Returns a command in the workspace that may start cargo.
+pub(crate) fn command(program: &str, root: &Path) -> Command {
+    let mut command = Command::new(program);
+    command.current_dir(root);
     // `cargo run` set these for this program. Build scripts that read them would run again, and all that follows them.
     for (name, _) in env::vars_os() {
         if name.to_str().is_some_and(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {

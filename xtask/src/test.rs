@@ -1,7 +1,7 @@
 //! All checks and tests in one command: quick steps first, and none after one that failed.
 
 use std::path::Path;
-use std::process::Command;
+use std::thread;
 
 use crate::program::{self, succeed};
 use crate::{TaskError, TaskResult, api, book, crds, generated, layering, manifests, rbac, statements};
@@ -21,16 +21,29 @@ pub(crate) fn run(root: &Path) -> TaskResult {
     cargo(&["clippy", "--package", "embedded-tool", "--", "--deny", "warnings"])?;
     api::run(root, true)?;
     build_real_server()?;
-    cargo(&["test", "--workspace", "--all-features", "--no-fail-fast"])?;
-
-    // In one build: alone they have different features, and their dependencies would be built twice.
-    cargo(&["build", "--profile", "search", "--package", "worlds", "--package", "exhaustive"])?;
-    let built = program::target_directory()?.join("search");
-    succeed(Command::new(built.join("worlds")).args(["--steps", "1000000"]))?;
-    succeed(Command::new(built.join("worlds")).args(["--domain", "upgrade", "--steps", "500000"]))?;
-    succeed(&mut Command::new(built.join("exhaustive")))?;
+    cargo(&["test", "--workspace", "--all-features", "--no-run"])?;
+    // Many tests wait for servers and leases. The searches use the processors meanwhile.
+    thread::scope(|scope| {
+        let searches = scope.spawn(|| search(root));
+        let tests = cargo(&["test", "--workspace", "--all-features", "--no-fail-fast"]);
+        tests.and(searches.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })?;
     println!("\nall steps passed");
     Ok(())
+}
+
+/// Builds and runs the simulator and the exploration, at the lowest priority.
+fn search(root: &Path) -> TaskResult {
+    let run = |program: &Path, arguments: &[&str]| {
+        succeed(program::command("nice", root).args(["-n", "19"]).arg(program).args(arguments))
+    };
+    // In one build: alone they have different features, and their dependencies would be built twice.
+    let build = ["build", "--quiet", "--profile", "search", "--package", "worlds", "--package", "exhaustive"];
+    run(Path::new(env!("CARGO")), &build)?;
+    let built = program::target_directory()?.join("search");
+    run(&built.join("worlds"), &["--steps", "1000000"])?;
+    run(&built.join("worlds"), &["--domain", "upgrade", "--steps", "500000"])?;
+    run(&built.join("exhaustive"), &[])
 }
 
 /// Runs the fault tests at their full sizes.
