@@ -80,7 +80,7 @@ impl Caches {
     pub(super) fn start<K: Object>(
         &self,
         client: &Client,
-        scope: CacheScope,
+        scope: &CacheScope,
         optional: bool,
         trim: Option<fn(&mut K)>,
     ) -> Option<Parts<K>> {
@@ -91,7 +91,7 @@ impl Caches {
             let is_equal = |parts: Parts<K>| {
                 parts
                     .first()
-                    .is_some_and(|it| it.scope == scope && it.optional == optional && it.trim.or(trim).is_none())
+                    .is_some_and(|it| it.scope == *scope && it.optional == optional && it.trim.or(trim).is_none())
             };
             if let Some(running) = pool.iter().find(|running| running.parts().is_some_and(is_equal)) {
                 return running.clone();

@@ -126,7 +126,7 @@ impl KubeStore {
     /// Starts the cache that a row of `domain`'s table asks for, if any. The first scope given for a kind stays.
     pub fn start_cache<K: Object, D: Domain>(&self, domain: &D, usage: &KindUse<K, D>) {
         if let (Some(caches), Some(scope)) = (&self.caches, usage.scope)
-            && let Some(parts) = caches.start(&self.client, scope(domain), usage.optional, usage.trim)
+            && let Some(parts) = caches.start(&self.client, &scope(domain), usage.optional, usage.trim)
         {
             for cache in parts.iter() {
                 usage.indexes.iter().for_each(|index| cache.keep(*index));
@@ -188,7 +188,7 @@ impl KubeStore {
 
     /// Returns the cache of the kind, starting one of everything if it has none.
     fn followed<K: Object>(&self) -> Option<Parts<K>> {
-        self.caches.as_ref()?.start(&self.client, CacheScope::Everything, false, None)
+        self.caches.as_ref()?.start(&self.client, &CacheScope::Everything, false, None)
     }
 
     async fn write<K: Object>(
