@@ -38,8 +38,8 @@ fn search(root: &Path) -> TaskResult {
         succeed(program::command("nice", root).args(["-n", "19"]).arg(program).args(arguments))
     };
     // In one build: alone they have different features, and their dependencies would be built twice.
-    let build = ["build", "--quiet", "--profile", "search", "--package", "worlds", "--package", "exhaustive"];
-    run(Path::new(env!("CARGO")), &build)?;
+    let arguments = ["build", "--quiet", "--profile", "search", "--package", "worlds", "--package", "exhaustive"];
+    run(Path::new(env!("CARGO")), &arguments)?;
     let built = program::target_directory()?.join("search");
     run(&built.join("worlds"), &["--steps", "1000000"])?;
     run(&built.join("worlds"), &["--domain", "upgrade", "--steps", "500000"])?;

@@ -78,7 +78,7 @@ pub(crate) async fn other_versions(world: &World) {
             + rewrite::<UpgradePlan>(world, &["phase", "observedGeneration", "activeRunRef", "turn"]).await
             + rewrite::<UpgradeRun>(world, &["totalResources", "completedResources"]).await
     };
-    let evidence = format!("{} statuses rewritten", after_a_crash(world, edit).await);
+    let evidence = format!("{} statuses rewritten", Box::pin(after_a_crash(world, edit)).await);
     world.settle(world.unelected().await, "missing and unknown status fields", &evidence).await;
     let configs = world.history.state().audit.store().collection::<VectorPromotionConfig>().list(None).items;
     assert!(configs.iter().all(|it| it.json()["status"]["crust"].is_object()), "unknown fields survive");
