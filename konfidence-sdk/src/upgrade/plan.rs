@@ -68,7 +68,13 @@ impl InvalidPlan {
         let found = name.filter(|name| !name.is_empty()).and_then(|name| {
             let zone =
                 TimeZone::get(name).ok().filter(|zone| !zone.is_unknown() && !name.eq_ignore_ascii_case("localtime"));
-            let problem = || format!("{name:?} is not a time zone; use an IANA name such as Europe/Lisbon");
+            let problem = || {
+                if jiff::tz::db().is_definitively_empty() {
+                    format!("{name:?} cannot be looked up; install the time zone database where this program runs")
+                } else {
+                    format!("{name:?} is not a time zone; use an IANA name such as Europe/Lisbon")
+                }
+            };
             self.check(format_args!("{path}.timeZone"), zone.ok_or_else(problem))
         });
         found.unwrap_or(TimeZone::UTC)
