@@ -37,8 +37,9 @@ impl Binding {
         let binding = self.0.as_deref().ok()?;
         let fits = |text: &str, max| text.chars().count() <= max && !text.contains(char::is_control);
         let (name, versions) = (&binding.spec.resource_ref.name, [&binding.spec.version, binding.applied_version()]);
-        (!name.is_empty() && fits(name, MAX_NAME) && versions.iter().all(|version| fits(version, 128)))
-            .then_some(binding)
+        // A definition that lost `spec.version` would otherwise look like drift, and the run would complete.
+        let is_complete = !name.is_empty() && !binding.spec.version.is_empty();
+        (is_complete && fits(name, MAX_NAME) && versions.iter().all(|version| fits(version, 128))).then_some(binding)
     }
 
     pub(super) fn promise(&self) -> &str {

@@ -201,9 +201,10 @@ fn u34_a_change_under_way_at_the_snapshot_is_no_drift() {
 
 #[test]
 fn u22_an_unreadable_entry_waits_without_a_slot() {
-    for version in [json!(7), json!("v1\n")] {
+    let applied = "/status/lastAppliedVersion";
+    for (field, version) in [(applied, json!(7)), (applied, json!("v1\n")), ("/spec/version", json!(""))] {
         let (shop, run) = previewed(json!([{"maxConcurrent": 1}]), "a1 a2");
-        shop.oven("a1").set("/status/lastAppliedVersion", version);
+        shop.oven("a1").set(field, version);
         shop.pass();
         shop.finish("a2");
         assert_eq!([shop.started(), run.counts(0)], ["a2", "1 succeeded"]);
