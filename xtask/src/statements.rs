@@ -138,6 +138,9 @@ fn in_tests(text: &str) -> BTreeSet<Statement> {
             documented.extend(words(doc).filter_map(Statement::parse));
         } else if line.starts_with("#[") {
             is_test |= line.starts_with("#[test]") || line.starts_with("#[tokio::test");
+        } else if let Some(("REAL" | "BOTH", trial)) = line.split_once(' ') {
+            // End-to-end tests have no attribute: `trials!` lists them with their servers.
+            found.extend(words(trial).filter_map(Statement::parse));
         } else if let Some(name) = function(line) {
             if is_test {
                 found.append(&mut documented);
