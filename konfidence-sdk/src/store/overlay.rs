@@ -19,7 +19,7 @@ macro_rules! overlay {
             }
 
             $(
-                #[doc = concat!("Has `mock` answer for ", stringify!($kind), ".")]
+                #[doc = concat!("Has `mock` answer for `", stringify!($kind), "`.")]
                 #[must_use]
                 pub fn $field(mut self, mock: $crate::store::MockObjectStore<$kind>) -> Self {
                     self.$field = Some(mock);
