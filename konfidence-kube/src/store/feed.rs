@@ -25,6 +25,9 @@ pub(super) const WATCH_SECONDS: u32 = 200;
 /// decision would recover up to a minute apart.
 const LONGEST: Duration = Duration::from_secs(30);
 
+/// Delay between a change of a definition and the next list: servers announce a kind before they serve it.
+const REGISTRATION: Duration = Duration::from_millis(5);
+
 /// Time after which a resumed watch that has not failed counts as recovered.
 const SETTLED: Duration = Duration::from_secs(1);
 
@@ -85,7 +88,8 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
                     let changed = definition.get_or_insert_with(|| definition_changes::<K>(&client)).next();
                     let delay = backoff.next().unwrap_or_default().min(LONGEST);
                     if tokio::time::timeout(delay, changed).await.is_ok() {
-                        // A server may need a moment more until it serves the kind.
+                        tokio::time::sleep(REGISTRATION).await;
+                        // A slower server is found by the next attempts.
                         backoff.reset();
                     }
                     break;
