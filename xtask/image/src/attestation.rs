@@ -12,8 +12,8 @@ use crate::layer::DATA_CRATES;
 use crate::layout::{Image, Revision, sha256};
 use crate::{PROGRAM, REPOSITORY, Result, VERSION};
 
-/// Returns the components of the manifest with the hash `manifest`, in `CycloneDX` 1.6.
-pub(crate) fn sbom(checkout: &Path, revision: &Revision, architecture: Architecture, manifest: &str) -> Result<Value> {
+/// Returns the crates whose code or data is in the image, as components of the SBOM.
+pub(crate) fn crates(checkout: &Path, architecture: Architecture) -> Result<Vec<Value>> {
     let lock = fs::read_to_string(checkout.join("Cargo.lock"))?;
     // Not `cargo metadata`: it unifies the features of the workspace, and would list crates that are not linked.
     let tree = |selection: &[&str]| {
@@ -28,6 +28,11 @@ pub(crate) fn sbom(checkout: &Path, revision: &Revision, architecture: Architect
         let component = component(line, &lock).ok_or_else(|| format!("unexpected line from cargo tree: {line}"))?;
         crates.insert(component["purl"].to_string(), component);
     }
+    Ok(crates.into_values().collect())
+}
+
+/// Returns the components of the manifest with the hash `manifest`, in `CycloneDX` 1.6.
+pub(crate) fn sbom(checkout: &Path, revision: &Revision, architecture: Architecture, manifest: &str) -> Result<Value> {
     let rust = rustc("release")?;
     let others = [
         json!({"type": "library", "name": "rust-std", "version": rust}),
@@ -47,7 +52,7 @@ pub(crate) fn sbom(checkout: &Path, revision: &Revision, architecture: Architect
                 "purl": format!("pkg:oci/{PROGRAM}@sha256:{manifest}?arch={architecture}"),
             },
         },
-        "components": crates.into_values().chain(others).collect::<Vec<_>>(),
+        "components": crates(checkout, architecture)?.into_iter().chain(others).collect::<Vec<_>>(),
     }))
 }
 

@@ -121,6 +121,6 @@ pub(crate) fn rustc(field: &str) -> Result<String> {
     Ok(value.ok_or_else(|| format!("`rustc -vV` reports no {field}"))?.to_owned())
 }
 
-fn sysroot() -> Result<PathBuf> {
+pub(crate) fn sysroot() -> Result<PathBuf> {
     output(Command::new("rustc").arg("--print=sysroot")).map(PathBuf::from)
 }

@@ -60,7 +60,7 @@ pub(crate) fn runtime_config() -> Value {
     })
 }
 
-/// Writes an image of `programs` to `directory`.
+/// Writes an image to `directory`. `programs` has the layer of each architecture.
 pub(crate) fn write(directory: &Path, revision: &Revision, programs: Vec<(Architecture, Vec<u8>)>) -> Result<Image> {
     let blobs = Blobs(directory.join("blobs/sha256"));
     fs::create_dir_all(&blobs.0)?;
@@ -71,8 +71,8 @@ pub(crate) fn write(directory: &Path, revision: &Revision, programs: Vec<(Archit
     });
     let (data, data_id) = blobs.add_layer(&layer::data()?)?;
     let (mut descriptors, mut manifests) = (Vec::new(), Vec::new());
-    for (architecture, executable) in programs {
-        let (program, program_id) = blobs.add_layer(&layer::program(executable)?)?;
+    for (architecture, archive) in programs {
+        let (program, program_id) = blobs.add_layer(&archive)?;
         let config = json!({
             "created": revision.time,
             "os": "linux",

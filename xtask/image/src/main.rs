@@ -1,13 +1,15 @@
 //! The container image of the controllers, built without a container engine: `cargo xtask image`.
 //!
-//! `compile` builds a static program, `layer` packs it and the data that it reads, `layout` writes the OCI image layout,
-//! and `attestation` describes it. `verify` reads the result with other programs than this one. See `docs/image.md`.
+//! `compile` builds a static program, `layer` packs it with its data and `licenses`, `layout` writes the OCI image
+//! layout, and `attestation` describes it. `verify` reads the result with other programs than this one.
+//! See `docs/image.md`.
 
 mod attestation;
 mod command;
 mod compile;
 mod layer;
 mod layout;
+mod licenses;
 #[cfg(test)]
 #[cfg(target_os = "linux")]
 mod tests;
@@ -60,7 +62,7 @@ fn run(arguments: Arguments) -> Result {
     architectures.dedup();
     if let Some(directory) = arguments.files {
         let [architecture] = architectures[..] else { return Err("--files needs one architecture: set --arch".into()) };
-        let program = layer::program(compile::program(&checkout, architecture)?)?;
+        let program = program_layer(&checkout, architecture)?;
         tar::Archive::new(&program[..]).unpack(directory.join("program"))?;
         return Ok(tar::Archive::new(&layer::data()?[..]).unpack(directory.join("data"))?);
     }
@@ -98,11 +100,17 @@ fn run(arguments: Arguments) -> Result {
     Ok(())
 }
 
+fn program_layer(checkout: &Path, architecture: Architecture) -> Result<Vec<u8>> {
+    // First, so that a missing text is reported before minutes of compilation.
+    let licenses = licenses::collect(checkout, architecture, licenses::musl()?)?;
+    layer::program(compile::program(checkout, architecture)?, licenses)
+}
+
 /// Replaces the output directory of `checkout` with the image, its SBOMs and its provenance.
 fn build(checkout: &Path, revision: &Revision, architectures: &[Architecture]) -> Result<Image> {
     let mut programs = Vec::new();
     for &architecture in architectures {
-        programs.push((architecture, compile::program(checkout, architecture)?));
+        programs.push((architecture, program_layer(checkout, architecture)?));
     }
     let directory = checkout.join(OUTPUT);
     if directory.exists() {
@@ -113,7 +121,9 @@ fn build(checkout: &Path, revision: &Revision, architectures: &[Architecture]) -
         let sbom = attestation::sbom(checkout, revision, *architecture, manifest)?;
         fs::write(directory.join(format!("sbom-{architecture}.cdx.json")), format!("{sbom:#}\n"))?;
     }
-    let provenance = attestation::provenance(checkout, revision, &image, &compile::toolchain(architectures)?)?;
+    let mut toolchain = compile::toolchain(architectures)?;
+    toolchain.insert("musl-copyright".to_owned(), layout::sha256(&licenses::musl()?));
+    let provenance = attestation::provenance(checkout, revision, &image, &toolchain)?;
     fs::write(directory.join("provenance.intoto.json"), format!("{provenance:#}\n"))?;
     Ok(image)
 }

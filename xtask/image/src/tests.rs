@@ -13,7 +13,7 @@ use crate::command::{checkout, output, version};
 use crate::compile::Architecture::{Amd64, Arm64};
 use crate::layout::{self, Image, Revision};
 use crate::verify::{self, Container};
-use crate::{PROGRAM, attestation, layer};
+use crate::{PROGRAM, attestation, layer, licenses};
 
 /// Prints its user and group, and those of its arguments that are readable files.
 const PROBE: &str = r#"
@@ -30,7 +30,8 @@ fn revision() -> Revision {
 
 fn image_of(program: &[u8]) -> (TempDir, Image) {
     let directory = tempfile::tempdir().unwrap();
-    let programs = vec![(Amd64, program.to_vec()), (Arm64, b"spelt".to_vec())];
+    let pack = |program: &[u8]| layer::program(program.to_vec(), Vec::new()).unwrap();
+    let programs = vec![(Amd64, pack(program)), (Arm64, pack(b"spelt"))];
     let image = layout::write(directory.path(), &revision(), programs).unwrap();
     (directory, image)
 }
@@ -49,7 +50,7 @@ fn the_same_input_gives_the_same_bytes() {
 
 #[test]
 fn files_are_read_only_for_the_user_and_have_no_time() {
-    for archive in [layer::data().unwrap(), layer::program(Vec::new()).unwrap()] {
+    for archive in [layer::data().unwrap(), layer::program(Vec::new(), Vec::new()).unwrap()] {
         for entry in tar::Archive::new(&archive[..]).entries().unwrap() {
             let file = entry.unwrap().header().clone();
             assert_eq!((file.uid().unwrap(), file.mtime().unwrap(), file.mode().unwrap() & 0o7026), (0, 0, 0o4));
@@ -104,6 +105,33 @@ fn the_sbom_lists_what_is_shipped_and_no_local_path() {
     assert_eq!(find("konfidence-sdk").unwrap()["hashes"].to_string(), "[]");
     assert_eq!(["konfidence-apiserver", "serde_derive", "tar"].map(find), [None; 3]);
     assert!(!sbom.to_string().contains(checkout.join("konfidence-sdk").to_str().unwrap()));
+}
+
+#[test]
+fn everything_that_is_shipped_has_its_licence() {
+    let (checkout, root) = (checkout().unwrap(), tempfile::tempdir().unwrap());
+    let texts = licenses::collect(&checkout, Amd64, b"rye".to_vec()).unwrap();
+    let archive = layer::program(Vec::new(), texts.clone()).unwrap();
+    assert!(archive == layer::program(Vec::new(), texts.into_iter().rev().collect()).unwrap(), "depends on the order");
+    tar::Archive::new(&archive[..]).unpack(&root).unwrap();
+
+    let crates = attestation::crates(&checkout, Amd64).unwrap().into_iter().map(|it| {
+        match ["name", "version"].map(|field| it[field].as_str().unwrap()) {
+            [name, _] if name.starts_with("konfidence") => format!("{PROGRAM}/LICENSE"),
+            ["ring", version] => format!("ring-{version}/third_party/fiat/LICENSE"),
+            [name, version] => format!("{name}-{version}"),
+        }
+    });
+    for path in crates.chain(["musl/COPYRIGHT", "rust-std/MIT.txt"].map(str::to_owned)) {
+        assert!(root.path().join("usr/share/licenses").join(&path).exists(), "{path}");
+    }
+}
+
+#[test]
+fn a_crate_without_its_copyright_notice_is_refused() {
+    let empty = tempfile::tempdir().unwrap();
+    let is_accepted = |license| licenses::of_crate(empty.path(), license, b"").is_ok();
+    assert_eq!(["MIT", "Apache-2.0 AND ISC", "MIT OR Apache-2.0"].map(is_accepted), [false, false, true]);
 }
 
 #[test]
