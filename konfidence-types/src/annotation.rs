@@ -25,7 +25,7 @@ pub const OVERRULES: &str = "konfidence.cloud/overrules";
 /// Promotion: name of the promotion that it retries (P18). Admission policies read it; decisions do not.
 pub const RETRIES: &str = "konfidence.cloud/retries";
 
-/// Config: uid of the promotion whose hold a user released (P52).
+/// Config: uids of the promotions whose holds a user released, separated by commas (P52).
 pub const RELEASED: &str = "konfidence.cloud/released";
 
 /// Promotion: `<uid>/<resourceVersion>` of the source that it was made from (R13 of the protocol).

@@ -115,7 +115,7 @@ pub use memory::Memory;
 pub use objects::attempt::Attempt;
 pub use objects::new_promotion::requires_approval;
 pub use objects::overrule::Overrule;
-pub use objects::record::{Record, Records};
+pub use objects::record::{Record, RecordedHold, Records};
 pub use objects::state::{Phase, conditions_of, gate_is_open, needs_approval};
 pub use operations::Refusal;
 #[cfg(any(test, feature = "mock"))]

@@ -58,7 +58,7 @@ policies:
     resources: [vectorpromotions]
     operations: [UPDATE, DELETE]
     rules:
-    # Drift brings back the vector of a deleted rejection, and a deleted hold no longer holds.
+    # Drift brings back the vector of a deleted rejection, and a hold that has not run ends with its promotion.
     - action: deleting a promotion, or changing its ttlAfterFinished,
       needs: approve
       when: variables.new.?spec != variables.old.?spec

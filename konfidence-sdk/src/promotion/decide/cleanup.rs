@@ -77,13 +77,12 @@ impl Deciding<'_> {
     }
 
     /// Returns the members that later decisions need: a rejection (P18), a count of failures (P38) or corrections
-    /// (P51), or a hold (P52). Only the newest promotion for the config's target can be one of these.
+    /// (P51), or a hold (P52). Apart from holds, that is only the newest promotion for the config's target.
     fn needed(&self, config: &VectorPromotionConfig) -> BTreeSet<usize> {
         let for_target = |member: &Member| member.stored.spec.target == config.spec.target;
         let last = self.members.iter().rposition(|member| for_target(member) && member.phase != Phase::Superseded);
-        let hold = self
-            .hold(config)
-            .and_then(|(holding, _)| self.members.iter().position(|member| member.uid() == holding.uid()));
+        let holds =
+            self.holds(config).filter_map(|hold| self.members.iter().position(|member| member.uid() == hold.uid));
         last.filter(|index| {
             self.members.get(*index).is_some_and(|member| match member.phase {
                 Phase::Rejected | Phase::TimedOut | Phase::Refused => true,
@@ -91,7 +90,7 @@ impl Deciding<'_> {
             })
         })
         .into_iter()
-        .chain(hold)
+        .chain(holds)
         .collect()
     }
 

@@ -88,9 +88,8 @@ impl Deciding<'_> {
             return Ok(Creation::SourceEmpty);
         }
         // Checked before drift, so that a hold is reported while its promotion still waits.
-        if let Some((holding, overrules)) = self.hold(config).filter(|(_, overrules)| overrules.vector == source.vector)
-        {
-            return Ok(Creation::Held { promotion: holding.name(), overrules });
+        if let Some(hold) = self.holds(config).find(|hold| hold.overrules.vector == source.vector) {
+            return Ok(Creation::Held { promotion: hold.name, overrules: hold.overrules });
         }
         if source.vector == target.spec.vector {
             return Ok(Creation::NoDrift);

@@ -39,7 +39,7 @@ use konfidence_types::VectorPromotionConfig;
 
 pub(super) use creation::Creation;
 pub(super) use execute::{deadline, off_target_message};
-pub(super) use hold::active_hold;
+pub(super) use hold::active_holds;
 pub(super) use pacing::delay_after;
 
 use self::member::Member;

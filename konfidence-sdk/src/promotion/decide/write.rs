@@ -11,7 +11,7 @@ use crate::kernel::{Expected, Then};
 #[cfg(test)]
 use crate::promotion::ablation;
 use crate::promotion::memory::describe;
-use crate::promotion::objects::record::Record;
+use crate::promotion::objects::record::{Record, RecordedHold};
 use crate::promotion::objects::state::{Phase, needs_approval};
 use crate::promotion::steps::{Action, Step, Write, step};
 use crate::store::{Key, ObjectRef, Version};
@@ -113,6 +113,7 @@ impl Deciding<'_> {
             sequence: member.sequence(),
             promotion: member.uid().to_owned(),
             vector: member.vector().to_owned(),
+            hold: RecordedHold::of(&member.stored),
         };
         let records =
             crate::promotion::objects::record::Records::of(stage).text_with(self.snapshot.key.name(), &record);

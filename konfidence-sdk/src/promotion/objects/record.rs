@@ -10,10 +10,13 @@
 
 use std::collections::BTreeMap;
 
-use konfidence_types::{Stage, annotation};
+use konfidence_types::{Stage, VectorPromotion, annotation};
+use kube::core::ResourceExt;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+use super::overrule::Overrule;
 
 /// The last promotion of one config to a Stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +31,25 @@ pub struct Record {
     /// Vector of the promotion, which distinguishes another writer's edit (P51) from a new source vector.
     #[serde(default)]
     pub vector: String,
+    /// The hold of the promotion, if it overruled the source (P52).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<RecordedHold>,
+}
+
+/// A hold in a Stage's record, where it outlasts its promotion.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RecordedHold {
+    /// Name of the promotion.
+    pub name: String,
+    /// Its annotation `konfidence.cloud/overrules`.
+    pub overrules: Overrule,
+}
+
+impl RecordedHold {
+    pub(crate) fn of(promotion: &VectorPromotion) -> Option<Self> {
+        Overrule::of(promotion).map(|overrules| Self { name: promotion.name_any(), overrules })
+    }
 }
 
 /// All records on one Stage, by config name.
@@ -74,7 +96,8 @@ fn entry(before: Option<&String>, record: &Record) -> String {
     let fields = |text: &str| raw_fields(text).unwrap_or_default();
     let text = serde_json::to_string(record).unwrap_or_default();
     let (known, mut unknown) = (fields(&text), before.map(|before| fields(before)).unwrap_or_default());
-    unknown.retain(|name, _| !known.contains_key(name));
+    // `hold` is known even where it is left out: the next promotion must not inherit it.
+    unknown.retain(|name, _| !known.contains_key(name) && name != "hold");
     if unknown.is_empty() {
         return text;
     }

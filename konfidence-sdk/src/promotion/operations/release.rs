@@ -8,12 +8,12 @@ use serde_json::json;
 use super::refusal::{Refusal, user_name};
 use crate::kernel::{Reconciler, ensure_stored, operate};
 use crate::promotion::Promotions;
-use crate::promotion::decide::active_hold;
+use crate::promotion::decide::active_holds;
 use crate::store::{Key, Patch, Version};
 
 impl Reconciler<Promotions> {
     /// Ends the hold of a config, so that it follows its source again, and returns the config. Writes
-    /// `konfidence.cloud/released: <uid of the holding promotion>` on it.
+    /// `konfidence.cloud/released: <uids of the holding promotions>` on it.
     ///
     /// The [module documentation](crate::promotion#example) has an example.
     ///
@@ -27,10 +27,12 @@ impl Reconciler<Promotions> {
         let by = user_name(by, config)?;
         let (released, merge, promotion) = operate(|| async {
             let (snapshot, read) = self.load_live(config).await?;
-            let hold = active_hold(&snapshot)
+            let (holds, uids) = active_holds(&snapshot);
+            let hold = holds
+                .first()
                 .ok_or_else(|| nothing_held(config, "no promotion of it overrules the source, or it was released"))?;
             let source = snapshot.source(&read.spec.source).ok();
-            if let Some(newer) = source.filter(|source| source.vector != hold.overrules.vector) {
+            if let Some(newer) = source.filter(|source| holds.iter().all(|it| it.overrules.vector != source.vector)) {
                 let why = format!(
                     "{} overruled vector {}, and the source has {} by now",
                     hold.name,
@@ -39,9 +41,9 @@ impl Reconciler<Promotions> {
                 );
                 return Err(nothing_held(config, why));
             }
-            let merge = json!({"metadata": {"annotations": {annotation::RELEASED: hold.uid}}});
+            let merge = json!({"metadata": {"annotations": {annotation::RELEASED: uids}}});
             let written = self.store().patch(config, &Patch::new(Version::of(&*read), merge.clone())).await;
-            Ok(written.map(|released| (released, merge, hold.name)))
+            Ok(written.map(|released| (released, merge, hold.name.clone())))
         })
         .await?;
         let released = ensure_stored::<_, Refusal>(released, Some(&merge))?;

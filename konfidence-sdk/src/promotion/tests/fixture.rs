@@ -295,6 +295,7 @@ impl Fixture {
             sequence: promotion.spec.sequence,
             promotion: promotion.uid().unwrap(),
             vector: promotion.spec.vector.clone(),
+            hold: None,
         };
         let records = Records::of(&self.stage("dev")).text_with(AUTO, &record);
         self.edit::<Stage>(MANAGED, "dev", json!({"metadata": {"annotations": {annotation::PROMOTIONS: records}}}));

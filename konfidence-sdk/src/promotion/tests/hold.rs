@@ -3,8 +3,58 @@
 use futures::executor::block_on;
 use konfidence_types::annotation;
 
-use super::fixture::{AUTO, Fixture, promotion};
+use super::fixture::{AUTO, Fixture, PROJECT, promotion};
 use crate::store::Key;
+
+/// Returns a flow without approval whose source has menu:2, and whose second promotion rolls back to menu:1.
+pub(super) fn rolling_back() -> Fixture {
+    let fixture = Fixture::promoted("menu:2");
+    block_on(fixture.client().promote(&Key::new(PROJECT, AUTO), "menu:1", "ada")).unwrap();
+    fixture
+}
+
+pub(super) fn release(fixture: &Fixture) {
+    block_on(fixture.client().release(&Key::new(PROJECT, AUTO), "ada")).unwrap();
+}
+
+pub(super) fn settled(fixture: &Fixture) -> String {
+    fixture.settle(AUTO);
+    fixture.vector("dev")
+}
+
+#[test]
+fn p52_an_unapproved_promotion_does_not_end_a_hold() {
+    for overrules in ["", r#"{"vector":"menu:2","by":"eve"}"#, r#"{"vector":"menu:9","by":"eve"}"#] {
+        for is_rejected in [false, true] {
+            let fixture = rolling_back();
+            let request = promotion(AUTO, 3).of("menu:0").gated().annotated(annotation::OVERRULES, overrules);
+            if is_rejected { request.failed("PromotionRejected") } else { request }.into(&fixture);
+            assert_eq!(settled(&fixture), "menu:1", "{overrules} {is_rejected}");
+            release(&fixture);
+            assert_eq!(settled(&fixture), "menu:2", "one release ends both: {overrules} {is_rejected}");
+        }
+    }
+}
+
+#[test]
+fn p52_an_approved_promotion_ends_a_hold() {
+    let fixture = rolling_back();
+    fixture.settle(AUTO);
+    promotion(AUTO, 3).of("menu:0").gated().approved().into(&fixture);
+    assert_eq!((&*settled(&fixture), fixture.record("dev", AUTO).hold), ("menu:2", None));
+}
+
+#[test]
+fn p52_behind_a_gate_any_newer_promotion_ends_a_hold() {
+    let fixture = rolling_back();
+    fixture.settle(AUTO);
+    fixture.edit_config(AUTO, serde_json::json!({"spec": {"requireApproval": true}}));
+    for vector in ["menu:3", "menu:2"] {
+        fixture.publish(vector);
+        fixture.settle(AUTO);
+    }
+    assert_eq!(fixture.promotion("menu-to-dev-4").spec.vector, "menu:2");
+}
 
 #[test]
 fn p52_a_held_vector_stays_until_a_new_one_comes() {

@@ -6,6 +6,7 @@ use kube::core::ResourceExt;
 use serde_json::{Value, json};
 
 use super::fixture::{AUTO, Fixture, GATED, MANAGED, PROJECT, promotion};
+use super::hold::{release, rolling_back, settled};
 use crate::promotion::Phase;
 use crate::store::{Key, Object};
 
@@ -163,20 +164,28 @@ fn r5_promotions_restored_without_a_config_do_not_start() {
 
 #[test]
 fn p52_r5_a_rollback_by_hand_still_holds_after_a_restore() {
-    let fixture = Fixture::automatic();
-    for vector in ["menu:1", "menu:2"] {
-        fixture.publish(vector);
+    for promotions_back in [2, 0] {
+        let fixture = rolling_back();
         fixture.settle(AUTO);
+        let mut backup = backup(&fixture, AUTO, false);
+        backup.0.truncate(promotions_back);
+        restore(&fixture, &backup, Owner::Lost);
+        assert_eq!(settled(&fixture), "menu:1", "{promotions_back}");
+        assert!(fixture.ready(AUTO).2.contains("held by ada"), "{}", fixture.ready(AUTO).2);
+        release(&fixture);
+        assert_eq!(settled(&fixture), "menu:2");
     }
-    let key = Key::new(PROJECT, AUTO);
-    block_on(fixture.client().promote(&key, "menu:1", "ada")).unwrap();
-    fixture.settle(AUTO);
-    assert_eq!(fixture.vector("dev"), "menu:1");
-    let backup = backup(&fixture, AUTO, false);
-    restore(&fixture, &backup, Owner::Lost);
-    fixture.settle(AUTO);
-    assert_eq!(fixture.vector("dev"), "menu:1");
-    assert!(fixture.ready(AUTO).2.contains("held by ada"), "{}", fixture.ready(AUTO).2);
+}
+
+#[test]
+fn p52_a_release_survives_a_restore() {
+    for keeps_status in [false, true] {
+        let fixture = rolling_back();
+        fixture.settle(AUTO);
+        release(&fixture);
+        restore(&fixture, &backup(&fixture, AUTO, keeps_status), Owner::Lost);
+        assert_eq!(settled(&fixture), "menu:2", "{keeps_status}");
+    }
 }
 
 #[test]

@@ -101,8 +101,7 @@ impl FlowAtRest<'_> {
                 _ => false,
             })
         });
-        let holding = self.members.len().checked_sub(1).filter(|_| self.hold().is_some());
-        last.into_iter().chain(holding).collect()
+        last.into_iter().chain(self.holds().map(|(at, _)| at)).collect()
     }
 }
 

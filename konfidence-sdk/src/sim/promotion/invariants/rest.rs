@@ -6,9 +6,14 @@ use konfidence_types::{MAX_SEQUENCE, Stage, VectorPromotion, VectorPromotionConf
 use kube::core::ResourceExt;
 
 use super::{config_key, is_member};
-use crate::promotion::{Overrule, Phase, conditions_of};
+use crate::promotion::{Overrule, Phase, Records, conditions_of, gate_is_open, needs_approval, requires_approval};
 use crate::sim::{Violation, violates};
 use crate::store::Key;
+
+/// Returns whether a promotion was started, or is live with an open gate.
+fn has_passed(promotion: &VectorPromotion, phase: Phase) -> bool {
+    phase.was_started() || (!phase.is_terminal() && gate_is_open(conditions_of(promotion), needs_approval(promotion)))
+}
 
 /// One config and its members, after controllers have nothing left to do.
 pub struct FlowAtRest<'a> {
@@ -64,7 +69,9 @@ impl<'a> FlowAtRest<'a> {
         let Some(config) = &self.config else { return Ok(()) };
         let last = self.members.iter().rfind(|(promotion, _)| promotion.spec.target == config.spec.target);
         let is_rejected = last.is_some_and(|(last, phase)| *phase == Phase::Rejected && last.spec.vector == wanted);
-        let is_held = self.hold().is_some_and(|hold| hold.vector == wanted);
+        let record = Records::of(target).named(self.key.name()).filter(|it| self.may_hold(&it.promotion, it.sequence));
+        let recorded = record.and_then(|record| record.hold).map(|hold| hold.overrules);
+        let is_held = self.holds().map(|(_, hold)| hold).chain(recorded).any(|hold| hold.vector == wanted);
         let is_exhausted = self.members.last().is_some_and(|(newest, _)| newest.spec.sequence == MAX_SEQUENCE);
         if target.spec.vector == wanted || self.is_suspended() || is_rejected || is_held || is_exhausted {
             return Ok(());
@@ -75,11 +82,22 @@ impl<'a> FlowAtRest<'a> {
         )
     }
 
-    /// Returns the hold of the newest member, unless it was released (P52).
-    pub(in crate::sim::promotion) fn hold(&self) -> Option<Overrule> {
-        let (newest, _) = self.members.last()?;
-        let is_released = self.config.as_ref()?.annotations().get(annotation::RELEASED) == newest.uid().as_ref();
-        Overrule::of(newest).filter(|_| !is_released)
+    /// Returns the holds of the members, each with its position (P52).
+    pub(in crate::sim::promotion) fn holds(&self) -> impl Iterator<Item = (usize, Overrule)> {
+        self.members.iter().enumerate().filter_map(|(at, (promotion, phase))| {
+            let hold = Overrule::of(promotion)?;
+            let counts = has_passed(promotion, *phase) || (at + 1 == self.members.len() && !phase.is_terminal());
+            (counts && self.may_hold(&promotion.uid()?, promotion.spec.sequence)).then_some((at, hold))
+        })
+    }
+
+    /// Returns whether neither a release nor a higher member has ended the hold of a promotion.
+    fn may_hold(&self, uid: &str, sequence: i64) -> bool {
+        let Some(config) = &self.config else { return false };
+        let released = config.annotations().get(annotation::RELEASED);
+        let last = self.newest(|promotion, phase| requires_approval(config) || has_passed(promotion, phase));
+        released.is_none_or(|uids| uids.split(',').all(|it| it != uid))
+            && last.is_none_or(|last| last.spec.sequence <= sequence)
     }
 
     fn is_suspended(&self) -> bool {
