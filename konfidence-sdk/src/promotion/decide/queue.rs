@@ -110,6 +110,11 @@ impl Deciding<'_> {
         let Some(member) = self.members.get(index) else { return false };
         let by = successor.name.as_deref().unwrap_or("a newer promotion");
         let message = format!("vector {} is superseded by {by} with vector {}", member.vector(), successor.vector);
+        self.write_superseded(index, message, successor.name.as_deref())
+    }
+
+    /// Supersedes the member at `index` with `message`. Returns whether the step is planned.
+    pub(super) fn write_superseded(&mut self, index: usize, message: String, successor: Option<&str>) -> bool {
         self.write_transition(
             index,
             Transition {
@@ -117,7 +122,7 @@ impl Deciding<'_> {
                 status: "False",
                 reason: SucceededReason::PromotionSuperseded,
                 message,
-                fields: successor.name.as_ref().map_or(Value::Null, |name| json!({"supersededBy": name})),
+                fields: successor.map_or(Value::Null, |name| json!({"supersededBy": name})),
                 event: Some((EventReason::PromotionSuperseded, Severity::Normal)),
             },
         )

@@ -276,3 +276,13 @@ fn p63_a_rejected_rollback_does_not_run_after_a_restore() {
     fixture.settle(AUTO);
     assert_eq!(fixture.vector("dev"), "menu:2");
 }
+
+#[test]
+fn p63_a_restored_vector_runs_only_if_the_source_has_it() {
+    for (source, last_executed) in [("menu:1", 1), ("menu:2", 3)] {
+        let fixture = Fixture::promoted("menu:1");
+        fixture.publish(source);
+        promotion(AUTO, 2).of("menu:2").annotated(annotation::CONFIG_GENERATION, "1").into(&fixture);
+        assert_eq!((&*settled(&fixture), fixture.record("dev", AUTO).sequence), (source, last_executed));
+    }
+}
