@@ -16,6 +16,7 @@
 //!     more         the number of unfinished runs that are not shown
 //!     last         the run that ended last
 //!     next         the decided steps
+//!     access       instead, if the user may not read snapshots: all above is then the stored status
 //! ```
 
 use konfidence_types::upgrade::UpgradeCondition::{RunSucceeded, Stalled, Valid, Waiting, WriteRefused};
@@ -46,7 +47,7 @@ impl Explain for Upgrades {
             Some(stored) => plan(stored, &patched(&**stored, decided)),
             None => (Fact::new("plan", Note, format!("plan {key} does not exist or cannot be read")), None),
         };
-        let root = root.with(unreadable).with(runs).with(more).with(last).with(next(decided, None));
+        let root = root.with(unreadable).with(runs).with(more).with(last).with(next(view, decided, None));
         let occurs = |state: &FactState| root.facts.iter().any(|fact| fact.state == *state);
         let state = [Blocked, Active, FactState::Waiting].into_iter().find(occurs).unwrap_or(root.state);
         Fact { state, ..root }.object(ObjectRef::named(key))
@@ -62,7 +63,7 @@ impl Reconciler<Upgrades> {
         let Some(found) = self.store().get(key).await? else { return Ok(None) };
         kernel::dry_run(self.domain(), self.store(), self.clock(), &found.plan_key(), |facts, decided| {
             let stored = facts.snapshot.run(key.name())?;
-            Some(run(facts.snapshot, decided, stored).with(next(decided, Some(key.name()))))
+            Some(run(facts.snapshot, decided, stored).with(next(facts.snapshot, decided, Some(key.name()))))
         })
         .await
     }
@@ -173,8 +174,13 @@ fn wait(run: &UpgradeRun, waiting: &Condition) -> Fact {
     fact.with((!remedy.is_empty()).then(|| Fact::new("remedy", Note, remedy)))
 }
 
-/// Describes the decided steps, all or those of one run.
-fn next(decided: &Plan<Upgrades>, only: Option<&str>) -> Option<Fact> {
+/// Describes the decided steps, all or those of one run, or why they are unknown.
+fn next(view: &UpgradeView, decided: &Plan<Upgrades>, only: Option<&str>) -> Option<Fact> {
+    if view.snapshots_are_forbidden {
+        let namespace = &view.settings.namespace;
+        let text = format!("as last reported; showing the next steps needs get and list on ConfigMaps in {namespace}");
+        return Some(Fact::new("access", Note, text));
+    }
     let describe = |action: UpgradeAction| {
         let (run, predicate) = match action {
             UpgradeAction::Announce | UpgradeAction::ConfirmRevision | UpgradeAction::Checkpoint(_) => return None,

@@ -66,6 +66,8 @@ pub struct UpgradeView {
     pub(super) listed_live: BTreeSet<BindingScope>,
     /// The error about a kind of Kratix that is not installed.
     pub(super) not_served: Option<String>,
+    /// Whether the user who asks for an explanation may not read snapshots. Nothing is then decided.
+    pub(super) snapshots_are_forbidden: bool,
     /// Result of [`UpgradeCheck::RunName`].
     pub(super) namesakes: BTreeMap<String, Seen<UpgradeRun>>,
     /// Result of [`UpgradeCheck::ConfigMaps`].
@@ -99,7 +101,12 @@ impl UpgradeView {
         promises.extend(live_promise.clone().filter(|_| !view.rivals.is_empty()).map(|promise| (promise, true)));
         let open: Vec<_> = view.runs.iter().filter(|run| !run.is_terminal() && !run.is_at_rest()).cloned().collect();
         for run in &open {
-            view.load_snapshot(read, run, memory).await?;
+            match view.load_snapshot(read, run, memory).await {
+                Err(StoreError::Forbidden { .. }) if read.is_dry_run() => {
+                    return Ok(Self { snapshots_are_forbidden: true, ..view });
+                }
+                loaded => loaded?,
+            }
             if let Some(promise) = view.snapshot(run).map(|frozen| &frozen.plan.promise).or(live_promise.as_ref()) {
                 *promises.entry(promise.clone()).or_default() |= run.state() == Some(RunState::InProgress);
             }
@@ -223,6 +230,10 @@ impl UpgradeView {
                 let (namespace, mut found) = (&self.settings.namespace, Vec::new());
                 let has_none = self.run(run).is_some_and(|run| run.stored().snapshot_hash.is_none());
                 let listed = match read.list(&Query::<PartialObjectMeta<ConfigMap>>::within(namespace)).await {
+                    Err(StoreError::Forbidden { .. }) if read.is_dry_run() => {
+                        self.snapshots_are_forbidden = true;
+                        return Ok(true);
+                    }
                     // The role is missing. The refused create reports that, and the run can still be deleted (U85).
                     Err(StoreError::Forbidden { .. }) if has_none => Listed::default(),
                     listed => listed?,

@@ -319,3 +319,13 @@ fn u32_a_start_that_is_erased_twice_gives_up_its_slot() {
     }
     assert_has(&run.condition("Stalled"), &["True/StartRefused", "shop/a1", "undone"]);
 }
+
+#[test]
+fn a_user_who_may_not_read_snapshots_gets_an_explanation() {
+    let (shop, _) = rolling(json!([{}]), "a1");
+    let plan = konfidence_sdk::store::Key::cluster("ovens");
+    shop.fail("get map", Fault::Forbidden);
+    let text = futures::executor::block_on(shop.controller.explain(&plan)).unwrap().to_string();
+    assert_has(&text, &["is InProgress, 0/1 upgraded", "skip a resource", "as last reported"]);
+    assert!(!text.contains("next:"), "{text}");
+}

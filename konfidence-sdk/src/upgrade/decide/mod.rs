@@ -43,7 +43,7 @@ struct Deciding<'a> {
 }
 
 pub(super) fn decide(facts: &Facts<'_, Upgrades>) -> Decision<Upgrades> {
-    if facts.checks.values().any(|result| *result == CheckResult::Differs) {
+    if facts.snapshot.snapshots_are_forbidden || facts.checks.values().any(|result| *result == CheckResult::Differs) {
         return Ok(Plan::default());
     }
     if is_outage(facts) {
