@@ -2,6 +2,11 @@
 {{- if .Values.rights.enforce }}
 {{- $release := include "konfidence.release" . | fromJson }}
 {{- $groups := .Values.rights.breakGlassGroups }}
+{{- range $groups }}
+  {{- if regexMatch "^system:((un)?authenticated(:.*)?|serviceaccounts|nodes|bootstrappers(:.*)?)$" . }}
+    {{- fail (printf "rights.breakGlassGroups: %s exempts a whole class of clients; name a narrower group, or set rights.enforce=false" .) }}
+  {{- end }}
+{{- end }}
 {{- $installed := (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" "").items }}
 {{- range $domain := $release.domains }}
 {{- $account := printf "system:serviceaccount:%s:%s" $.Release.Namespace .account }}

@@ -17,6 +17,8 @@ fn the_chart_is_clean_and_refuses_wrong_values() {
         ("domains.baking.enabled=true", "no such domain"),
         ("domains.promotion.enabled=false,domains.landscape.enabled=false", "no domain is enabled"),
         ("rights.breakGlassGroup=bakers", "breakGlassGroup"),
+        ("rights.breakGlassGroups={system:authenticated}", "name a narrower group"),
+        ("rights.breakGlassGroups={system:serviceaccounts:mill,system:serviceaccounts}", "serviceaccounts exempts"),
     ] {
         shell.fails(&format!("helm template deploy/chart --set '{values}'"), message);
     }
