@@ -119,6 +119,13 @@ spec:
       annotations:
         summary: "The target of a promotion does not resolve."
         description: "`konfidence explain` names the missing Stage or Landscape."
+    - alert: KonfidencePromotionFailed
+      expr: "sum by (reason) (increase(konfidence_promotion_transitions_total{namespace=\"konfidence-system\",reason=~\"PromotionFailed|PromotionTimedOut\"}[75m])) > 0"
+      for: 1m
+      labels: {severity: warning, namespace: "konfidence-system"}
+      annotations:
+        summary: "A promotion ended with {{ $labels.reason }}."
+        description: "`konfidence explain` shows the cause and the time of the next attempt."
     - alert: KonfidencePromotionStalled
       expr: "max(konfidence_promotions{namespace=\"konfidence-system\",state=\"InProgress\"}) > 0 unless sum(rate(konfidence_promotion_transitions_total{namespace=\"konfidence-system\",reason=\"PromotionSucceeded\"}[5m])) > 0"
       for: 10m

@@ -56,7 +56,11 @@ impl PromotionMetrics {
             // Every series exists from the start: an absent one looks like a failed scrape.
             promotions.get_or_create_owned(&StateLabel { state: state.as_str() });
         }
-        let transitions = Family::default();
+        let transitions = Family::<ReasonLabel, Counter>::default();
+        for reason in [SucceededReason::PromotionFailed, SucceededReason::PromotionTimedOut] {
+            // A series that begins at 1 shows no increase, so the first failure would raise no alert.
+            transitions.get_or_create_owned(&ReasonLabel { reason: reason.as_str() });
+        }
         registry.register(
             "promotion_transitions",
             "Transitions of promotions that this process made, by reason",

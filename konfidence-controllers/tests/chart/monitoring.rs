@@ -42,7 +42,7 @@ pub(crate) fn assert_queries_match(exported: &str) {
 }
 
 /// Each alert, and a series (one value a minute) that makes it fire beside a leader.
-const CAUSES: [(&str, &str, &str, &str); 11] = [
+const CAUSES: [(&str, &str, &str, &str); 12] = [
     ("Down", "leader", r#"domain="promotion""#, "_"),
     ("NoLeader", "leader", r#"domain="upgrade""#, "1x5"),
     ("LeaseFlapping", "leader", r#"domain="upgrade""#, "1 0 1 0 1 0 1 0 1x20"),
@@ -52,6 +52,7 @@ const CAUSES: [(&str, &str, &str, &str); 11] = [
     ("QueueHung", "check_failing", r#"probe="healthz",check="promotion/queue""#, "0x5 1 0x15"),
     ("PromotionBlocked", "promotions", r#"state="Blocked""#, "1x20"),
     ("PromotionStalled", "promotions", r#"state="InProgress""#, "1x20"),
+    ("PromotionFailed", "promotion_transitions_total", r#"reason="PromotionTimedOut""#, "0x10 1x10"),
     ("UpgradeBlocked", "upgrade_runs_waiting", r#"reason="StartRefused""#, "1x20"),
     ("UpgradeFailed", "upgrade_run_duration_seconds_count", r#"reason="HealthCheckFailed""#, "0x10 1x10"),
 ];

@@ -14,6 +14,15 @@ alerts:
     severity: warning
     summary: Promotions are in progress, and none succeeds.
     remedy: "`konfidence explain` shows why the Stage is not written."
+  # The range outlasts the longest delay between two attempts (P38), so that a lasting fault is one alert.
+  KonfidencePromotionFailed:
+    query: >-
+      sum by (reason)
+      (increase(konfidence_promotion_transitions_total{$scope,reason=~"PromotionFailed|PromotionTimedOut"}[75m])) > 0
+    for: 1m
+    severity: warning
+    summary: A promotion ended with {{ $labels.reason }}.
+    remedy: "`konfidence explain` shows the cause and the time of the next attempt."
 panels:
 - title: Promotions
   query: max by (state) (konfidence_promotions{$scope})
