@@ -283,6 +283,7 @@ fn p63_a_restored_vector_runs_only_if_the_source_has_it() {
         let fixture = Fixture::promoted("menu:1");
         fixture.publish(source);
         promotion(AUTO, 2).of("menu:2").annotated(annotation::CONFIG_GENERATION, "1").into(&fixture);
+        restore(&fixture, &backup(&fixture, AUTO, false), Owner::Lost);
         assert_eq!((&*settled(&fixture), fixture.record("dev", AUTO).sequence), (source, last_executed));
     }
 }
