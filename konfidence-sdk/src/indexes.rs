@@ -1,42 +1,64 @@
 //! The indexes of the kinds, beside no domain: two of them look Landscapes up.
 
-use konfidence_types::{Landscape, VectorPromotion, VectorPromotionConfig};
+use konfidence_types::{Landscape, SourceKind, SourceRef, TargetRef, VectorPromotion, VectorPromotionConfig};
 use serde_json::Value;
 
 use crate::naming::managed_namespace_stem;
 use crate::store::Index;
 
 /// Promotions by `spec.vectorPromotionConfigName`.
-pub const PROMOTIONS_BY_CONFIG: Index<VectorPromotion> =
-    Index::new("config", |object| text(object, "/spec/vectorPromotionConfigName").into_iter().collect())
-        .selectable("spec.vectorPromotionConfigName");
+pub const PROMOTIONS_BY_CONFIG: Index<VectorPromotion> = Index::<VectorPromotion>::new("config", |object| {
+    text(object, "/spec/vectorPromotionConfigName").into_iter().collect()
+})
+.typed(|it| vec![it.spec.vector_promotion_config_name.clone()])
+.selectable("spec.vectorPromotionConfigName");
 /// Promotions by the Stage that is their target, as `landscape/name`.
 pub const PROMOTIONS_BY_TARGET: Index<VectorPromotion> =
-    Index::new("target-stage", |object| stage_reference(object, "/spec/target"));
+    Index::<VectorPromotion>::new("target-stage", |object| stage_reference(object, "/spec/target"))
+        .typed(|it| joined(&it.spec.target.landscape, &it.spec.target.name));
 /// Promotions by every Landscape that they refer to.
-pub const PROMOTIONS_BY_LANDSCAPE: Index<VectorPromotion> = Index::new("landscape", landscapes);
+pub const PROMOTIONS_BY_LANDSCAPE: Index<VectorPromotion> =
+    Index::<VectorPromotion>::new("landscape", landscapes).typed(|it| landscapes_of(&it.spec.source, &it.spec.target));
 /// Promotions by the Stage that their start stored, `status.promotedStageRef`, as `namespace/name`.
-pub const PROMOTIONS_BY_PROMOTED_STAGE: Index<VectorPromotion> = Index::new("promoted-stage", |object| {
-    match (text(object, "/status/promotedStageRef/namespace"), text(object, "/status/promotedStageRef/name")) {
-        (Some(namespace), Some(name)) => vec![format!("{namespace}/{name}")],
-        _ => Vec::new(),
-    }
-});
+pub const PROMOTIONS_BY_PROMOTED_STAGE: Index<VectorPromotion> =
+    Index::<VectorPromotion>::new("promoted-stage", |object| {
+        match (text(object, "/status/promotedStageRef/namespace"), text(object, "/status/promotedStageRef/name")) {
+            (Some(namespace), Some(name)) => joined(&namespace, &name),
+            _ => Vec::new(),
+        }
+    })
+    .typed(|it| {
+        let stage = it.status.as_ref().and_then(|status| status.promoted_stage_ref.as_ref());
+        stage.map(|stage| joined(&stage.namespace, &stage.name)).unwrap_or_default()
+    });
 
 /// Configs by the name of the `VectorTemplate` that is their source.
 pub const CONFIGS_BY_SOURCE_TEMPLATE: Index<VectorPromotionConfig> =
-    Index::new("source-template", |object| match text(object, "/spec/source/kind").as_deref() {
-        Some("VectorTemplate") => text(object, "/spec/source/name").into_iter().collect(),
-        _ => Vec::new(),
+    Index::<VectorPromotionConfig>::new("source-template", |object| {
+        match text(object, "/spec/source/kind").as_deref() {
+            Some("VectorTemplate") => text(object, "/spec/source/name").into_iter().collect(),
+            _ => Vec::new(),
+        }
+    })
+    .typed(|it| {
+        Vec::from_iter((it.spec.source.kind == SourceKind::VectorTemplate).then(|| it.spec.source.name.clone()))
     });
 /// Configs by the Stage that is their source, as `landscape/name`.
 pub const CONFIGS_BY_SOURCE_STAGE: Index<VectorPromotionConfig> =
-    Index::new("source-stage", |object| stage_reference(object, "/spec/source"));
+    Index::<VectorPromotionConfig>::new("source-stage", |object| stage_reference(object, "/spec/source")).typed(|it| {
+        match &it.spec.source {
+            SourceRef { kind: SourceKind::Stage, name, landscape: Some(landscape) } => joined(landscape, name),
+            _ => Vec::new(),
+        }
+    });
 /// Configs by the Stage that is their target, as `landscape/name`.
 pub const CONFIGS_BY_TARGET: Index<VectorPromotionConfig> =
-    Index::new("target-stage", |object| stage_reference(object, "/spec/target"));
+    Index::<VectorPromotionConfig>::new("target-stage", |object| stage_reference(object, "/spec/target"))
+        .typed(|it| joined(&it.spec.target.landscape, &it.spec.target.name));
 /// Configs by every Landscape that they refer to.
-pub const CONFIGS_BY_LANDSCAPE: Index<VectorPromotionConfig> = Index::new("landscape", landscapes);
+pub const CONFIGS_BY_LANDSCAPE: Index<VectorPromotionConfig> =
+    Index::<VectorPromotionConfig>::new("landscape", landscapes)
+        .typed(|it| landscapes_of(&it.spec.source, &it.spec.target));
 
 /// Landscapes by the namespace that they manage, `status.namespace`.
 pub const LANDSCAPES_BY_NAMESPACE: Index<Landscape> =
@@ -66,7 +88,7 @@ fn text(object: &Value, path: &str) -> Option<String> {
 fn stage_reference(object: &Value, path: &str) -> Vec<String> {
     let Some(reference) = at(object, path) else { return Vec::new() };
     match (at(reference, "/kind").and_then(Value::as_str), text(reference, "/landscape"), text(reference, "/name")) {
-        (Some("Stage"), Some(landscape), Some(name)) => vec![format!("{landscape}/{name}")],
+        (Some("Stage"), Some(landscape), Some(name)) => joined(&landscape, &name),
         _ => Vec::new(),
     }
 }
@@ -77,4 +99,48 @@ fn landscapes(object: &Value) -> Vec<String> {
         ["/spec/source/landscape", "/spec/target/landscape"].iter().filter_map(|at| text(object, at)).collect();
     found.dedup();
     found
+}
+
+fn landscapes_of(source: &SourceRef, target: &TargetRef) -> Vec<String> {
+    source.landscape.iter().filter(|it| **it != target.landscape).chain([&target.landscape]).cloned().collect()
+}
+
+fn joined(scope: &str, name: &str) -> Vec<String> {
+    vec![[scope, name].join("/")]
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::store::Object;
+
+    fn compare<K: Object>(object: &Value, indexes: [Index<K>; 4]) {
+        for index in indexes {
+            assert_eq!(index.typed.unwrap()(&K::deserialize(object).unwrap()), (index.values)(object), "{index:?}");
+        }
+    }
+
+    #[test]
+    fn parsed_objects_have_the_values_of_their_json() {
+        let started = json!({"promotedStageRef": {"kind": "Stage", "namespace": "bakery-eu", "name": "test"}});
+        for kind in ["Stage", "VectorTemplate"] {
+            for (landscape, status) in [(None, Value::Null), (Some("eu"), json!({})), (Some("us"), started.clone())] {
+                let it = json!({"metadata": {}, "status": status, "spec": {
+                    "vectorPromotionConfigName": "to-test", "vector": "menu:1", "sequence": 1,
+                    "source": {"kind": kind, "name": "dev", "landscape": landscape},
+                    "target": TargetRef::stage("eu", "test"),
+                }});
+                compare(
+                    &it,
+                    [PROMOTIONS_BY_CONFIG, PROMOTIONS_BY_TARGET, PROMOTIONS_BY_LANDSCAPE, PROMOTIONS_BY_PROMOTED_STAGE],
+                );
+                compare(
+                    &it,
+                    [CONFIGS_BY_SOURCE_TEMPLATE, CONFIGS_BY_SOURCE_STAGE, CONFIGS_BY_TARGET, CONFIGS_BY_LANDSCAPE],
+                );
+            }
+        }
+    }
 }

@@ -1,7 +1,6 @@
 //! Indexes, and the queries that use them.
 
 use std::fmt;
-use std::marker::PhantomData;
 
 use serde_json::Value;
 
@@ -17,6 +16,7 @@ use serde_json::Value;
 /// const BY_VECTOR: Index<Stage> =
 ///     Index::new("vector", |stage| stage["spec"]["vector"].as_str().map(str::to_owned).into_iter().collect());
 /// ```
+#[non_exhaustive]
 pub struct Index<K> {
     /// Unique within the kind.
     pub name: &'static str,
@@ -25,13 +25,14 @@ pub struct Index<K> {
     /// Field of the kind's definition that a list on the server can be narrowed by, with the index's value as its
     /// value: `spec.vectorPromotionConfigName`.
     pub selectable: Option<&'static str>,
-    kind: PhantomData<fn() -> K>,
+    /// The same values, taken from an object that parses.
+    pub typed: Option<fn(&K) -> Vec<String>>,
 }
 
 impl<K> Index<K> {
     /// Creates an index that is evaluated on the client side.
     pub const fn new(name: &'static str, values: fn(&Value) -> Vec<String>) -> Self {
-        Self { name, values, selectable: None, kind: PhantomData }
+        Self { name, values, selectable: None, typed: None }
     }
 
     /// Names the selectable field whose value is this index's value, so that live lists fetch no more than they need.
@@ -40,9 +41,16 @@ impl<K> Index<K> {
         Self { selectable: Some(field), ..self }
     }
 
+    /// Adds a function that returns the same values from the parsed object. If all indexes of a kind have one, a cache of
+    /// parsed objects need not convert each change back to JSON.
+    #[must_use]
+    pub const fn typed(self, values: fn(&K) -> Vec<String>) -> Self {
+        Self { typed: Some(values), ..self }
+    }
+
     /// Returns the index without its kind, for stores that keep many kinds.
     pub const fn untyped(self) -> Index<()> {
-        Index { name: self.name, values: self.values, selectable: self.selectable, kind: PhantomData }
+        Index { name: self.name, values: self.values, selectable: self.selectable, typed: None }
     }
 }
 
