@@ -2,7 +2,6 @@
 
 use super::{Deciding, NeededChecks};
 use crate::kernel::Seen;
-use crate::promotion::objects::record::Records;
 use crate::promotion::snapshot::controller_uid;
 use crate::promotion::snapshot::verify::Check;
 
@@ -25,12 +24,9 @@ impl Deciding<'_> {
         ablate!(AnyOwnerIsCertain => return Ok(true));
         let owner = self.snapshot.owner();
         let mut promoted = self.snapshot.promotions.iter().filter_map(|promotion| controller_uid(promotion));
-        let mut recorded = self
-            .snapshot
-            .stages
-            .values()
-            .filter_map(Seen::found)
-            .filter_map(|stage| Records::of(stage).named(self.snapshot.key.name()).map(|record| record.owner));
+        let mut recorded = self.snapshot.stages.values().filter_map(Seen::found).filter_map(|stage| {
+            Some(self.snapshot.records.get(stage, self.snapshot.key.name()).record.as_ref()?.owner.clone())
+        });
         let foreign = promoted.any(|uid| Some(uid) != owner)
             || recorded.any(|uid| Some(uid.as_str()).filter(|uid| !uid.is_empty()) != owner);
         if foreign { self.settled(Check::Owner) } else { Ok(true) }

@@ -8,7 +8,9 @@
 //! separately, and other configs' entries and unknown fields are written back byte for byte. If a config's own entry
 //! does not parse, the config waits until an operator corrects or removes it (P54). Removing it resets the order (S3).
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use konfidence_types::{Stage, VectorPromotion, annotation};
 use kube::core::ResourceExt;
@@ -64,9 +66,7 @@ pub struct Records {
 impl Records {
     /// Reads the records of `stage`.
     pub fn of(stage: &Stage) -> Self {
-        let annotations = stage.metadata.annotations.as_ref();
-        let text = annotations.and_then(|annotations| annotations.get(annotation::PROMOTIONS)).map(|text| text.trim());
-        match text.filter(|text| !text.is_empty()).map(raw_fields) {
+        match Some(text_of(stage)).filter(|text| !text.is_empty()).map(raw_fields) {
             None => Self::default(),
             Some(Some(entries)) => Self { entries, is_broken: false },
             Some(None) => Self { is_broken: true, ..Self::default() },
@@ -88,6 +88,34 @@ impl Records {
         let mut all = self.entries.clone();
         all.insert(name.to_owned(), entry(self.entries.get(name), record));
         map(all.iter())
+    }
+}
+
+fn text_of(stage: &Stage) -> &str {
+    stage.metadata.annotations.as_ref().and_then(|all| all.get(annotation::PROMOTIONS)).map_or("", |text| text.trim())
+}
+
+/// What the annotation of a Stage says about one config.
+#[derive(Clone, Debug)]
+pub(crate) struct OwnRecord {
+    pub(crate) record: Option<Record>,
+    pub(crate) is_unreadable: bool,
+}
+
+/// The first result of [`get`](Self::get) with its annotation and name: a decision asks for its target's a dozen times.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RecordMemo(OnceLock<([String; 2], OwnRecord)>);
+
+impl RecordMemo {
+    pub(crate) fn get(&self, stage: &Stage, name: &str) -> Cow<'_, OwnRecord> {
+        let parse = || {
+            let records = Records::of(stage);
+            let record = records.named(name);
+            OwnRecord { is_unreadable: record.is_none() && records.is_unreadable(name), record }
+        };
+        let input = [text_of(stage), name];
+        let (known, own) = self.0.get_or_init(|| (input.map(str::to_owned), parse()));
+        if *known == input { Cow::Borrowed(own) } else { Cow::Owned(parse()) }
     }
 }
 

@@ -27,7 +27,7 @@ use super::Promotions;
 #[cfg(test)]
 use super::ablation;
 use super::memory::{Memory, WriteId};
-use super::objects::record::{Record, Records};
+use super::objects::record::{Record, RecordMemo};
 use super::steps::Step;
 use crate::kernel::{CheckResult, Facts, Seen};
 use crate::naming;
@@ -63,6 +63,7 @@ pub struct Snapshot {
     pub next_name_is_taken: bool,
     /// The highest sequence of any promotion of the config's name, once [`Check::Initialise`] has read it (R12).
     pub highest: Option<i64>,
+    pub(crate) records: RecordMemo,
 }
 
 impl Snapshot {
@@ -82,6 +83,7 @@ impl Snapshot {
             candidates_were_lost: false,
             next_name_is_taken: false,
             highest: None,
+            records: RecordMemo::default(),
         }
     }
 
@@ -181,7 +183,7 @@ impl Snapshot {
     /// Returns whether this config's record on `stage` does not parse, which stops creation, start and retirement
     /// (P54).
     pub(crate) fn has_unreadable_record(&self, stage: &Stage) -> bool {
-        Records::of(stage).is_unreadable(self.key.name())
+        self.records.get(stage, self.key.name()).is_unreadable
     }
 
     /// Returns the record of this config's name on `stage`, for any owner (R8).
@@ -190,7 +192,7 @@ impl Snapshot {
     /// Only the record then shows what was executed, and its sequence must never decrease (R5).
     pub fn record_on(&self, stage: &Stage) -> Option<Record> {
         ablate!(ForeignRecordIsNone => return ablation::own_record(self, stage));
-        Records::of(stage).named(self.key.name())
+        self.records.get(stage, self.key.name()).into_owned().record
     }
 
     /// Returns the highest sequence in use by the members, the config's status and the target's record (R10).
