@@ -64,6 +64,8 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
     let namespace = KindUse::<Namespace, _>::watched(|read, namespace| Box::pin(by_namespace(read, &namespace.key)));
     kinds.kind(namespace.verbs([Get]));
     let template = KindUse::<VectorTemplate, _>::watched(|read, template| Box::pin(by_template(read, &template.key)));
+    // Free-form JSON, which takes up to a hundred times its size when it is parsed.
+    let template = template.trimmed(|template| template.spec.vector_config = None);
     kinds.kind(template.verbs([Get]).seen_by(|promotions, template, is_deleted| match &template.object {
         _ if is_deleted => promotions.inbox.source_is_gone(&SourceKey::Template(template.key.clone())),
         Ok(template) => promotions.inbox.saw_template(template),
