@@ -159,9 +159,10 @@ impl<'a> Deciding<'a> {
         self.config().is_some_and(|config| config.spec.suspend == Some(true))
     }
 
-    /// Returns whether starts are prevented by suspension, a dropped gating field (P57) or a refused supersede.
+    /// Returns whether starts are prevented by suspension, a restore, a dropped gating field (P57) or a refused supersede.
     pub(super) fn is_held_back(&self) -> bool {
         self.is_suspended()
+            || self.awaits_config()
             || self.lock_is_refused
             || self.config().is_some_and(|config| dropped_gate(config).is_some())
     }

@@ -11,6 +11,13 @@ use crate::promotion::objects::state::needs_approval;
 use crate::promotion::snapshot::controller_uid;
 
 impl Deciding<'_> {
+    /// Returns whether the next member to start is restored and its config is not, which may have been suspended.
+    pub(in crate::promotion) fn awaits_config(&self) -> bool {
+        let next = self.members.iter().rfind(|member| member.may_start());
+        self.snapshot.config.is_absent()
+            && next.is_some_and(|next| next.stored.annotations().contains_key(annotation::CONFIG_GENERATION))
+    }
+
     /// Supersedes the restored members that outrank a newer promotion, or that would run without an approval.
     pub(super) fn supersede_restored(&mut self) {
         // The nearest lower member that the present config owns: it was numbered before the restored one was back.

@@ -52,6 +52,9 @@ impl Explainer<'_> {
         if self.decided.is_suspended() {
             waits.push(wait(Blocked, "Resume", "waits until the config is resumed"));
         }
+        if self.decided.awaits_config() {
+            waits.push(wait(Blocked, "Config", "waits until its config is restored or created again"));
+        }
         let running = self.decided.members.iter().find(|other| other.viewed == Phase::InProgress);
         if let Some(running) = running.map(Member::as_viewed) {
             let (name, since, deadline) = (running.name(), running.since(now).unwrap_or(now), running.deadline(now));

@@ -287,3 +287,19 @@ fn p63_a_restored_vector_runs_only_if_the_source_has_it() {
         assert_eq!((&*settled(&fixture), fixture.record("dev", AUTO).sequence), (source, last_executed));
     }
 }
+
+#[test]
+fn p63_an_approved_promotion_waits_for_its_config() {
+    let fixture = Fixture::gated();
+    fixture.set_vector("dev", "menu:1");
+    fixture.settle(GATED);
+    let backup = backup(&fixture, GATED, false);
+    restore(&fixture, &backup, Owner::Lost);
+    fixture.approve("dev-to-test-1");
+    fixture.delete::<VectorPromotionConfig>(PROJECT, GATED);
+    fixture.settle(GATED);
+    assert_eq!(fixture.phase("dev-to-test-1"), Phase::Ready);
+    fixture.insert::<VectorPromotionConfig>(backup.1);
+    fixture.settle(GATED);
+    assert_eq!(fixture.phase("dev-to-test-1"), Phase::Succeeded);
+}
