@@ -2,11 +2,18 @@
 
 use std::env::consts::{ARCH, OS};
 use std::panic::{self, AssertUnwindSafe};
+use std::time::Duration;
 
 use http::HeaderValue;
 use http::header::USER_AGENT;
 use kube::client::{AuthError, ClientBuilder};
 use kube::{Client, Config};
+use tower::BoxError;
+use tower::util::MapFutureLayer;
+
+/// Timeout for the head of any response, above the server's own of a minute. kube has none, so one lost request would
+/// block a watch for ever.
+const HEAD_TIMEOUT: Duration = Duration::from_secs(70);
 
 /// Returns a client that sends every request once, with a generic name: see [`connect_as`].
 ///
@@ -36,13 +43,22 @@ pub fn connect_as(program: &str, mut config: Config) -> Result<Client, kube::Err
         config.headers.push((USER_AGENT, agent));
     }
     if config.auth_info.exec.is_none() && config.auth_info.auth_provider.is_none() {
-        return Ok(ClientBuilder::try_from(config)?.build());
+        return build(config);
     }
     // kube runs the plugin here, and panics if its token is not valid in a header.
     let hook = panic::take_hook();
     panic::set_hook(Box::new(|_| {}));
-    let built = panic::catch_unwind(AssertUnwindSafe(|| ClientBuilder::try_from(config)));
+    let built = panic::catch_unwind(AssertUnwindSafe(|| build(config)));
     panic::set_hook(hook);
     let unsendable = "the token of the plugin has characters that cannot be sent in a header";
-    Ok(built.map_err(|_| kube::Error::Auth(AuthError::AuthExec(unsendable.into())))??.build())
+    built.map_err(|_| kube::Error::Auth(AuthError::AuthExec(unsendable.into())))?
+}
+
+fn build(config: Config) -> Result<Client, kube::Error> {
+    Ok(ClientBuilder::try_from(config)?.with_layer(&MapFutureLayer::new(in_time)).build())
+}
+
+async fn in_time<T>(response: impl Future<Output = Result<T, BoxError>>) -> Result<T, BoxError> {
+    let silent = |_| format!("the API server did not answer within {} s", HEAD_TIMEOUT.as_secs());
+    tokio::time::timeout(HEAD_TIMEOUT, response).await.map_err(silent)?
 }
