@@ -52,7 +52,7 @@ pub struct Arguments {
     pub leader_elect: bool,
 
     /// Time after which a standby takes a lease that is not renewed. The holder renews it three times as often.
-    #[arg(long, env = "KONFIDENCE_LEASE_SECONDS", default_value_t = Election::DEFAULT_SECONDS, value_parser = clap::value_parser!(u16).range(i64::from(Election::MIN_SECONDS)..))]
+    #[arg(long, env = "KONFIDENCE_LEASE_SECONDS", default_value_t = Election::DEFAULT_SECONDS, value_parser = clap::value_parser!(u16).range(i64::from(Election::MIN_SECONDS)..=i64::from(Election::MAX_SECONDS)))]
     pub lease_seconds: u16,
 
     /// Work only in these namespaces: those of the projects and of their Landscapes. For promotion alone. Default: all.
@@ -60,7 +60,7 @@ pub struct Arguments {
     pub namespaces: Vec<String>,
 
     /// Namespace that the process runs in; leases are in it. Default: that of the kubeconfig or the service account.
-    #[arg(long, env = "POD_NAMESPACE")]
+    #[arg(long, env = "POD_NAMESPACE", value_parser = namespace_name)]
     pub namespace: Option<String>,
 
     /// Name of the process in leases and events; a random part is added.

@@ -45,17 +45,19 @@ impl Election {
     pub const DEFAULT_SECONDS: u16 = 30;
     /// Minimum duration of a lease in seconds: a shorter one leaves no time to repeat a failed renewal.
     pub const MIN_SECONDS: u16 = 15;
+    /// Maximum duration of a lease in seconds. A longer one that is stored counts as this, so it cannot stop all work.
+    pub const MAX_SECONDS: u16 = 300;
 
     /// Returns an election with leases in `namespace`. No two processes may have the same `identity`.
     pub fn new(namespace: impl Into<String>, identity: impl Into<String>) -> Self {
         Self { namespace: namespace.into(), identity: identity.into(), seconds: Self::DEFAULT_SECONDS }
     }
 
-    /// Sets how long candidates have to see a lease unchanged before they take it, at least 15 s.
+    /// Sets how long candidates have to see a lease unchanged before they take it, 15 to 300 s.
     /// The holder renews after a third of that time, and stops working after two thirds without a renewal.
     #[must_use]
     pub fn with_lease_seconds(self, seconds: u16) -> Self {
-        Self { seconds: seconds.max(Self::MIN_SECONDS), ..self }
+        Self { seconds: seconds.clamp(Self::MIN_SECONDS, Self::MAX_SECONDS), ..self }
     }
 
     /// Returns the namespace of the leases.
@@ -152,9 +154,13 @@ impl Candidate {
                 Ok(Ok(left)) => left,
                 Ok(Err(error)) => {
                     if let kube::Error::Api(status) = &error
-                        && matches!(status.code, 401 | 403)
+                        && matches!(status.code, 401 | 403 | 404)
                     {
-                        let remedy = "grant get, watch, create and patch of Lease";
+                        let remedy = if status.code == 404 {
+                            "name an existing namespace for Lease"
+                        } else {
+                            "grant get, watch, create and patch of Lease"
+                        };
                         ready.set(Some(format!("{}; {remedy} {}", status.message, self.name)));
                     }
                     warn!(lease = self.name, %error, "the lease is not read or taken; it will be tried again");
@@ -190,7 +196,10 @@ impl Candidate {
             };
             let metadata = ObjectMeta { name: Some(self.name.clone()), ..ObjectMeta::default() };
             let created = self.leases.create(&PostParams::default(), &Lease { metadata, spec: Some(spec) }).await;
-            self.held = unless_conflict(created)?;
+            self.held = match created {
+                Err(kube::Error::Api(status)) if status.code == 409 => None,
+                created => created?.metadata.resource_version,
+            };
             return Ok(RETRY);
         };
         let version = lease.metadata.resource_version.unwrap_or_default();
@@ -200,8 +209,8 @@ impl Candidate {
             _ => Instant::now(),
         };
         self.seen = Some((version.clone(), since));
-        let lasts =
-            Duration::from_secs(u64::try_from(spec.lease_duration_seconds.unwrap_or(self.seconds.into())).unwrap_or(0));
+        let seconds = spec.lease_duration_seconds.unwrap_or(self.seconds.into()).min(Election::MAX_SECONDS.into());
+        let lasts = Duration::from_secs(u64::try_from(seconds).unwrap_or(0));
         let holder = spec.holder_identity.unwrap_or_default();
         if holder.is_empty() || holder == self.identity || since.elapsed() >= lasts {
             let now = MicroTime(self.clock.now());

@@ -201,3 +201,20 @@ async fn a_candidate_without_permission_is_not_ready() {
     candidate.elected().await;
     assert!(candidate.health.is_ready().0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_candidate_in_a_missing_namespace_is_not_ready() {
+    let cluster = Cluster::new().await;
+    let candidate = Candidate::of(cluster.client(), Election::new("nowhere", "one"));
+    until("readiness names the namespace", async || candidate.health.is_ready().1.contains("nowhere")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_forged_duration_holds_for_five_minutes_at_most() {
+    let cluster = Cluster::new().await;
+    let one = Candidate::start(cluster.client(), "one");
+    one.elected().await;
+    write(&cluster, json!({"holderIdentity": "nobody", "leaseDurationSeconds": i32::MAX})).await;
+    sleep(Duration::from_secs(320)).await;
+    assert_eq!(holder(&cluster).await.as_deref(), Some("one"));
+}
