@@ -250,11 +250,7 @@ fn reached_at(address: SocketAddr) -> SocketAddr {
 
 /// Waits until the controllers see every change: a vector that is published earlier could be missed (P8).
 async fn until_ready(health: &Health) {
-    loop {
-        let (ready, gates) = health.is_ready();
-        if ready && !gates.is_empty() {
-            return;
-        }
+    while !health.is_ready().0 {
         tokio::time::sleep(POLL).await;
     }
 }

@@ -15,15 +15,9 @@ use crate::metrics::Metrics;
 fn router(health: Health, metrics: Metrics) -> Router {
     Router::new()
         .route("/healthz", get(|State(health): State<Health>| async move { checked(health.is_alive()) }))
-        .route("/readyz", get(|State(health): State<Health>| async move { checked(readiness(&health)) }))
+        .route("/readyz", get(|State(health): State<Health>| async move { checked(health.is_ready()) }))
         .route("/metrics", get(move |State(health): State<Health>| async move { exposed(&metrics, &health) }))
         .with_state(health)
-}
-
-/// Fails while there is no check: the endpoint listens before the controllers have added theirs.
-fn readiness(health: &Health) -> (bool, String) {
-    let (passes, text) = health.is_ready();
-    if text.is_empty() { (false, "[-] no controller has started yet\n".into()) } else { (passes, text) }
 }
 
 fn checked((passes, text): (bool, String)) -> (StatusCode, String) {

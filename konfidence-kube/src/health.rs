@@ -41,9 +41,10 @@ impl Health {
         report(&self.0.progress)
     }
 
-    /// Returns whether all readiness checks pass, and a line for each.
+    /// Returns whether all readiness checks pass, and a line for each. Without any, the process has not started yet.
     pub fn is_ready(&self) -> (bool, String) {
-        report(&self.0.gates)
+        let (passes, text) = report(&self.0.gates);
+        if text.is_empty() { (false, "[-] no controller has started yet\n".into()) } else { (passes, text) }
     }
 
     /// Runs every check, and calls `visit` with its probe (`healthz` or `readyz`), its name and whether it passes.

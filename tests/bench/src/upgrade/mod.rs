@@ -103,7 +103,7 @@ fn kratix(attempt: &str) -> BenchResult<Kratix> {
 async fn start(process: Process) {
     let health = process.health().clone();
     tokio::spawn(async move { process.run(&CancellationToken::new()).await });
-    while !matches!(health.is_ready(), (true, gates) if !gates.is_empty()) {
+    while !health.is_ready().0 {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
