@@ -15,8 +15,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta, Time
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::event::{Event, EventSink};
 use konfidence_sdk::text::OneLine;
-use kube::api::PostParams;
-use kube::{Api, Client};
+use kube::api::{PostParams, Request};
+use kube::{Client, Resource};
 use tokio::sync::Notify;
 use tokio::task::{JoinHandle, JoinSet};
 use tracing::{debug, warn};
@@ -225,8 +225,13 @@ struct NotPosted {
 }
 
 async fn post_once(client: &Client, event: &Posted) -> Result<(), NotPosted> {
-    let api: Api<Posted> = Api::namespaced(client.clone(), event.metadata.namespace.as_deref().unwrap_or_default());
-    match tokio::time::timeout(REQUEST, api.create(&PostParams::default(), event)).await {
+    let posting = async {
+        let events = Request::new(Posted::url_path(&(), event.metadata.namespace.as_deref()));
+        let body = serde_json::to_vec(event).map_err(kube::Error::SerdeError)?;
+        // The response is not decoded.
+        client.request_text(events.create(&PostParams::default(), body).map_err(kube::Error::BuildRequest)?).await
+    };
+    match tokio::time::timeout(REQUEST, posting).await {
         Ok(Ok(_)) => Ok(()),
         // An earlier attempt succeeded: the name identifies this event.
         Ok(Err(kube::Error::Api(status))) if status.reason == "AlreadyExists" => Ok(()),
