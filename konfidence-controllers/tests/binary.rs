@@ -185,3 +185,18 @@ async fn p62_a_confined_process_stays_in_its_namespaces() {
     }
     assert!(on_stage(&cluster, "menu:1").await);
 }
+
+#[tokio::test(start_paused = true)]
+async fn p62_a_forbidden_namespace_stops_no_other() {
+    let cluster = Cluster::new().await;
+    cluster.flow().await;
+    cluster.assemble("menu:1").await;
+    cluster.inject(|call| (call.namespace == "cafe").then_some(cluster::Fault::Refused(http::StatusCode::FORBIDDEN)));
+    let running = cluster.run(|it| it.with(Promotions::default()).with_namespaces([PROJECT, MANAGED, "cafe"]));
+    cluster::rest().await;
+    cluster.change::<Stage>(MANAGED, "dev", json!({"spec": {"vector": "menu:0"}})).await;
+    cluster::rest().await;
+    assert!(on_stage(&cluster, "menu:1").await && !running.health.is_ready().0);
+    cluster.clear_faults();
+    running.ready().await;
+}

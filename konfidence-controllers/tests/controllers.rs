@@ -7,19 +7,22 @@ mod cluster;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use cluster::{Call, Cluster, Fault, MANAGED, PROJECT, rest, until};
 use http::StatusCode;
+use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::Namespace;
 use konfidence_controllers::metrics::Metrics;
+use konfidence_kube::election::Election;
 use konfidence_kube::process::{self, Process};
 use konfidence_sdk::kernel::{Permission, permissions};
 use konfidence_sdk::landscape::Landscapes;
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::store::Key;
 use konfidence_sdk::types::{
-    Landscape, LandscapeSpec, SourceRef, Stage, TargetRef, VectorPromotion, VectorPromotionConfig,
+    Landscape, LandscapeSpec, SourceRef, Stage, StageSpec, TargetRef, VectorPromotion, VectorPromotionConfig,
     VectorPromotionConfigSpec, condition, crds,
 };
 use kube::ResourceExt;
@@ -69,6 +72,41 @@ async fn c1_a_promotion_costs_five_writes_and_no_read() {
     let event = calls.iter().position(|call| call.resource == "events").unwrap();
     assert!(stage < event && !events.is_empty(), "{calls:?}");
     running.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn p64_a_project_is_served_while_later_ones_are_listed() {
+    let cluster = Cluster::new().await;
+    cluster.flow().await;
+    let spec = VectorPromotionConfigSpec::new(SourceRef::template("menu"), TargetRef::stage("eu", "dev"));
+    let mut config = VectorPromotionConfig::new("soup", spec);
+    config.metadata.namespace = Some("default".into());
+    cluster.create(&config).await;
+    for number in 0..500 {
+        let mut stage = Stage::new(&format!("pot-{number}"), StageSpec::default());
+        stage.metadata.namespace = Some("default".into());
+        cluster.create(&stage).await;
+    }
+    // Second pages never arrive.
+    let pages = AtomicUsize::new(0);
+    cluster.inject(move |call| {
+        let is_page = call.verb == "list" && call.resource == "stages";
+        (is_page && pages.fetch_add(1, Ordering::Relaxed) % 2 == 1).then_some(Fault::Slow(Duration::from_hours(24)))
+    });
+    let running = cluster.run(|process| promotion(process).with_election(Election::new(PROJECT, "one")));
+    for published in ["menu:1", "menu:2"] {
+        cluster.assemble(published).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(vector(&cluster, "dev").await, published);
+    }
+    let is_decided = async || cluster.get::<VectorPromotionConfig>("default", "soup").await.status.is_some();
+    assert!(!running.health.is_ready().0 && !is_decided().await);
+    tokio::time::sleep(Duration::from_secs(90)).await;
+    let lease = cluster.get::<Lease>(PROJECT, "konfidence-promotion").await;
+    assert_eq!(lease.spec.as_ref().unwrap().holder_identity, None, "it has resigned");
+    cluster.clear_faults();
+    running.ready().await;
+    until("the later project is served", is_decided).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -88,6 +88,19 @@ async fn r1_a_dead_watch_fails_reads_and_is_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn r1_reads_that_time_out_do_not_restart_a_slow_list() {
+    let cluster = Cluster::new().await;
+    cluster.stage("dev").await;
+    let store = late(&cluster, Duration::from_hours(1)).await;
+    cluster::rest().await;
+    store.patch(&dev(), &wants(&store.get(&dev()).await.unwrap().unwrap(), "v1")).await.unwrap();
+    cluster.inject(|call| (call.verb == "list").then_some(Fault::Slow(Duration::from_secs(45))));
+    for is_listed in [false, false, true] {
+        assert_eq!(store.get(&dev()).await.is_ok(), is_listed);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_read_after_a_conflict_returns_the_newer_version() {
     let cluster = Cluster::new().await;
     cluster.stage("dev").await;
@@ -205,6 +218,21 @@ async fn a_broken_watch_resumes_without_losing_a_change() {
     cluster.clear_faults();
     until("the change arrives", async || store.get(&dev()).await.unwrap().unwrap().spec.vector == "v1").await;
     assert!(store.watch_error::<Stage>().is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watch_without_a_response_or_without_events_is_replaced() {
+    for fault in [Fault::Slow, Fault::Late].map(|fault| fault(Duration::from_hours(24))) {
+        let cluster = Cluster::new().await;
+        cluster.inject(move |call| (call.verb == "watch").then_some(fault));
+        let store = KubeStore::cached(cluster.client());
+        store.filled::<Stage>().await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        cluster.clear_faults();
+        cluster.stage("dev").await;
+        tokio::time::sleep(Duration::from_secs(80)).await;
+        assert!(store.get(&dev()).await.unwrap().is_some(), "{fault:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

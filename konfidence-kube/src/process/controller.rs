@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
 use konfidence_sdk::kernel::{Domain, DomainKey, NoObserver, Observer, Reconciler, StoreOver};
 use konfidence_sdk::store::Object;
 use tokio::sync::watch;
@@ -18,7 +17,7 @@ use crate::runtime::definitions::Definitions;
 use crate::runtime::installation::wait_until_installed;
 use crate::runtime::queue::{Queue, QueueStats};
 use crate::runtime::workers::Workers;
-use crate::store::{Change, KubeStore};
+use crate::store::{Change, Coverage, KubeStore};
 use crate::telemetry::Telemetry;
 
 /// Timeout for posting the remaining events at shutdown.
@@ -127,13 +126,16 @@ impl<D: Domain> Controller<D> {
         let events = Arc::new(events);
         let reconciler = Reconciler::over(self.domain, store.clone(), clock.clone(), events.clone());
         let reconciler = Arc::new(reconciler.observed_by(self.observer));
-        let (filled, followers) = Default::default();
-        let mut watches = Watches { store: &store, health, reconciler: &reconciler, queue: &queue, filled, followers };
+        let lease_gate = election.as_ref().map(|_| health.latch(format!("{}/lease", D::NAME), "not read yet"));
+        let (coverages, filling, followers) = Default::default();
+        let mut watches =
+            Watches { store: &store, health, reconciler: &reconciler, queue: &queue, coverages, filling, followers };
         D::kinds(&mut watches);
         for subscribe in self.subscriptions {
             subscribe(&store);
         }
-        if stop.run_until_cancelled(join_all(watches.filled)).await.is_none() {
+        let mut coverages = watches.coverages.subscribe();
+        if stop.run_until_cancelled(coverages.wait_for(|all| are_readable(all))).await.is_none() {
             return;
         }
 
@@ -149,17 +151,12 @@ impl<D: Domain> Controller<D> {
             move || check_progress(queue.stats(), *leads.borrow() && *complete.borrow(), tuning.stuck_after)
         });
         let release = CancellationToken::new();
-        let campaign = election.clone().map(|election| {
-            let ready = health.latch(format!("{}/lease", D::NAME), "not read yet");
-            tokio::spawn(campaign(
-                client.clone(),
-                clock.clone(),
-                election,
-                lease_name(D::NAME),
-                leadership.clone(),
-                ready,
-                release.clone(),
-            ))
+        let campaign = election.clone().zip(lease_gate).map(|(election, ready)| {
+            let (client, clock, leads) = (client.clone(), clock.clone(), leadership.clone());
+            tokio::spawn(while_readable(coverages, release.clone(), move |end| {
+                let name = lease_name(D::NAME);
+                campaign(client.clone(), clock.clone(), election.clone(), name, leads.clone(), ready.clone(), end)
+            }))
         });
         // If this future is dropped, the lease must not go on being renewed.
         let release = release.drop_guard();
@@ -179,6 +176,26 @@ impl<D: Domain> Controller<D> {
         {
             warn!(domain = D::NAME, "the election task failed");
         }
+    }
+}
+
+fn are_readable(coverages: &[Coverage]) -> bool {
+    !coverages.contains(&Coverage::Nothing)
+}
+
+/// Campaigns until `release`, but leaves the lease to others while a first list has failed (P64).
+async fn while_readable<F: Future<Output = ()>>(
+    mut coverages: watch::Receiver<Vec<Coverage>>,
+    release: CancellationToken,
+    campaign: impl Fn(CancellationToken) -> F,
+) {
+    while matches!(release.run_until_cancelled(coverages.wait_for(|all| are_readable(all))).await, Some(Ok(_))) {
+        let end = release.child_token();
+        let resign = async {
+            end.run_until_cancelled(coverages.wait_for(|all| !are_readable(all))).await;
+            end.cancel();
+        };
+        tokio::join!(campaign(end.clone()), resign);
     }
 }
 

@@ -7,13 +7,15 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use konfidence_sdk::kernel::{Domain, KindUse, KindVisitor, Reconciler, StoreOver};
 use konfidence_sdk::store::{Object, ObjectStore};
 use konfidence_sdk::types::crds;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 use crate::health::Health;
 use crate::runtime::follower::follow;
 use crate::runtime::installation::Wanted;
 use crate::runtime::queue::Queue;
 use crate::runtime::tuning::real_delay;
-use crate::store::{Change, KubeStore};
+use crate::store::{Change, Coverage, KubeStore};
 
 /// Returns the definitions that gate `D` (P57): those that its table declares, and those of Konfidence's kinds in it.
 pub(super) fn definitions<D: Domain>() -> Vec<Wanted> {
@@ -45,9 +47,10 @@ pub(super) struct Watches<'a, D: Domain> {
     pub(super) health: &'a Health,
     pub(super) reconciler: &'a Arc<Reconciler<D>>,
     pub(super) queue: &'a Arc<Queue<D::Key>>,
-    /// Each completes when its cache is filled.
-    pub(super) filled: Vec<BoxFuture<'static, ()>>,
-    /// To be spawned when all caches are filled, since they read other kinds.
+    /// The coverage of each cache, and the tasks that report it.
+    pub(super) coverages: watch::Sender<Vec<Coverage>>,
+    pub(super) filling: JoinSet<()>,
+    /// To be spawned when all caches have a page, since they read other kinds.
     pub(super) followers: Vec<BoxFuture<'static, ()>>,
 }
 
@@ -75,10 +78,18 @@ where
         }
         let name = |check| format!("{}/{check}/{}", D::NAME, K::kind(&()));
         let (store, gate) = (self.store.clone(), self.health.latch(name("cache"), "not filled yet"));
-        self.filled.push(Box::pin(async move {
-            store.filled::<K>().await;
+        let (coverages, queue, index) = (self.coverages.clone(), self.queue.clone(), self.filling.len());
+        coverages.send_modify(|all| all.push(Coverage::Nothing));
+        self.filling.spawn(async move {
+            let report = |coverage| {
+                coverages.send_modify(|all| {
+                    all[index] = coverage;
+                    queue.admit(all.iter().min().cloned().unwrap_or(Coverage::All));
+                });
+            };
+            store.filling::<K>(report).await;
             gate.set(None);
-        }));
+        });
         let store = self.store.clone();
         self.health.gate(name("watch"), move || store.watch_error::<K>().map_or(Ok(()), Err));
         let store = self.store.clone();

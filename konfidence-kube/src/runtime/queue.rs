@@ -6,6 +6,7 @@
 
 mod state;
 
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -16,6 +17,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::tuning::Tuning;
+use crate::store::Coverage;
 use state::{Slot, State};
 
 /// How the work on a key ended.
@@ -63,6 +65,18 @@ impl<K: DomainKey> Queue<K> {
         self.state().tuning = tuning;
     }
 
+    /// Holds back the keys of namespaces that the caches do not cover yet: waiting in a read, they would take all workers
+    /// from those that are covered (P64).
+    pub(crate) fn admit(&self, coverage: Coverage) {
+        let mut state = self.state();
+        (state.admitted, state.moved) = (coverage, Instant::now());
+        for namespace in state.tenants.keys().cloned().collect::<BTreeSet<_>>() {
+            state.update_rotation(&namespace);
+        }
+        drop(state);
+        self.changed.notify_one();
+    }
+
     fn state(&self) -> MutexGuard<'_, State<K>> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -75,10 +89,14 @@ impl<K: DomainKey> Queue<K> {
     /// Makes `key` due, but not earlier than `pace` after the start of its last pass.
     pub(crate) fn add_paced(&self, key: &K, pace: Duration) {
         let mut state = self.state();
-        let at = state.slots.get(key).map_or_else(Instant::now, |slot| slot.paced(pace));
+        let slot = state.slots.get(key);
+        let is_held = slot.is_some_and(|slot| slot.heartbeat.is_some());
+        let at = slot.map_or_else(Instant::now, |slot| slot.paced(pace));
         state.schedule(key, at);
         drop(state);
-        self.changed.notify_one();
+        if !is_held {
+            self.changed.notify_one();
+        }
     }
 
     /// Makes `key` due after `delay`, even if it runs before then. Of several pending delays the earliest is kept.
@@ -108,9 +126,10 @@ impl<K: DomainKey> Queue<K> {
         self.changed.notify_one();
     }
 
-    /// Returns whether noise has to be distinguished from other changes for `key` now.
+    /// Returns whether noise has to be distinguished from other changes for `key` now. Not before it has failed: the
+    /// first step of the back-off follows any change.
     pub(crate) fn is_sensitive_to_noise(&self, key: &K) -> bool {
-        self.state().slots.get(key).is_some_and(|slot| slot.heartbeat.is_some() || slot.backoff.is_some())
+        self.state().slots.get(key).is_some_and(|slot| slot.backoff.is_some())
     }
 
     /// Records that the pass of `key` made progress.

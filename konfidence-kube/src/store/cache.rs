@@ -7,12 +7,13 @@ use konfidence_sdk::kernel::CacheScope;
 use konfidence_sdk::store::{Index, Key, Listed, Object, Query, StoreError};
 use kube::core::{Selector, SelectorExt};
 use kube::runtime::watcher::Event;
-use serde_json::Value;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
+use tracing::info;
 
 use super::change::Change;
-use super::entry::{Entry, Received};
+use super::coverage::Coverage;
+use super::entry::Entry;
 use super::expectation::Expectation;
 use super::state::{Listener, Obstacle, Selection, State};
 
@@ -70,44 +71,60 @@ impl<K: Object> Cache<K> {
 
     /// Builds `index` and maintains it from now on.
     pub(super) fn keep(&self, index: Index<K>) {
-        self.state().keep(index);
+        self.state().objects.keep(index);
     }
 
     /// Empties the cache, and makes reads report that the kind is not served until a list completes.
-    pub(super) fn mark_unserved(&self) {
+    pub(super) fn mark_unserved(&self, watch_error: Option<String>) {
         let mut state = self.state();
         state.apply(Event::Init);
         state.apply(Event::InitDone);
-        (state.unserved, state.watch_error) = (true, None);
+        (state.unserved, state.watch_error) = (true, watch_error);
         drop(state);
         self.moved.send_replace(());
     }
 
     /// Applies an event of the watch.
-    pub(super) fn apply(&self, mut event: Event<Received<K>>) {
-        if let (Some(trim), Event::Apply(received) | Event::InitApply(received)) = (self.trim, &mut event)
-            && let Ok(object) = &mut Arc::make_mut(&mut received.entry).content
+    pub(super) fn apply(&self, mut event: Event<Entry<K>>) {
+        if let Event::Apply(entry) | Event::InitApply(entry) = &mut event
+            && let Ok(object) = &mut entry.content
         {
-            trim(Arc::make_mut(object));
+            let object = Arc::make_mut(object);
+            if let Some(trim) = self.trim {
+                trim(object);
+            }
+            // The parser leaves room for four items in each list; a copy has none to spare.
+            let compact = object.clone();
+            *object = compact;
         }
         let mut state = self.state();
-        // The start of a list does not show that it will succeed.
-        let recovered = !matches!(event, Event::Init) && state.watch_error.take().is_some();
+        // A part of a list does not show that it will succeed.
+        let is_visible = !matches!(event, Event::Init | Event::InitApply(_));
+        let recovered = is_visible && state.watch_error.take().is_some();
         let appeared = matches!(event, Event::InitDone) && std::mem::take(&mut state.unserved);
-        let is_visible = !matches!(event, Event::InitApply(_));
         state.apply(event);
         drop(state);
         if is_visible {
             self.moved.send_replace(());
+        }
+        if recovered {
+            info!(kind = %K::kind(&()), "the watch is back");
         }
         if recovered || appeared {
             self.recovered.send_replace(());
         }
     }
 
+    /// Records the end of a page that is not the last.
+    pub(super) fn end_page(&self) {
+        self.state().end_page();
+        self.moved.send_replace(());
+    }
+
     /// Records that the watch has resumed without an event.
     pub(super) fn resumed(&self) {
         if self.state().watch_error.take().is_some() {
+            info!(kind = %K::kind(&()), "the watch has resumed");
             self.moved.send_replace(());
             self.recovered.send_replace(());
         }
@@ -117,12 +134,17 @@ impl<K: Object> Cache<K> {
         self.state().unserved
     }
 
-    pub(super) fn is_filled(&self) -> bool {
-        self.state().filled
+    pub(super) fn is_in_first_list(&self) -> bool {
+        self.state().is_in_first_list()
+    }
+
+    pub(super) fn coverage(&self) -> Coverage {
+        self.state().coverage.clone()
     }
 
     /// Records an error of the watch.
     pub(super) fn fail(&self, watch_error: String) {
+        self.state().withdraw();
         self.state().watch_error = Some(watch_error);
         self.moved.send_replace(());
     }
@@ -148,16 +170,15 @@ impl<K: Object> Cache<K> {
 
     /// Makes reads wait for an own write whose result was `written`.
     pub(super) fn expect_written(&self, written: &Entry<K>) {
-        let json = written.json();
-        let labels = || serde_json::from_value(json["metadata"]["labels"].clone()).unwrap_or_default();
+        let labels = || serde_json::from_value(written.json()["metadata"]["labels"].clone()).unwrap_or_default();
         let is_watched = self.labels().is_none_or(|selector| selector.matches(&labels()));
         let mut state = self.state();
         let expectation = state.written(written, is_watched);
-        state.expect(&written.key, vec![json], expectation, Instant::now());
+        state.expect(&written.key, Some(written.clone()), expectation, Instant::now());
     }
 
     /// Remembers `expectation` unless the cache meets it already.
-    pub(super) fn expect(&self, key: &Key<K>, written: Vec<Arc<Value>>, expectation: Expectation) {
+    pub(super) fn expect(&self, key: &Key<K>, written: Option<Entry<K>>, expectation: Expectation) {
         self.state().expect(key, written, expectation, Instant::now());
     }
 
@@ -174,45 +195,46 @@ impl<K: Object> Cache<K> {
         self.read(&Selection::All(query), waits, |state| state.select(query)).await
     }
 
-    /// Waits until the cache is filled and, if the reader `waits`, until nothing that concerns `selection` is outstanding.
+    /// Waits for the first page and, if the reader `waits`, until `selection` is covered and no write to it is outstanding.
     async fn read<T>(
         &self,
         selection: &Selection<'_, K>,
         waits: bool,
         read: impl Fn(&State<K>) -> T,
     ) -> Result<T, StoreError> {
-        let deadline = Instant::now() + READ_WAIT;
-        let mut moved = self.moved.subscribe();
+        // A task that reads a lot must let others run: the process may have one thread.
+        tokio::task::coop::consume_budget().await;
+        let mut now = Instant::now();
+        let deadline = now + READ_WAIT;
         loop {
-            moved.mark_unchanged();
-            let (until, why) = {
+            let (until, why, mut moved) = {
                 let mut state = self.state();
                 if state.unserved {
                     return Err(StoreError::NotServed { object: selection.object() });
                 }
-                let watch_error = state.watch_error.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-                if state.filled {
-                    let until = match state.obstacle(selection, Instant::now()) {
-                        _ if !waits => return Ok(read(&state)),
-                        None => return Ok(read(&state)),
-                        Some(Obstacle::Until(until)) => until.min(deadline),
-                        Some(Obstacle::Watch) => deadline,
-                    };
-                    (until, format!("the watch has not delivered a write of our own yet{watch_error}"))
-                } else {
-                    (deadline, format!("the cache has not been filled yet{watch_error}"))
+                if !waits && state.coverage != Coverage::Nothing {
+                    return Ok(read(&state));
                 }
+                let undelivered = "the watch has not delivered a write of our own yet";
+                let (until, why) = match state.obstacle(selection, now) {
+                    _ if !state.coverage.includes(selection.namespace()) => {
+                        (deadline, "the cache has not been filled yet")
+                    }
+                    None => return Ok(read(&state)),
+                    Some(Obstacle::Until(until)) => (until.min(deadline), undelivered),
+                    Some(Obstacle::Watch) => (deadline, undelivered),
+                };
+                // Under the lock, so that no later change is missed.
+                (until, why, self.moved.subscribe())
             };
             // The channel cannot be closed: `self` owns the sender.
             let _ = tokio::time::timeout_at(until, moved.changed()).await;
-            if Instant::now() >= deadline {
-                // Before the first list completes, the feed is listing anyway.
-                if self.state().filled {
-                    self.stalled.notify_one();
-                }
+            now = Instant::now();
+            if now >= deadline {
+                self.stalled.notify_waiters();
                 return Err(StoreError::Unavailable {
                     object: selection.object(),
-                    message: why,
+                    message: self.watch_error().map_or_else(|| why.to_owned(), |error| format!("{why}: {error}")),
                     outage: true,
                     source: None,
                 });
@@ -225,12 +247,13 @@ impl<K: Object> Cache<K> {
         self.stalled.notified().await;
     }
 
-    /// Waits until the first list is complete.
-    pub(super) async fn filled(&self) {
+    /// Waits until the coverage differs from `known`, and returns it.
+    pub(super) async fn coverage_after(&self, known: &Coverage) -> Coverage {
         let mut moved = self.moved.subscribe();
-        while !self.state().filled {
-            if moved.changed().await.is_err() {
-                return;
+        loop {
+            let coverage = self.coverage();
+            if coverage != *known || moved.changed().await.is_err() {
+                return coverage;
             }
         }
     }

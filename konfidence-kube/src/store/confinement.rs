@@ -28,6 +28,12 @@ impl KubeStore {
         Err(StoreError::Forbidden { object, message })
     }
 
+    /// Returns whether `namespace` is one of the namespaces, and its cache could not be filled for lack of a Role.
+    pub(super) fn is_forbidden<K: Object>(&self, namespace: Option<&str>) -> bool {
+        let parts = self.parts::<K>().unwrap_or_default();
+        parts.iter().any(|cache| cache.part.as_deref() == namespace && !cache.optional && cache.is_unserved())
+    }
+
     /// Returns a query for each of the namespaces, in order, if `query` is for all.
     pub(super) fn split<K: Object>(&self, query: &Query<K>) -> Option<Vec<Query<K>>> {
         let namespaces = self.namespaces::<K>().filter(|_| query.namespace.is_none())?;

@@ -4,10 +4,10 @@
 //! reads wait until the watch has delivered the write. After a conflict the cache is known to be behind for one object:
 //! an immediate read would lead to the same decision and the same conflict.
 
-use konfidence_sdk::store::Version;
+use konfidence_sdk::store::{Object, Version};
 use tokio::time::Instant;
 
-use super::entry::{Entry, number};
+use super::entry::Entry;
 
 /// A known fact about one object that the watch has not delivered yet.
 #[derive(Clone, Debug, PartialEq)]
@@ -40,22 +40,27 @@ pub(super) struct Progress {
 
 impl Expectation {
     /// Returns whether a cache at `progress`, with `entry` under the object's name, meets the expectation.
-    pub(super) fn is_met<K>(&self, entry: Option<&Entry<K>>, progress: Progress, now: Instant) -> bool {
+    pub(super) fn is_met<'a, K: Object>(
+        &self,
+        entry: impl Fn() -> Option<&'a Entry<K>>,
+        progress: Progress,
+        now: Instant,
+    ) -> bool {
         match self {
             Self::Written { number, lists } => progress.number >= *number || progress.list > *lists,
             Self::OutOfScope { number: written, lists, earlier } => {
-                let is_current = entry.is_none_or(|entry| number(&entry.resource_version) >= *written);
+                let is_current = entry().is_none_or(|entry| entry.number() >= *written);
                 (progress.number >= *earlier && is_current) || progress.list > *lists
             }
-            Self::Deleted { uid } => entry.is_none_or(|entry| entry.uid != *uid || entry.deleting),
+            Self::Deleted { uid } => entry().is_none_or(|entry| entry.uid() != uid || entry.is_deleting()),
             Self::MovedPast { version, until } => {
                 now >= *until
-                    || entry.is_none_or(|entry| {
-                        entry.uid != version.uid || entry.resource_version != version.resource_version
+                    || entry().is_none_or(|entry| {
+                        entry.uid() != version.uid || entry.resource_version() != version.resource_version
                     })
             }
-            Self::Exists { until } => now >= *until || entry.is_some(),
-            Self::Gone { uid, until } => now >= *until || entry.is_none_or(|entry| entry.uid != *uid),
+            Self::Exists { until } => now >= *until || entry().is_some(),
+            Self::Gone { uid, until } => now >= *until || entry().is_none_or(|entry| entry.uid() != uid),
         }
     }
 

@@ -1,24 +1,45 @@
-//! The watch that feeds a cache.
+//! The list and the watch that feed a cache.
+//!
+//! | what happens | what follows |
+//! |---|---|
+//! | a list is complete | a watch from its version; beside the first list it starts after one page (P64) |
+//! | the server ends the watch, or it is silent for too long | a watch from the last version |
+//! | a watch fails | a back-off, then a watch from the last version |
+//! | a list fails, the version has expired, an event does not decode | a back-off, then a list |
+//! | an own write is not delivered | a list |
+//! | one of several namespaces is forbidden from the start | the others work without it (P62); a list after a back-off |
+//! | an optional kind is not served | an empty cache; a list when its definition changes, or after a back-off |
+//!
+//! This is not kube's `watcher`, which cannot watch while it lists, has no timeout for a list, and does not hand out the
+//! text of a response.
 
+use std::convert::Infallible;
+use std::error::Error;
+use std::future::pending;
+use std::io::{self, ErrorKind};
+use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures::StreamExt;
 use futures::stream::BoxStream;
+use futures::{AsyncBufRead, AsyncBufReadExt, StreamExt};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::store::Object;
-use kube::api::ListParams;
+use kube::api::{ListParams, Request, WatchEvent, WatchParams};
 use kube::runtime::utils::Backoff;
 use kube::runtime::watcher::{self, DefaultBackoff, Event};
 use kube::{Api, Client};
-use tokio::time::Instant;
-use tracing::{debug, info, warn};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tracing::{debug, warn};
 
 use super::cache::Cache;
-use super::entry::Received;
+use super::coverage::Coverage;
+use super::entry::Entry;
+use super::{decode, live};
 
 /// Server-side timeout for a watch, in seconds: well below the idle limits at which load balancers silently drop
-/// connections. The watcher then resumes.
+/// connections. The watch is then resumed.
 pub(super) const WATCH_SECONDS: u32 = 200;
 
 /// Maximum delay between attempts. The back-off alone reaches twice that, and after a long outage the kinds of one
@@ -31,102 +52,213 @@ const REGISTRATION: Duration = Duration::from_millis(5);
 /// Time after which a resumed watch that has not failed counts as recovered.
 const SETTLED: Duration = Duration::from_secs(1);
 
+/// Silence after which a watch is opened again, in case its connection is dead. A server sends a bookmark every minute.
+const SILENCE: Duration = Duration::from_secs(75);
+
+/// Timeout for a page, above the server's own: a list that always timed out would never fill the cache.
+const PAGE_TIMEOUT: Duration = Duration::from_secs(65);
+
+/// Number of bytes of a page after which other tasks get a turn.
+const SLICE: usize = 64 * 1024;
+
 /// Feeds `cache` until the task is aborted.
 ///
-/// Each watch has its own back-off: with a shared one, a missing CRD would starve the other kinds. Only data from the
-/// server resets it. The watcher emits `Init` before the server responds, which `default_backoff` takes for success,
-/// polling a missing kind every 0.8 s.
-///
-/// A resumed watch is silent until something changes, which may take days. So the server is probed with a list of one
-/// object, and a watch that does not fail after that counts as recovered.
+/// Each feed has its own back-off: with a shared one, a missing CRD would starve the other kinds. Only data from the
+/// server resets it.
 pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
     let kind = K::kind(&());
-    let api: Api<Received<K>> = match cache.namespace() {
-        Some(namespace) => Api::namespaced_with(client.clone(), namespace, &()),
-        None => Api::all(client.clone()),
-    };
-    let mut config = watcher::Config::default().timeout(WATCH_SECONDS);
-    config.label_selector = cache.labels().map(ToString::to_string);
-    let probe = ListParams { label_selector: config.label_selector.clone(), ..ListParams::default().limit(1) };
+    let source = Source { client: &client, cache: &cache, delivered: AtomicBool::new(false) };
     let mut backoff = DefaultBackoff::default();
     // Watched only while the kind is not served.
     let mut definition = None;
     // A role cannot exist before its namespace, which the optional product creates.
     let may_lack_role = cache.optional && cache.namespace().is_some();
-    'list: loop {
-        let mut events = std::pin::pin!(watcher::watcher(api.clone(), config.clone()));
-        let mut settled: Option<Instant> = None;
+    // Where the watch resumes; `None`: a list comes first.
+    let mut version = None;
+    loop {
+        let following = async {
+            let from = if let Some(known) = version.take() { known } else { source.list().await? };
+            definition = None;
+            // Only a watch can stall. A list that is cancelled for slow reads would never end.
+            tokio::select! {
+                Err(error) = source.watch(version.insert(from)) => Err(error),
+                () = cache.stalled() => Ok(()),
+            }
+        };
+        let Err(error) = following.await else {
+            warn!(%kind, "the watch did not deliver an own write; listing again");
+            version = None;
+            continue;
+        };
+        let code = if let kube::Error::Api(status) = &error { Some(status.code) } else { None };
+        // A role may allow the list and not the watch.
+        if source.delivered.swap(false, Ordering::Relaxed) && code != Some(403) {
+            backoff.reset();
+        }
+        let delay = backoff.next().unwrap_or_default().min(LONGEST);
+        if cache.optional && code == Some(404) {
+            cache.mark_unserved(None);
+            let changed = definition.get_or_insert_with(|| definition_changes::<K>(&client)).next();
+            if timeout(delay, changed).await.is_ok() {
+                sleep(REGISTRATION).await;
+                // A slower server is found by the next attempts.
+                backoff.reset();
+            }
+        } else if may_lack_role && code == Some(403) {
+            if !cache.is_unserved() {
+                warn!(%kind, %error, "the watch is forbidden; reads are live until it is allowed");
+            }
+            cache.mark_unserved(None);
+            sleep(delay).await;
+        } else {
+            note(&cache, &error);
+            // A tenant who deletes a Landscape deletes its namespace, and our Role with it.
+            if code == Some(403) && cache.part.is_some() && cache.coverage() == Coverage::Nothing {
+                cache.mark_unserved(cache.watch_error());
+            }
+            sleep(delay).await;
+        }
+        if cache.is_unserved() || code == Some(410) || matches!(error, kube::Error::SerdeError(_)) {
+            version = None;
+        }
+    }
+}
+
+/// The requests of one feed.
+struct Source<'a, K> {
+    client: &'a Client,
+    cache: &'a Cache<K>,
+    /// Whether a whole list or a change has arrived since the last error.
+    delivered: AtomicBool,
+}
+
+impl<K: Object> Source<'_, K> {
+    /// Lists all objects, and returns the version that the cache has then.
+    async fn list(&self) -> kube::Result<String> {
+        self.cache.apply(Event::Init);
+        let (mut version, mut next) = self.page(None).await?;
+        let pages = async {
+            while next.is_some() {
+                self.cache.end_page();
+                (_, next) = self.page(next).await?;
+            }
+            kube::Result::<()>::Ok(())
+        };
+        let changes = async {
+            let Err(error) = self.watch(&mut version).await;
+            // The list goes on, and the watch is resumed after it.
+            note(self.cache, &error);
+            pending::<()>().await;
+        };
+        tokio::select! {
+            biased;
+            listed = pages => listed?,
+            () = changes, if self.cache.is_in_first_list() => {}
+        }
+        self.deliver(Event::InitDone);
+        Ok(version)
+    }
+
+    /// Passes one page to the cache. Returns its version, and the token of the next.
+    async fn page(&self, continue_token: Option<String>) -> kube::Result<(String, Option<String>)> {
+        let label_selector = self.cache.labels().map(ToString::to_string);
+        let params = ListParams { label_selector, continue_token, ..ListParams::default().limit(live::PAGE) };
+        let list = if K::metadata_api() { Request::list_metadata } else { Request::list };
+        let request = list(&live::path::<K>(self.cache.namespace()), &params).map_err(kube::Error::BuildRequest)?;
+        let text = within(PAGE_TIMEOUT, self.client.request_text(request)).await?;
+        let page = decode::Page::split(&text).map_err(kube::Error::SerdeError)?;
+        check_version(&page.version)?;
+        let mut decoded = 0;
+        for item in page.items {
+            self.cache.apply(Event::InitApply(decode::object(item).map_err(kube::Error::SerdeError)?));
+            decoded += item.len();
+            if decoded > SLICE {
+                decoded = 0;
+                tokio::task::yield_now().await;
+            }
+        }
+        Ok((page.version, page.next))
+    }
+
+    /// Passes all changes after `version` to the cache, and advances it, until an error.
+    async fn watch(&self, version: &mut String) -> kube::Result<Infallible> {
+        let label_selector = self.cache.labels().map(ToString::to_string);
+        let params = WatchParams { label_selector, ..WatchParams::default().timeout(WATCH_SECONDS) };
+        let watch = if K::metadata_api() { Request::watch_metadata } else { Request::watch };
         loop {
-            let event = tokio::select! {
-                Some(event) = events.next() => event,
-                () = cache.stalled() => {
-                    warn!(%kind, "the watch did not deliver an own write; listing again");
-                    break;
-                }
-                () = until(settled) => {
-                    info!(%kind, "the watch has resumed");
-                    cache.resumed();
-                    settled = None;
-                    continue;
-                }
-                else => break,
+            let request = watch(&live::path::<K>(self.cache.namespace()), &params, version);
+            let mut request = request.map_err(kube::Error::BuildRequest)?;
+            // With kube's feature `gzip`, which a program may enable, only the first compressed event would be read.
+            request.headers_mut().insert(http::header::ACCEPT_ENCODING, http::HeaderValue::from_static("identity"));
+            let body = within(live::READ, self.client.request_stream(request)).await?;
+            let (opened, from) = (Instant::now(), version.clone());
+            let settling = async {
+                // A resumed watch is silent until something changes, which may take days.
+                sleep(SETTLED).await;
+                self.cache.resumed();
+                pending::<()>().await;
             };
-            settled = None;
-            match event {
-                Ok(event) => {
-                    if !matches!(event, Event::Init) {
-                        if cache.watch_error().is_some() {
-                            info!(%kind, "the watch is back");
-                        }
-                        backoff.reset();
-                        definition = None;
-                    }
-                    cache.apply(event);
-                }
-                Err(error) if cache.optional && status_code(&error) == Some(404) => {
-                    cache.mark_unserved();
-                    let changed = definition.get_or_insert_with(|| definition_changes::<K>(&client)).next();
-                    let delay = backoff.next().unwrap_or_default().min(LONGEST);
-                    if tokio::time::timeout(delay, changed).await.is_ok() {
-                        tokio::time::sleep(REGISTRATION).await;
-                        // A slower server is found by the next attempts.
-                        backoff.reset();
-                    }
-                    break;
-                }
-                Err(error) if may_lack_role && status_code(&error) == Some(403) => {
-                    if !cache.is_unserved() {
-                        warn!(%kind, %error, "the watch is forbidden; reads are live until it is allowed");
-                    }
-                    cache.mark_unserved();
-                    tokio::time::sleep(backoff.next().unwrap_or_default().min(LONGEST)).await;
-                    break;
-                }
-                Err(error) => {
-                    note(&cache, &error);
-                    tokio::time::sleep(backoff.next().unwrap_or_default().min(LONGEST)).await;
-                    // The watcher would resume from the expired version forever; a new one begins with a list. It
-                    // would also skip an event that does not decode, and the cache would keep the old object.
-                    if status_code(&error) == Some(410) || is_undecodable(&error) {
-                        break;
-                    }
-                    // Before the first list completes, that list is the probe.
-                    if cache.is_filled() {
-                        while let Err(error) = api.list(&probe).await {
-                            if let kube::Error::Api(status) = &error
-                                && (cache.optional && status.code == 404 || may_lack_role && status.code == 403)
-                            {
-                                continue 'list;
-                            }
-                            note(&cache, &error);
-                            tokio::time::sleep(backoff.next().unwrap_or_default().min(LONGEST)).await;
-                        }
-                        settled = Some(Instant::now() + SETTLED);
-                    }
-                }
+            tokio::select! {
+                biased;
+                read = self.read(body, version) => read?,
+                () = settling => {}
+            }
+            // A proxy may end every watch at once.
+            if *version == from {
+                sleep_until(opened + SETTLED).await;
             }
         }
     }
+
+    /// Reads the events of one response to its end.
+    async fn read(&self, body: impl AsyncBufRead, version: &mut String) -> kube::Result<()> {
+        let mut lines = pin!(body.lines());
+        while let Ok(Some(line)) = timeout(SILENCE, lines.next()).await {
+            let event = match line.map(|line| decode::event(&line)) {
+                Ok(Ok(event)) => event,
+                Ok(Err(error)) if error.is_eof() => break,
+                Ok(Err(error)) => return Err(kube::Error::SerdeError(error)),
+                Err(error) if is_cut(&error) => break,
+                Err(error) => return Err(kube::Error::ReadEvents(error)),
+            };
+            let (entry, change): (Entry<K>, fn(_) -> _) = match event {
+                WatchEvent::Added(entry) | WatchEvent::Modified(entry) => (entry, Event::Apply),
+                WatchEvent::Deleted(entry) => (entry, Event::Delete),
+                WatchEvent::Bookmark(bookmark) => {
+                    check_version(&bookmark.metadata.resource_version)?.clone_into(version);
+                    continue;
+                }
+                WatchEvent::Error(status) => return Err(kube::Error::Api(status)),
+            };
+            check_version(entry.resource_version())?.clone_into(version);
+            self.deliver(change(entry));
+        }
+        Ok(())
+    }
+
+    fn deliver(&self, event: Event<Entry<K>>) {
+        self.delivered.store(true, Ordering::Relaxed);
+        self.cache.apply(event);
+    }
+}
+
+async fn within<T>(time: Duration, response: impl Future<Output = kube::Result<T>>) -> kube::Result<T> {
+    let silent = |_| kube::Error::Service(format!("the API server did not answer within {} s", time.as_secs()).into());
+    timeout(time, response).await.map_err(silent)?
+}
+
+/// Rejects an empty version: a watch from it would miss deletions.
+fn check_version(version: &str) -> kube::Result<&str> {
+    if version.is_empty() {
+        return Err(kube::Error::SerdeError(serde::de::Error::missing_field("resourceVersion")));
+    }
+    Ok(version)
+}
+
+/// Returns whether the connection was closed in the middle of a response, as proxies do with long ones.
+fn is_cut(error: &(dyn Error + 'static)) -> bool {
+    let kind = error.downcast_ref().map(io::Error::kind);
+    matches!(kind, Some(ErrorKind::UnexpectedEof | ErrorKind::TimedOut)) || error.source().is_some_and(is_cut)
 }
 
 /// Returns an endless stream with an item whenever the definition of `K` appears or changes.
@@ -137,21 +269,14 @@ fn definition_changes<K: Object>(client: &Client) -> BoxStream<'static, ()> {
     let changes = events.filter_map(|event| async move {
         if event.is_err() {
             // The lists of the kind itself find it too, only later.
-            tokio::time::sleep(LONGEST).await;
+            sleep(LONGEST).await;
         }
         matches!(event, Ok(Event::Apply(_) | Event::InitApply(_))).then_some(())
     });
     changes.boxed()
 }
 
-async fn until(at: Option<Instant>) {
-    match at {
-        Some(at) => tokio::time::sleep_until(at).await,
-        None => std::future::pending().await,
-    }
-}
-
-fn note<K: Object>(cache: &Cache<K>, error: &impl std::error::Error) {
+fn note<K: Object>(cache: &Cache<K>, error: &kube::Error) {
     let kind = K::kind(&());
     if cache.watch_error().is_none() {
         warn!(%kind, %error, "the watch failed; it will be tried again");
@@ -159,20 +284,4 @@ fn note<K: Object>(cache: &Cache<K>, error: &impl std::error::Error) {
         debug!(%kind, %error, "the watch failed again");
     }
     cache.fail(error.to_string());
-}
-
-/// Returns the HTTP status of an error that the server reported.
-fn status_code(error: &watcher::Error) -> Option<u16> {
-    match error {
-        watcher::Error::InitialListFailed(kube::Error::Api(status))
-        | watcher::Error::WatchStartFailed(kube::Error::Api(status))
-        | watcher::Error::WatchFailed(kube::Error::Api(status))
-        | watcher::Error::WatchError(status) => Some(status.code),
-        _ => None,
-    }
-}
-
-/// Returns whether a watch event did not decode. The client reports some of those as a status without a code.
-fn is_undecodable(error: &watcher::Error) -> bool {
-    matches!(error, watcher::Error::WatchFailed(kube::Error::SerdeError(_))) || status_code(error) == Some(0)
 }

@@ -5,12 +5,10 @@ use std::time::Duration;
 use konfidence_sdk::store::{Key, Listed, Object, ObjectRef, Query, StoreError};
 use kube::Client;
 use kube::api::{ListParams, VersionMatch};
-use kube::core::ObjectList;
 use kube::core::request::{Error as RequestError, Request};
-use serde::de::DeserializeOwned;
 
-use super::answer;
-use super::entry::Received;
+use super::entry::Entry;
+use super::{answer, decode};
 
 /// Timeout for one read: a page of large objects takes its time.
 pub(super) const READ: Duration = Duration::from_secs(30);
@@ -20,7 +18,7 @@ pub(super) const READ: Duration = Duration::from_secs(30);
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum number of objects in a page.
-const PAGE: u32 = 500;
+pub(super) const PAGE: u32 = 500;
 
 /// Maximum number of restarts of a paged list whose version has expired.
 const RESTARTS: usize = 3;
@@ -40,17 +38,18 @@ pub(super) fn check<K: Object>(key: &Key<K>) -> Result<(), StoreError> {
     Err(StoreError::Invalid { object: ObjectRef::named(key), message: "this is no legal name".into(), fields: vec![] })
 }
 
-pub(super) async fn send<T: DeserializeOwned>(
+pub(super) async fn send<T>(
     client: &Client,
-    object: ObjectRef,
+    object: impl Fn() -> ObjectRef,
     within: Duration,
     request: Result<http::Request<Vec<u8>>, RequestError>,
+    decode: fn(&str) -> serde_json::Result<T>,
 ) -> Result<T, StoreError> {
-    let request = request.map_err(|error| answer::error(object.clone(), kube::Error::BuildRequest(error)))?;
-    match tokio::time::timeout(within, client.request(request)).await {
-        Ok(answered) => answered.map_err(|error| answer::error(object, error)),
-        Err(elapsed) => Err(answer::timed_out(object, within, elapsed)),
-    }
+    let failed = |error| answer::error(object(), error);
+    let request = request.map_err(kube::Error::BuildRequest).map_err(failed)?;
+    let answered = tokio::time::timeout(within, client.request_text(request)).await;
+    let text = answered.map_err(|elapsed| answer::timed_out(object(), within, elapsed))?.map_err(failed)?;
+    decode(&text).map_err(kube::Error::SerdeError).map_err(failed)
 }
 
 /// Returns what the server holds of `query`'s namespace at one moment, read in pages, and the version of that moment. The
@@ -62,7 +61,7 @@ pub(super) async fn list<K: Object>(
     client: &Client,
     query: &Query<K>,
     at: Option<&str>,
-) -> Result<(Vec<Received<K>>, String), StoreError> {
+) -> Result<(Vec<Entry<K>>, String), StoreError> {
     let mut params = ListParams::default().limit(PAGE);
     if let Some(version) = at {
         params = params.at(version).matching(VersionMatch::Exact);
@@ -90,13 +89,17 @@ async fn whole<K: Object>(
     client: &Client,
     query: &Query<K>,
     first: ListParams,
-) -> Result<(Vec<Received<K>>, String), StoreError> {
+) -> Result<(Vec<Entry<K>>, String), StoreError> {
     let request = path::<K>(query.namespace.as_deref());
-    let object = ObjectRef::named(&Key::<K>::new(query.namespace.clone().unwrap_or_default(), ""));
+    let object = || ObjectRef::named(&Key::<K>::new(query.namespace.clone().unwrap_or_default(), ""));
     let list = if K::metadata_api() { Request::list_metadata } else { Request::list };
+    let page = |text: &str| {
+        let decode::Page { items, version, next } = decode::Page::split(text)?;
+        Ok((items.into_iter().map(decode::object).collect::<Result<Vec<_>, _>>()?, version, next))
+    };
     let (mut received, mut params, mut restarts) = (Vec::new(), first.clone(), 0);
     loop {
-        let page: ObjectList<Received<K>> = match send(client, object.clone(), READ, list(&request, &params)).await {
+        let (entries, version, next) = match send(client, object, READ, list(&request, &params), page).await {
             Err(StoreError::Expired { .. }) if params.continue_token.is_some() && restarts < RESTARTS => {
                 restarts += 1;
                 received.clear();
@@ -105,9 +108,8 @@ async fn whole<K: Object>(
             }
             answered => answered?,
         };
-        received.extend(page.items);
-        let version = page.metadata.resource_version.unwrap_or_default();
-        match page.metadata.continue_.filter(|token| !token.is_empty()) {
+        received.extend(entries);
+        match next {
             // The token contains the version, and sending both is an error. It does not contain the selector.
             Some(token) => {
                 params = ListParams {
@@ -123,9 +125,8 @@ async fn whole<K: Object>(
 }
 
 /// Returns the part of a list that `query` selects.
-pub(super) fn select<K: Object>(received: Vec<Received<K>>, version: String, query: &Query<K>) -> Listed<K> {
+pub(super) fn select<K: Object>(mut entries: Vec<Entry<K>>, version: String, query: &Query<K>) -> Listed<K> {
     let mut listed = Listed { resource_version: version, ..Listed::default() };
-    let mut entries: Vec<_> = received.into_iter().map(|received| received.entry).collect();
     entries.retain(|entry| entry.is_selected_by(query));
     // The server orders by key too, but nothing promises it.
     entries.sort_by(|a, b| a.key.cmp(&b.key));

@@ -8,7 +8,8 @@
 //!
 //! **A cached read is a prefix of its kind's history.** A cache changes by what its watch delivers and by nothing else;
 //! a full list replaces it in one step. After a write of ours, reads that the write concerns wait until the watch has
-//! delivered it (`expectation.rs`); they do not see it earlier, and not without what happened before it.
+//! delivered it (`expectation.rs`); they do not see it earlier, and not without what happened before it. During the
+//! first list this holds for the namespaces that it has passed, and reads of the others wait (`coverage.rs`).
 //!
 //! **A write is sent once.** The client must not repeat a write whose response is missing (see
 //! [`client`](crate::client)): the repetition would conflict with the first, as if another writer had come between.
@@ -18,14 +19,18 @@ mod cache;
 mod caches;
 mod change;
 mod confinement;
+mod coverage;
+mod decode;
 mod entry;
 mod expectation;
 mod feed;
 mod live;
+mod objects;
 mod state;
-mod untrusted;
 mod watch;
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,8 +48,9 @@ use tokio::time::Instant;
 use cache::{CONFLICT_WAIT, Cache};
 use caches::{Caches, Parts};
 pub use change::Change;
+pub(crate) use coverage::Coverage;
 pub use entry::Content;
-use entry::{Entry, Received};
+use entry::Entry;
 use expectation::Expectation;
 pub(crate) use live::WRITE_TIMEOUT;
 
@@ -106,8 +112,9 @@ impl KubeStore {
         self
     }
 
-    /// Returns a store on the same caches whose reads do not wait for own writes. It is for mapping changes to keys,
-    /// where missing data arrives as a later change, and not for decisions (R1).
+    /// Returns a store on the same caches whose reads wait neither for own writes nor for further pages of the first
+    /// list. It is for mapping changes to keys, where missing data arrives as a later change, and not for decisions
+    /// (R1).
     #[must_use]
     pub fn without_write_barrier(&self) -> Self {
         Self { waits: false, ..self.clone() }
@@ -158,9 +165,21 @@ impl KubeStore {
 
     /// Waits until the first list of the kind is complete. Starts a cache of everything if the kind has none.
     pub async fn filled<K: Object>(&self) {
+        self.filling::<K>(|_| ()).await;
+    }
+
+    /// Waits as [`filled`](Self::filled) does, and calls `report` whenever the readable part changes.
+    pub(crate) async fn filling<K: Object>(&self, report: impl Fn(Coverage)) {
         for cache in self.followed::<K>().unwrap_or_default().iter() {
-            cache.filled().await;
+            let mut coverage = cache.coverage_after(&Coverage::Nothing).await;
+            while coverage != Coverage::All {
+                if cache.namespace().is_none() {
+                    report(coverage.clone());
+                }
+                coverage = cache.coverage_after(&coverage).await;
+            }
         }
+        report(Coverage::All);
     }
 
     /// Returns the current error of the kind's watch, if any.
@@ -196,15 +215,15 @@ impl KubeStore {
         key: &Key<K>,
         verb: &'static str,
         request: Result<http::Request<Vec<u8>>, kube::core::request::Error>,
-    ) -> Result<Arc<Entry<K>>, StoreError> {
+    ) -> Result<Entry<K>, StoreError> {
         self.check_scope(key)?;
         self.report_write::<K>(verb);
-        let received: Received<K> =
-            live::send(&self.client, ObjectRef::named(key), self.write_timeout, request).await?;
+        let entry =
+            live::send(&self.client, || ObjectRef::named(key), self.write_timeout, request, decode::object).await?;
         if let Some(cache) = self.cache_in::<K>(Some(key.namespace())) {
-            cache.expect_written(&received.entry);
+            cache.expect_written(&entry);
         }
-        Ok(received.entry)
+        Ok(entry)
     }
 
     fn report_write<K: Object>(&self, verb: &'static str) {
@@ -257,7 +276,7 @@ impl KubeStore {
             _ => return,
         };
         if let Some(cache) = self.cache_in::<K>(Some(key.namespace())) {
-            cache.expect(key, Vec::new(), expectation);
+            cache.expect(key, None, expectation);
         }
     }
 }
@@ -279,6 +298,8 @@ impl<K: Object> ObjectStore<K> for KubeStore {
         }
         match self.cache_in(query.namespace.as_deref()) {
             Some(cache) => cache.list(query, self.waits).await,
+            // The objects of a forbidden namespace arrive as changes once it is allowed.
+            None if !self.waits && self.is_forbidden::<K>(query.namespace.as_deref()) => Ok(Listed::default()),
             None => self.list_live(query).await,
         }
     }
@@ -294,8 +315,8 @@ impl<K: Object> ObjectStore<K> for KubeStore {
         }
         let get = if K::metadata_api() { Request::get_metadata } else { Request::get };
         let request = get(&live::path::<K>(Some(key.namespace())), key.name(), &GetParams::default());
-        match live::send::<Received<K>>(&self.client, ObjectRef::named(key), live::READ, request).await {
-            Ok(received) => parsed(&received.entry).map(Some),
+        match live::send(&self.client, || ObjectRef::named(key), live::READ, request, decode::object).await {
+            Ok(entry) => parsed(&entry).map(Some),
             Err(StoreError::NotFound { .. }) => Ok(None),
             Err(error) => Err(error),
         }
@@ -314,12 +335,12 @@ impl<K: Object> ObjectStore<K> for KubeStore {
         let key = Key::of(object);
         live::check(&key)?;
         let params = PostParams { field_manager: Some(self.manager.to_string()), ..PostParams::default() };
-        let body = serde_json::to_value(object).map_err(|error| StoreError::Invalid {
+        let body = serde_json::to_vec(object).map_err(|error| StoreError::Invalid {
             object: ObjectRef::named(&key),
             message: error.to_string(),
             fields: vec![],
         })?;
-        let request = live::path::<K>(Some(key.namespace())).create(&params, body.to_string().into_bytes());
+        let request = live::path::<K>(Some(key.namespace())).create(&params, body);
         match self.write(&key, "create", request).await {
             Ok(entry) => parsed(&entry),
             Err(error) => {
@@ -327,7 +348,7 @@ impl<K: Object> ObjectStore<K> for KubeStore {
                     (&error, self.cache_in::<K>(Some(key.namespace())))
                 {
                     let expectation = Expectation::Exists { until: Instant::now() + CONFLICT_WAIT };
-                    cache.expect(&key, vec![Arc::new(body)], expectation);
+                    cache.expect(&key, Some(Entry::of(object.clone())), expectation);
                 }
                 Err(error)
             }
@@ -352,15 +373,21 @@ impl<K: Object> ObjectStore<K> for KubeStore {
         self.report_write::<K>("delete");
         let request = live::path::<K>(Some(key.namespace())).delete(key.name(), &params);
         // Either the object, which stays while it has finalizers, or a Status that names its uid.
-        let answered: Result<Value, _> =
-            live::send(&self.client, ObjectRef::named(key), self.write_timeout, request).await;
+        let answered: Result<Value, _> = live::send(
+            &self.client,
+            || ObjectRef::named(key),
+            self.write_timeout,
+            request,
+            |text| serde_json::from_str(text),
+        )
+        .await;
         let expected = precondition.uid.clone().unwrap_or_default();
         match answered {
             Ok(answer) => {
                 let returned = ["/metadata/uid", "/details/uid"].iter().find_map(|at| answer.pointer(at)?.as_str());
                 let uid = returned.map_or(expected, str::to_owned);
                 if let Some(cache) = self.cache_in::<K>(Some(key.namespace())) {
-                    cache.expect(key, Vec::new(), Expectation::Deleted { uid });
+                    cache.expect(key, None, Expectation::Deleted { uid });
                 }
                 Ok(())
             }
@@ -383,7 +410,10 @@ fn parsed<K: Object>(entry: &Entry<K>) -> Result<Arc<K>, StoreError> {
 }
 
 /// Adds the expected version to the merge patch.
-fn with_precondition<K: Object>(key: &Key<K>, patch: &Patch<K>) -> Result<Value, StoreError> {
+fn with_precondition<'a, K: Object>(
+    key: &Key<K>,
+    patch: &'a Patch<K>,
+) -> Result<BTreeMap<&'a str, Cow<'a, Value>>, StoreError> {
     let invalid = || StoreError::Invalid {
         object: ObjectRef::named(key),
         message: "a patch of an object, and of its metadata, must be a JSON object".into(),
@@ -393,10 +423,10 @@ fn with_precondition<K: Object>(key: &Key<K>, patch: &Patch<K>) -> Result<Value,
         let message = "the patch names no resourceVersion: every patch is conditional on the version it was decided on";
         return Err(StoreError::Invalid { object: ObjectRef::named(key), message: message.into(), fields: vec![] });
     }
-    let mut merge = patch.merge.clone();
-    let body = merge.as_object_mut().ok_or_else(invalid)?;
-    let metadata = body.entry("metadata").or_insert_with(|| Value::Object(Map::new()));
-    let metadata = metadata.as_object_mut().ok_or_else(invalid)?;
+    let fields = patch.merge.as_object().ok_or_else(invalid)?;
+    let mut merge: BTreeMap<_, _> = fields.iter().map(|(name, value)| (name.as_str(), Cow::Borrowed(value))).collect();
+    let metadata = merge.entry("metadata").or_insert_with(|| Cow::Owned(Map::new().into()));
+    let metadata = metadata.to_mut().as_object_mut().ok_or_else(invalid)?;
     metadata.insert("resourceVersion".into(), json!(patch.expected.resource_version));
     if !patch.expected.uid.is_empty() {
         metadata.insert("uid".into(), json!(patch.expected.uid));

@@ -1,9 +1,10 @@
 //! The content of a cache: a state machine that is driven by a watch.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use konfidence_sdk::store::{Index, Key, Listed, Object, ObjectRef, Query};
+use konfidence_sdk::store::{Key, Listed, Object, ObjectRef, Query};
 use kube::runtime::watcher::Event;
 use serde_json::Value;
 use tokio::sync::mpsc;
@@ -11,8 +12,10 @@ use tokio::time::Instant;
 use tracing::trace;
 
 use super::change::Change;
-use super::entry::{Content, Entry, Received, number};
+use super::coverage::{Coverage, FirstList};
+use super::entry::{Content, Entry};
 use super::expectation::{Expectation, Progress};
+use super::objects::{Objects, is_in};
 
 /// A callback for each change. It runs under the cache's lock, before a read can see the change.
 pub(super) type Listener<K> = dyn Fn(&Change<K>) + Send + Sync;
@@ -32,6 +35,14 @@ pub(super) enum Selection<'a, K> {
 }
 
 impl<K: Object> Selection<'_, K> {
+    /// Returns its namespace; empty for all.
+    pub(super) fn namespace(&self) -> &str {
+        match self {
+            Self::One(key) => key.namespace(),
+            Self::All(query) => query.namespace.as_deref().unwrap_or_default(),
+        }
+    }
+
     /// Names the selection, for errors.
     pub(super) fn object(&self) -> ObjectRef {
         match self {
@@ -46,58 +57,40 @@ impl<K: Object> Selection<'_, K> {
 
 struct Expected<K> {
     key: Key<K>,
-    /// The object as it was written, to match against queries. The cached entry is matched too.
-    written: Vec<Arc<Value>>,
+    /// The object as it was written, and its JSON once a query has needed it. The cached entry is matched too.
+    written: Vec<(Entry<K>, OnceCell<Arc<Value>>)>,
     expectation: Expectation,
 }
 
 impl<K: Object> Expected<K> {
-    fn concerns(&self, selection: &Selection<'_, K>, state: &State<K>) -> bool {
+    fn concerns(&self, selection: &Selection<'_, K>, objects: &Objects<K>) -> bool {
         match selection {
             Selection::One(key) => **key == self.key,
             Selection::All(query) => {
-                self.written.iter().any(|object| query.selects(self.key.namespace(), object))
-                    || state.selects(query, &self.key)
+                is_in(query, &self.key)
+                    && query.index.as_ref().is_none_or(|(index, value)| {
+                        objects.is_indexed(query, &self.key)
+                            || self.written.iter().any(|(entry, json)| entry.values(index, json).contains(value))
+                    })
             }
         }
     }
 }
 
-/// An index that is kept up to date.
-struct BuiltIndex<K> {
-    index: Index<K>,
-    /// Keys by index value.
-    places: HashMap<String, BTreeSet<Key<K>>>,
+/// A list in progress.
+enum Listing<K> {
+    /// Fills an empty cache, page by page.
+    First(FirstList<K>),
+    /// Replaces the objects when it is complete, not before.
+    Again(BTreeMap<Key<K>, Entry<K>>),
 }
 
-impl<K> BuiltIndex<K> {
-    fn add(&mut self, key: &Key<K>, object: &Value) {
-        for value in (self.index.values)(object) {
-            self.places.entry(value).or_default().insert(key.clone());
-        }
-    }
-
-    fn remove(&mut self, key: &Key<K>, object: &Value) {
-        for value in (self.index.values)(object) {
-            if let Some(keys) = self.places.get_mut(&value) {
-                keys.remove(key);
-                if keys.is_empty() {
-                    self.places.remove(&value);
-                }
-            }
-        }
-    }
-}
-
-/// The cached objects: always a state that the server had at some moment.
+/// The cached objects: within their coverage, always a state that the server had at some moment.
 pub(super) struct State<K> {
-    objects: BTreeMap<Key<K>, Arc<Entry<K>>>,
-    /// The indexes that were declared or used.
-    indexes: Vec<BuiltIndex<K>>,
-    /// A list in progress; it replaces `objects` when it is complete, not before.
-    filling: Option<BTreeMap<Key<K>, Arc<Entry<K>>>>,
-    pub(super) filled: bool,
-    /// Whether an optional kind is not served.
+    pub(super) objects: Objects<K>,
+    listing: Option<Listing<K>>,
+    pub(super) coverage: Coverage,
+    /// Whether an optional kind is not served, or the namespace is forbidden.
     pub(super) unserved: bool,
     progress: Progress,
     expected: Vec<Expected<K>>,
@@ -108,13 +101,12 @@ pub(super) struct State<K> {
     pub(super) watch_error: Option<String>,
 }
 
-impl<K> Default for State<K> {
+impl<K: Object> Default for State<K> {
     fn default() -> Self {
         Self {
-            objects: BTreeMap::new(),
-            indexes: Vec::new(),
-            filling: None,
-            filled: false,
+            objects: Objects::new(),
+            listing: None,
+            coverage: Coverage::Nothing,
             unserved: false,
             progress: Progress::default(),
             expected: Vec::new(),
@@ -126,39 +118,76 @@ impl<K> Default for State<K> {
 }
 
 impl<K: Object> State<K> {
-    pub(super) fn apply(&mut self, event: Event<Received<K>>) {
+    pub(super) fn apply(&mut self, event: Event<Entry<K>>) {
         match event {
             Event::Init => {
-                self.filling = Some(BTreeMap::new());
+                self.listing = Some(match self.coverage {
+                    Coverage::Nothing if self.objects.all().next().is_none() => Listing::First(FirstList::new()),
+                    _ => Listing::Again(BTreeMap::new()),
+                });
                 self.progress.lists_begun += 1;
             }
-            Event::InitApply(received) => {
-                if let Some(filling) = &mut self.filling {
-                    filling.insert(received.entry.key.clone(), received.entry);
+            Event::InitApply(entry) => match &mut self.listing {
+                Some(Listing::First(first)) => {
+                    first.advance(entry.key.namespace());
+                    if !first.overtaken.contains(&entry.key) {
+                        self.progress.number = self.progress.number.max(entry.number());
+                        self.set(entry);
+                    }
+                }
+                Some(Listing::Again(listed)) => _ = listed.insert(entry.key.clone(), entry),
+                None => {}
+            },
+            Event::InitDone => {
+                (self.coverage, self.progress.list) = (Coverage::All, self.progress.lists_begun);
+                if let Some(Listing::Again(listed)) = self.listing.take() {
+                    self.replace(listed);
                 }
             }
-            Event::InitDone => self.replace(),
-            Event::Apply(received) => {
-                self.progress.number = self.progress.number.max(number(&received.entry.resource_version));
-                self.set(received.entry);
+            Event::Apply(entry) => {
+                self.note_watched(&entry);
+                self.set(entry);
             }
-            Event::Delete(received) => {
-                self.progress.number = self.progress.number.max(number(&received.entry.resource_version));
-                self.remove(&received.entry.key);
+            Event::Delete(entry) => {
+                self.note_watched(&entry);
+                self.remove(&entry.key);
             }
         }
     }
 
-    /// Replaces the content with the completed list, and reports the differences as changes.
-    fn replace(&mut self) {
-        let Some(listed) = self.filling.take() else { return };
-        self.filled = true;
-        self.progress.list = self.progress.lists_begun;
+    /// Extends the coverage to what a first list has passed.
+    pub(super) fn end_page(&mut self) {
+        if let Some(Listing::First(first)) = &self.listing {
+            self.coverage = first.reached.clone().map_or(Coverage::Nothing, Coverage::Before);
+        }
+    }
+
+    pub(super) fn is_in_first_list(&self) -> bool {
+        matches!(self.listing, Some(Listing::First(_)))
+    }
+
+    /// Withdraws the coverage of a first list, which no watch keeps current any more.
+    pub(super) fn withdraw(&mut self) {
+        if let Some(Listing::First(first)) = &mut self.listing {
+            (first.reached, self.coverage) = (None, Coverage::Nothing);
+        }
+    }
+
+    fn note_watched(&mut self, entry: &Entry<K>) {
+        self.progress.number = self.progress.number.max(entry.number());
+        if let Some(Listing::First(first)) = &mut self.listing {
+            first.overtaken.insert(entry.key.clone());
+        }
+    }
+
+    /// Replaces the content with a completed list, and reports the differences as changes.
+    fn replace(&mut self, listed: BTreeMap<Key<K>, Entry<K>>) {
         // Not the maximum with what was seen before: after a restore of the server's storage the numbers start lower.
-        if let Some(newest) = listed.values().map(|entry| number(&entry.resource_version)).max() {
+        if let Some(newest) = listed.values().map(Entry::number).max() {
             self.progress.number = newest;
         }
-        let gone: Vec<_> = self.objects.keys().filter(|key| !listed.contains_key(key)).cloned().collect();
+        let gone: Vec<_> =
+            self.objects.all().map(|it| &it.key).filter(|key| !listed.contains_key(key)).cloned().collect();
         for key in gone {
             self.remove(&key);
         }
@@ -167,44 +196,19 @@ impl<K: Object> State<K> {
         }
     }
 
-    fn set(&mut self, entry: Arc<Entry<K>>) {
-        let before = self.objects.get(&entry.key).cloned();
-        if let Some(before) = &before {
-            if before.uid == entry.uid && before.resource_version == entry.resource_version {
-                return;
-            }
-            self.unindex(before);
+    fn set(&mut self, entry: Entry<K>) {
+        let is_same = |it: &Entry<K>| it.resource_version() == entry.resource_version() && it.uid() == entry.uid();
+        if !self.objects.get(&entry.key).is_some_and(is_same) {
+            let after = Some(entry.content.clone());
+            let before = self.objects.insert(entry).map(|entry| entry.content);
+            self.notify(&Change { before, after });
         }
-        if !self.indexes.is_empty() {
-            let json = entry.json();
-            self.indexes.iter_mut().for_each(|kept| kept.add(&entry.key, &json));
-        }
-        let after = entry.content.clone();
-        self.objects.insert(entry.key.clone(), entry);
-        self.notify(&Change { before: before.map(|entry| entry.content.clone()), after: Some(after) });
     }
 
     fn remove(&mut self, key: &Key<K>) {
-        let Some(before) = self.objects.remove(key) else { return };
-        self.unindex(&before);
-        self.notify(&Change { before: Some(before.content.clone()), after: None });
-    }
-
-    fn unindex(&mut self, entry: &Entry<K>) {
-        if !self.indexes.is_empty() {
-            let json = entry.json();
-            self.indexes.iter_mut().for_each(|kept| kept.remove(&entry.key, &json));
+        if let Some(before) = self.objects.remove(key) {
+            self.notify(&Change { before: Some(before.content), after: None });
         }
-    }
-
-    /// Builds `index` and maintains it from now on.
-    pub(super) fn keep(&mut self, index: Index<K>) {
-        if self.indexes.iter().any(|kept| kept.index == index) {
-            return;
-        }
-        let mut kept = BuiltIndex { index, places: HashMap::new() };
-        self.objects.values().for_each(|entry| kept.add(&entry.key, &entry.json()));
-        self.indexes.push(kept);
     }
 
     fn notify(&mut self, change: &Change<K>) {
@@ -214,7 +218,7 @@ impl<K: Object> State<K> {
 
     /// Adds a subscriber and sends it the existing objects.
     pub(super) fn subscribe(&mut self, sender: mpsc::UnboundedSender<Change<K>>) {
-        for entry in self.objects.values() {
+        for entry in self.objects.all() {
             // A closed channel is removed at the next change.
             let _ = sender.send(Change { before: None, after: Some(entry.content.clone()) });
         }
@@ -223,7 +227,7 @@ impl<K: Object> State<K> {
 
     /// Adds an observer and calls it with the existing objects.
     pub(super) fn observe(&mut self, observer: Box<Listener<K>>) {
-        for entry in self.objects.values() {
+        for entry in self.objects.all() {
             observer(&Change { before: None, after: Some(entry.content.clone()) });
         }
         self.observers.push(observer);
@@ -231,7 +235,7 @@ impl<K: Object> State<K> {
 
     /// Returns the expectation for an own write that has just succeeded.
     pub(super) fn written(&self, written: &Entry<K>, is_watched: bool) -> Expectation {
-        let (number, lists) = (number(&written.resource_version), self.progress.lists_begun);
+        let (number, lists) = (written.number(), self.progress.lists_begun);
         if is_watched {
             return Expectation::Written { number, lists };
         }
@@ -243,16 +247,11 @@ impl<K: Object> State<K> {
     }
 
     /// Remembers `expectation` unless it is already met.
-    pub(super) fn expect(
-        &mut self,
-        key: &Key<K>,
-        mut written: Vec<Arc<Value>>,
-        expectation: Expectation,
-        now: Instant,
-    ) {
-        if expectation.is_met(self.objects.get(key).map(AsRef::as_ref), self.progress, now) {
+    pub(super) fn expect(&mut self, key: &Key<K>, written: Option<Entry<K>>, expectation: Expectation, now: Instant) {
+        if self.is_met(key, &expectation, now) {
             return;
         }
+        let mut written: Vec<_> = written.into_iter().map(|entry| (entry, OnceCell::new())).collect();
         // A later write of an object replaces earlier ones, and blocks the queries that they matched too.
         if matches!(expectation, Expectation::Written { .. }) {
             self.expected.retain(|earlier| {
@@ -271,16 +270,16 @@ impl<K: Object> State<K> {
         self.objects.get(key).map(|entry| entry.content.clone())
     }
 
-    fn settle(&mut self, now: Instant) {
-        let (objects, progress) = (&self.objects, self.progress);
-        self.expected.retain(|expected| {
-            !expected.expectation.is_met(objects.get(&expected.key).map(AsRef::as_ref), progress, now)
-        });
+    fn is_met(&self, key: &Key<K>, expectation: &Expectation, now: Instant) -> bool {
+        // Outside of the coverage, an absent object may be on a later page.
+        self.coverage.includes(key.namespace()) && expectation.is_met(|| self.objects.get(key), self.progress, now)
     }
 
     pub(super) fn obstacle(&mut self, selection: &Selection<'_, K>, now: Instant) -> Option<Obstacle> {
-        self.settle(now);
-        let concerned = self.expected.iter().filter(|expected| expected.concerns(selection, self));
+        let mut expected = std::mem::take(&mut self.expected);
+        expected.retain(|it| !self.is_met(&it.key, &it.expectation, now));
+        self.expected = expected;
+        let concerned = self.expected.iter().filter(|expected| expected.concerns(selection, &self.objects));
         let ends: Vec<_> = concerned.map(|expected| expected.expectation.until()).collect();
         match ends.iter().flatten().min() {
             _ if ends.is_empty() => None,
@@ -291,48 +290,11 @@ impl<K: Object> State<K> {
 
     pub(super) fn select(&self, query: &Query<K>) -> Listed<K> {
         let mut listed = Listed { resource_version: self.progress.number.to_string(), ..Listed::default() };
-        let mut take = |entry: &Entry<K>| match &entry.content {
+        self.objects.select(query, |entry| match &entry.content {
             Ok(object) => listed.items.push(object.clone()),
             Err(unreadable) => listed.unreadable.push((**unreadable).clone()),
-        };
-        if query.index.is_some() {
-            self.indexed(query).filter_map(|key| self.objects.get(key)).for_each(|entry| take(entry));
-        } else {
-            let entries = self.objects.range(first(query)..).map(|(_, entry)| entry);
-            entries.take_while(|entry| is_in(query, &entry.key)).for_each(|entry| take(entry));
-        }
+        });
         trace!(entries = listed.items.len() + listed.unreadable.len(), "cached read");
         listed
     }
-
-    /// Returns the keys that the query's index finds. Those of other namespaces are not visited: the kind's only lock is
-    /// held meanwhile, and one tenant's objects must not slow another's look-ups (C3).
-    pub(super) fn indexed(&self, query: &Query<K>) -> impl Iterator<Item = &Key<K>> {
-        let keys = self.place(query).into_iter().flat_map(|keys| keys.range(first(query)..));
-        keys.take_while(|key| is_in(query, key))
-    }
-
-    /// Returns whether `query` selects the cached object of `key`.
-    fn selects(&self, query: &Query<K>, key: &Key<K>) -> bool {
-        is_in(query, key)
-            && match query.index {
-                Some(_) => self.place(query).is_some_and(|keys| keys.contains(key)),
-                None => self.objects.contains_key(key),
-            }
-    }
-
-    /// Returns the keys of all namespaces under the query's value of its index, which has to be [kept](Self::keep).
-    fn place(&self, query: &Query<K>) -> Option<&BTreeSet<Key<K>>> {
-        let (index, value) = query.index.as_ref()?;
-        self.indexes.iter().find(|kept| kept.index == *index)?.places.get(value)
-    }
-}
-
-/// Returns the least key that `query` may select: keys are ordered by namespace first.
-fn first<K>(query: &Query<K>) -> Key<K> {
-    Key::new(query.namespace.as_deref().unwrap_or_default(), "")
-}
-
-fn is_in<K>(query: &Query<K>, key: &Key<K>) -> bool {
-    query.namespace.as_deref().is_none_or(|namespace| namespace == key.namespace())
 }

@@ -11,11 +11,11 @@ use kube::Client;
 use kube::api::{Request, WatchParams};
 use kube::core::WatchEvent as Wire;
 
-use super::entry::{Content, Entry, Received};
+use super::entry::{Content, Entry};
 use super::feed::WATCH_SECONDS;
 use super::{KubeStore, answer, live};
 
-type Lines<K> = BoxStream<'static, kube::Result<Wire<Received<K>>>>;
+type Lines<K> = BoxStream<'static, kube::Result<Wire<Entry<K>>>>;
 
 #[async_trait]
 impl<K: Object> ObjectWatch<K> for KubeStore {
@@ -26,7 +26,7 @@ impl<K: Object> ObjectWatch<K> for KubeStore {
             // An empty kind has no version yet: what is there now was added since.
             None | Some("" | "0") => {
                 let (received, version) = live::list(self.client(), query, None).await?;
-                for entry in received.into_iter().map(|received| received.entry) {
+                for entry in received {
                     if entry.is_selected_by(query) {
                         members.insert(entry.key.clone());
                         ready.push_back(Ok(event(&entry.content, WatchEvent::Added)));
@@ -38,8 +38,8 @@ impl<K: Object> ObjectWatch<K> for KubeStore {
                 if query.index.is_some() {
                     // Whether a change makes an object enter or leave the selection depends on where it was before.
                     let (received, _) = live::list(self.client(), query, Some(version)).await?;
-                    let selected = received.iter().filter(|received| received.entry.is_selected_by(query));
-                    members.extend(selected.map(|received| received.entry.key.clone()));
+                    let selected = received.iter().filter(|entry| entry.is_selected_by(query));
+                    members.extend(selected.map(|entry| entry.key.clone()));
                 }
                 version.to_owned()
             }
@@ -91,18 +91,18 @@ impl<K: Object> Watched<K> {
         }
     }
 
-    fn take(&mut self, line: Wire<Received<K>>) -> Result<Option<WatchEvent<K>>, StoreError> {
+    fn take(&mut self, line: Wire<Entry<K>>) -> Result<Option<WatchEvent<K>>, StoreError> {
         let (entry, added, gone) = match line {
-            Wire::Added(received) => (received.entry, true, false),
-            Wire::Modified(received) => (received.entry, false, false),
-            Wire::Deleted(received) => (received.entry, false, true),
+            Wire::Added(entry) => (entry, true, false),
+            Wire::Modified(entry) => (entry, false, false),
+            Wire::Deleted(entry) => (entry, false, true),
             Wire::Bookmark(bookmark) => {
                 self.version.clone_from(&bookmark.metadata.resource_version);
                 return Ok(Some(WatchEvent::Bookmark { resource_version: bookmark.metadata.resource_version }));
             }
             Wire::Error(status) => return Err(answer::status_error(all(&self.query), *status)),
         };
-        self.version.clone_from(&entry.resource_version);
+        entry.resource_version().clone_into(&mut self.version);
         Ok(self.classify(&entry, added, gone))
     }
 

@@ -52,7 +52,7 @@ pub use forward::{Of, StoreExt};
 pub use index::{Index, Query};
 pub use key::{Key, Object, ObjectRef, Version};
 pub use memory::MemoryStore;
-pub use narrow::{narrowed, reads_field_owners};
+pub use narrow::{fields_with_read_owners, narrowed};
 #[cfg(any(test, feature = "test-util"))]
 pub use recording::RecordingStore;
 #[cfg(any(test, feature = "test-util"))]

@@ -51,9 +51,10 @@ fn name_of<K: Resource<DynamicType = ()>>() -> (Cow<'static, str>, Cow<'static, 
     (K::group(&()), K::kind(&()))
 }
 
-/// Returns whether decisions read `metadata.managedFields` of the kind; a cache need not keep them otherwise.
-pub fn reads_field_owners<K: Object>() -> bool {
-    name_of::<K>() == name_of::<VectorPromotionConfig>()
+/// Returns the keys in `metadata.managedFields` that decisions look for (P57). A store may leave `managedFields` out of an
+/// object that has none of them.
+pub fn fields_with_read_owners<K: Object>() -> &'static [&'static str] {
+    if name_of::<K>() == name_of::<VectorPromotionConfig>() { &["f:requireApproval", "f:suspend"] } else { &[] }
 }
 
 /// Parses the fields that decisions read, and all others that parse. `None`: a field that decisions read does not

@@ -8,6 +8,7 @@ use konfidence_sdk::kernel::DomainKey;
 use tokio::time::Instant;
 
 use crate::runtime::tuning::Tuning;
+use crate::store::Coverage;
 
 /// Number of namespaces from which idle ones are pruned.
 pub(super) const TENANTS: usize = 64;
@@ -70,6 +71,8 @@ pub(super) struct State<K> {
     /// When a pass last started or ended.
     pub(super) moved: Instant,
     pub(super) tuning: Tuning,
+    /// The namespaces whose keys may start.
+    pub(super) admitted: Coverage,
     /// Number of namespaces at which idle ones are pruned next.
     prune_at: usize,
 }
@@ -86,6 +89,7 @@ impl<K: DomainKey> State<K> {
             working: 0,
             moved: Instant::now(),
             tuning,
+            admitted: Coverage::All,
             prune_at: TENANTS,
         }
     }
@@ -132,7 +136,9 @@ impl<K: DomainKey> State<K> {
     /// Keeps a namespace in the rotation exactly while it may start a key.
     pub(super) fn update_rotation(&mut self, namespace: &str) {
         let Some(tenant) = self.tenants.get_mut(namespace) else { return };
-        let may_begin = !tenant.due.is_empty() && tenant.working < (self.tuning.concurrency / 4).max(1);
+        let may_begin = !tenant.due.is_empty()
+            && tenant.working < (self.tuning.concurrency / 4).max(1)
+            && self.admitted.includes(namespace);
         match tenant.place {
             None if may_begin => {
                 self.turn += 1;

@@ -24,11 +24,11 @@ fn raw(name: &str, config: &str, version: u64) -> Value {
     })
 }
 
-fn received(value: Value) -> Received<VectorPromotion> {
+fn received(value: Value) -> Entry<VectorPromotion> {
     serde_json::from_value(value).unwrap()
 }
 
-fn promotion(name: &str, version: u64) -> Received<VectorPromotion> {
+fn promotion(name: &str, version: u64) -> Entry<VectorPromotion> {
     received(raw(name, "to-dev", version))
 }
 
@@ -40,7 +40,7 @@ fn of(config: &str) -> Query<VectorPromotion> {
     Query::within("bakery").by(PROMOTIONS_BY_CONFIG, config)
 }
 
-fn fill(cache: &Promotions, objects: Vec<Received<VectorPromotion>>) {
+fn fill(cache: &Promotions, objects: Vec<Entry<VectorPromotion>>) {
     cache.apply(Event::Init);
     for object in objects {
         cache.apply(Event::InitApply(object));
@@ -88,6 +88,63 @@ async fn a_list_under_way_is_not_seen_before_it_is_complete() {
     assert_eq!(names(&cache, &Query::all()).await, ["menu-2"]);
 }
 
+fn within(namespace: &str, name: &str, version: u64) -> Entry<VectorPromotion> {
+    let mut object = raw(name, "to-dev", version);
+    object["metadata"]["namespace"] = json!(namespace);
+    received(object)
+}
+
+/// Returns a cache after the first page of its first list, which had one object in each of `namespaces`.
+fn after_page(namespaces: &[&str]) -> Promotions {
+    let cache = empty();
+    cache.apply(Event::Init);
+    for namespace in namespaces {
+        cache.apply(Event::InitApply(within(namespace, "menu-1", 5)));
+    }
+    cache.end_page();
+    cache
+}
+
+#[tokio::test(start_paused = true)]
+async fn p64_only_namespaces_that_the_list_has_passed_are_read() {
+    let cache = after_page(&["bakery", "cafe-eu"]);
+    assert_eq!(names(&cache, &of("to-dev")).await, ["menu-1"]);
+    assert!(names(&cache, &Query::within("bar")).await.is_empty());
+    for query in ["cafe-eu", "cafe", "dairy"].map(Query::within).into_iter().chain([Query::all()]) {
+        assert!(cache.list(&query, true).await.is_err(), "{query:?}");
+    }
+    assert!(after_page(&["cafe", "bakery", "dairy"]).list(&of("to-dev"), true).await.is_err(), "not in order");
+}
+
+#[tokio::test(start_paused = true)]
+async fn p64_a_page_undoes_neither_the_watch_nor_an_own_delete() {
+    let cache = after_page(&["bakery"]);
+    cache.apply(Event::Apply(promotion("menu-2", 8)));
+    cache.apply(Event::Delete(promotion("menu-3", 9)));
+    cache.expect(&key("menu-4"), None, Expectation::Deleted { uid: "uid-menu-4".into() });
+    for name in ["menu-2", "menu-3", "menu-4"] {
+        cache.apply(Event::InitApply(promotion(name, 6)));
+    }
+    cache.apply(Event::InitDone);
+    let version = async |name| cache.get(&key(name), true).await.unwrap()?.metadata.resource_version.clone();
+    assert_eq!((version("menu-2").await.as_deref(), version("menu-3").await), (Some("8"), None));
+    assert!(cache.get(&key("menu-4"), true).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn p64_after_an_error_reads_wait_for_a_whole_list() {
+    let cache = after_page(&["bakery", "cafe"]);
+    cache.fail("the watch is refused".into());
+    cache.end_page();
+    cache.apply(Event::Init);
+    cache.apply(Event::InitApply(promotion("menu-2", 6)));
+    cache.apply(Event::InitApply(within("dairy", "soup-1", 7)));
+    cache.end_page();
+    assert!(cache.list(&of("to-dev"), true).await.is_err());
+    cache.apply(Event::InitDone);
+    assert_eq!(names(&cache, &Query::all()).await, ["menu-2", "soup-1"]);
+}
+
 #[tokio::test(start_paused = true)]
 async fn indexes_follow_changes_and_deletions() {
     let cache = empty();
@@ -112,8 +169,9 @@ fn c3_an_indexed_list_visits_no_object_of_another_namespace() {
     }
     fill(&cache, objects);
     let mut state = cache.state();
-    state.keep(PROMOTIONS_BY_CONFIG);
-    let visited = |query: Query<VectorPromotion>| state.indexed(&query.by(PROMOTIONS_BY_CONFIG, "to-dev")).count();
+    state.objects.keep(PROMOTIONS_BY_CONFIG);
+    let visited =
+        |query: Query<VectorPromotion>| state.objects.indexed(&query.by(PROMOTIONS_BY_CONFIG, "to-dev")).count();
     assert_eq!(
         (visited(Query::within("bakery-7")), visited(Query::within("bakery")), visited(Query::all())),
         (3, 0, 1200)
@@ -136,7 +194,7 @@ async fn an_unreadable_object_affects_only_matching_reads() {
 async fn r1_a_read_waits_until_the_watch_delivers_an_own_write() {
     let cache = Arc::new(empty());
     fill(&cache, vec![promotion("menu-1", 5), received(raw("soup-1", "soup", 7))]);
-    cache.expect_written(&promotion("menu-2", 9).entry);
+    cache.expect_written(&promotion("menu-2", 9));
 
     // Reads that the write does not affect return at once.
     assert_eq!(taken(async { drop(cache.list(&of("soup"), true).await.unwrap()) }).await, 0);
@@ -161,7 +219,7 @@ async fn r1_a_read_waits_until_the_watch_delivers_an_own_write() {
 async fn r1_a_read_of_the_previous_index_value_waits_too() {
     let cache = empty();
     fill(&cache, vec![promotion("menu-1", 5)]);
-    cache.expect_written(&received(raw("menu-1", "soup", 6)).entry);
+    cache.expect_written(&received(raw("menu-1", "soup", 6)));
     for query in [of("to-dev"), of("soup"), Query::all()] {
         assert!(matches!(cache.list(&query, true).await, Err(StoreError::Unavailable { .. })), "{query:?}");
     }
@@ -172,7 +230,7 @@ async fn r1_only_a_list_started_after_a_write_delivers_it() {
     let cache = empty();
     fill(&cache, vec![promotion("menu-1", 5)]);
     cache.apply(Event::Init);
-    cache.expect_written(&promotion("menu-2", 9).entry);
+    cache.expect_written(&promotion("menu-2", 9));
     cache.apply(Event::InitApply(promotion("menu-1", 5)));
     cache.apply(Event::InitDone);
     assert!(cache.list(&of("to-dev"), true).await.is_err(), "this list began before the write");
@@ -185,12 +243,12 @@ async fn a_delete_is_waited_for_until_the_object_is_gone_or_another() {
     let cache = empty();
     fill(&cache, vec![promotion("menu-1", 5)]);
     let deleted = Expectation::Deleted { uid: "uid-menu-1".into() };
-    cache.expect(&key("menu-1"), vec![], deleted.clone());
+    cache.expect(&key("menu-1"), None, deleted.clone());
     assert!(cache.get(&key("menu-1"), true).await.is_err());
     cache.apply(Event::Delete(promotion("menu-1", 6)));
     assert_eq!(cache.get(&key("menu-1"), true).await.unwrap(), None);
     // Known already: nothing to wait for.
-    cache.expect(&key("menu-1"), vec![], deleted);
+    cache.expect(&key("menu-1"), None, deleted);
     assert_eq!(taken(async { drop(cache.get(&key("menu-1"), true).await.unwrap()) }).await, 0);
 }
 
@@ -201,11 +259,11 @@ async fn a_read_after_a_conflict_waits_for_a_bounded_time() {
     let used = konfidence_sdk::store::Version { uid: "uid-menu-1".into(), resource_version: "5".into() };
     let conflict = || Expectation::MovedPast { version: used.clone(), until: Instant::now() + CONFLICT_WAIT };
 
-    cache.expect(&key("menu-1"), vec![], conflict());
+    cache.expect(&key("menu-1"), None, conflict());
     assert_eq!(taken(async { drop(names(&cache, &of("to-dev")).await) }).await, CONFLICT_WAIT.as_millis());
     assert_eq!(taken(async { drop(names(&cache, &of("to-dev")).await) }).await, 0);
 
-    cache.expect(&key("menu-1"), vec![], conflict());
+    cache.expect(&key("menu-1"), None, conflict());
     tokio::spawn({
         let cache = cache.clone();
         async move {
@@ -220,7 +278,7 @@ async fn a_read_after_a_conflict_waits_for_a_bounded_time() {
 async fn after_a_taken_name_the_next_read_waits_until_it_is_seen() {
     let cache = empty();
     fill(&cache, vec![]);
-    let written = vec![promotion("menu-1", 0).entry.json()];
+    let written = Some(promotion("menu-1", 0));
     cache.expect(&key("menu-1"), written, Expectation::Exists { until: Instant::now() + CONFLICT_WAIT });
     assert_eq!(taken(async { drop(names(&cache, &of("soup")).await) }).await, 0);
     assert_eq!(taken(async { drop(names(&cache, &of("to-dev")).await) }).await, CONFLICT_WAIT.as_millis());
@@ -249,7 +307,7 @@ fn noise_is_what_no_decision_reads() {
     let is_noise = |edit: fn(&mut Value)| {
         let (before, mut after) = (raw("menu-1", "to-dev", 5), raw("menu-1", "to-dev", 6));
         edit(&mut after);
-        let [before, after] = [before, after].map(|side| Some(received(side).entry.content.clone()));
+        let [before, after] = [before, after].map(|side| Some(received(side).content));
         Change { before, after }.is_noise(&["status"], &["konfidence.cloud/"])
     };
     assert!(is_noise(|_| ()), "another version");
@@ -269,8 +327,8 @@ async fn r1_a_read_waits_until_an_unlabelled_object_has_left() {
     fill(&cache, vec![]);
     let mut labelled = raw("menu-1", "to-dev", 5);
     labelled["metadata"]["labels"] = json!({"team": "bread"});
-    cache.expect_written(&received(labelled.clone()).entry);
-    cache.expect_written(&promotion("menu-1", 6).entry);
+    cache.expect_written(&received(labelled.clone()));
+    cache.expect_written(&promotion("menu-1", 6));
     cache.apply(Event::Apply(received(labelled)));
     assert!(cache.get(&key("menu-1"), true).await.is_err(), "only the first write was delivered");
     cache.apply(Event::Delete(promotion("menu-1", 6)));

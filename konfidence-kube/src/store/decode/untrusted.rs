@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 
 /// Maximum nesting that is read; the rest of the parser's limit is for the list or event around the object.
 const MAX_DEPTH: usize = 100;
-const RESERVED_KEYS: &str = "$serde_json::private::";
+pub(super) const RESERVED_KEYS: &str = "$serde_json::private::";
 
 /// Parses one value without the field at the path `omit`. Also returns why another part of it was skipped, if one was.
 pub(super) fn parse<'de, D: Deserializer<'de>>(

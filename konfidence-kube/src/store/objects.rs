@@ -1,0 +1,139 @@
+//! The objects of a cache, and their indexes.
+
+use std::cell::OnceCell;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+use konfidence_sdk::store::{Index, Key, Object, Query};
+
+use super::entry::Entry;
+
+/// The position of an index, and a value of it.
+type Place = (usize, Arc<str>);
+
+/// An entry, and where the indexes have it.
+struct Indexed<K> {
+    entry: Entry<K>,
+    places: Box<[Place]>,
+}
+
+/// Entries by key and by index.
+pub(super) struct Objects<K> {
+    entries: HashMap<Key<K>, Indexed<K>>,
+    /// The keys of `entries`. A search of this tree misses the processor's cache at every step, so only lists use it.
+    order: BTreeSet<Key<K>>,
+    /// The indexes that were declared or used.
+    indexes: Vec<Index<K>>,
+    places: HashMap<Place, BTreeSet<Key<K>>>,
+}
+
+impl<K: Object> Objects<K> {
+    pub(super) fn new() -> Self {
+        Self { entries: HashMap::new(), order: BTreeSet::new(), indexes: Vec::new(), places: HashMap::new() }
+    }
+
+    pub(super) fn get(&self, key: &Key<K>) -> Option<&Entry<K>> {
+        self.entries.get(key).map(|indexed| &indexed.entry)
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &Entry<K>> {
+        self.order.iter().filter_map(|key| self.get(key))
+    }
+
+    /// Stores `entry`, and returns the one that it replaces.
+    pub(super) fn insert(&mut self, mut entry: Entry<K>) -> Option<Entry<K>> {
+        let mut places = self.places_of(&entry);
+        let (before, left) = self.entries.remove(&entry.key).map(|known| (known.entry, known.places)).unzip();
+        let left = left.unwrap_or_default();
+        // Keys and values are shared, not kept once for each use.
+        match &before {
+            Some(before) => entry.key = before.key.clone(),
+            None => _ = self.order.insert(entry.key.clone()),
+        }
+        self.unindex(&entry.key, left.iter().filter(|place| places.binary_search(place).is_err()));
+        for place in &mut places {
+            if let Ok(same) = left.binary_search(place) {
+                place.clone_from(&left[same]);
+            } else {
+                let keys = self.places.entry(place.clone());
+                place.clone_from(keys.key());
+                keys.or_default().insert(entry.key.clone());
+            }
+        }
+        self.entries.insert(entry.key.clone(), Indexed { entry, places });
+        before
+    }
+
+    pub(super) fn remove(&mut self, key: &Key<K>) -> Option<Entry<K>> {
+        let Indexed { entry, places } = self.entries.remove(key)?;
+        self.order.remove(key);
+        self.unindex(key, places.iter());
+        Some(entry)
+    }
+
+    fn unindex<'a>(&mut self, key: &Key<K>, places: impl Iterator<Item = &'a Place>) {
+        for place in places {
+            if self.places.get_mut(place).is_some_and(|keys| keys.remove(key) && keys.is_empty()) {
+                self.places.remove(place);
+            }
+        }
+    }
+
+    /// Returns the places of `entry`, sorted.
+    fn places_of(&self, entry: &Entry<K>) -> Box<[Place]> {
+        let json = OnceCell::new();
+        let values = self.indexes.iter().map(|index| entry.values(index, &json)).enumerate();
+        let mut places: Box<[Place]> =
+            values.flat_map(|(index, values)| values.into_iter().map(move |value| (index, value.into()))).collect();
+        places.sort_unstable();
+        places
+    }
+
+    /// Builds `index` and maintains it from now on.
+    pub(super) fn keep(&mut self, index: Index<K>) {
+        if !self.indexes.contains(&index) {
+            self.indexes.push(index);
+            self.places.clear();
+            for indexed in std::mem::take(&mut self.entries).into_values() {
+                self.insert(indexed.entry);
+            }
+        }
+    }
+
+    /// Visits the entries that `query` selects, in order.
+    pub(super) fn select(&self, query: &Query<K>, visit: impl FnMut(&Entry<K>)) {
+        if query.index.is_some() {
+            self.indexed(query).filter_map(|key| self.get(key)).for_each(visit);
+        } else {
+            let keys = self.order.range(first(query)..).take_while(|key| is_in(query, key));
+            keys.filter_map(|key| self.get(key)).for_each(visit);
+        }
+    }
+
+    /// Returns the keys that the query's index finds. Those of other namespaces are not visited: the kind's only lock is
+    /// held meanwhile, and one tenant's objects must not slow another's look-ups (C3).
+    pub(super) fn indexed(&self, query: &Query<K>) -> impl Iterator<Item = &Key<K>> {
+        let keys = self.place(query).into_iter().flat_map(|keys| keys.range(first(query)..));
+        keys.take_while(|key| is_in(query, key))
+    }
+
+    /// Returns whether the query's index has `key`.
+    pub(super) fn is_indexed(&self, query: &Query<K>, key: &Key<K>) -> bool {
+        self.place(query).is_some_and(|keys| keys.contains(key))
+    }
+
+    /// Returns the keys of all namespaces under the query's value of its index, which has to be [kept](Self::keep).
+    fn place(&self, query: &Query<K>) -> Option<&BTreeSet<Key<K>>> {
+        let (index, value) = query.index.as_ref()?;
+        self.places.get(&(self.indexes.iter().position(|kept| kept == index)?, value.as_str().into()))
+    }
+}
+
+/// Returns the least key that `query` may select: keys are ordered by namespace first.
+fn first<K>(query: &Query<K>) -> Key<K> {
+    Key::new(query.namespace.as_deref().unwrap_or_default(), "")
+}
+
+pub(super) fn is_in<K>(query: &Query<K>, key: &Key<K>) -> bool {
+    query.namespace.as_deref().is_none_or(|namespace| namespace == key.namespace())
+}
