@@ -14,7 +14,7 @@ struct Cli {
     arguments: Arguments,
 }
 
-#[tokio::main]
+#[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let cli = usage::parse::<Cli>();
     cli.arguments.run(vec![DomainName::Landscape]).await

@@ -38,7 +38,7 @@ fn runtime() -> tokio::runtime::Runtime {
 
 fn main() -> ExitCode {
     if env::args().next().as_deref() == Some(process::NAME) {
-        return runtime().block_on(process::act_as_controllers());
+        return process::act_as_controllers();
     }
     let is_full = env::var("KONFIDENCE_FAULTS").as_deref() == Ok("full");
     let (kills, seconds, restores) = if is_full { (200, 60, 6) } else { (12, 8, 2) };

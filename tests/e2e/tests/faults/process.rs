@@ -27,6 +27,7 @@ struct Cli {
     arguments: Arguments,
 }
 
+#[tokio::main(flavor = "current_thread")]
 pub(crate) async fn act_as_controllers() -> ExitCode {
     // The pipe closes however the test ends.
     std::thread::spawn(|| {
