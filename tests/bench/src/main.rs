@@ -84,7 +84,9 @@ async fn main() -> ExitCode {
         Some(Command::Serve { kind, .. }) if kind == Kind::Floor.name() => serve::floor().await,
         Some(Command::Serve { directory, .. }) => serve::embedded(directory.as_deref()).await,
         Some(Command::Measured(measured)) => measured.run().await,
-        Some(Command::Bare { location, least }) => promotion::bare::run(&location, least).await,
+        Some(Command::Bare { location, least }) => {
+            tokio::task::block_in_place(|| promotion::bare::run(&location, least))
+        }
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

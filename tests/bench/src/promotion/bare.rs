@@ -34,6 +34,8 @@ struct Known {
 }
 
 /// Works until it is killed; prints a line when it is ready. With `least`, it asks for the shortest responses.
+/// It has one thread, like the controllers.
+#[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run(location: &str, least: bool) -> BenchResult {
     let address = &Address::of(location).await?;
     let mut flows = HashMap::<Flow, Mutex<Known>>::new();

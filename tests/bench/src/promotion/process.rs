@@ -83,12 +83,7 @@ impl Controllers {
 
     /// Waits for the end of start-up. Fails if it wrote: then the stored flows are not as the controllers leave them.
     pub(super) async fn settle(&mut self) -> BenchResult {
-        // The gate of its lease is the last that a domain adds.
-        let is_complete = |gates: &str| gates.matches("/lease").count() == gates.matches("/crds").count().max(1);
-        until("the controllers are ready", async || {
-            Ok(self.http.get("/readyz").await.is_ok_and(|gates| is_complete(&String::from_utf8_lossy(&gates))))
-        })
-        .await?;
+        until("the controllers are ready", async || Ok(self.http.get("/readyz").await.is_ok())).await?;
         until_idle(self.id).await?;
         let writes = self.metric("konfidence_write_requests_total").await?;
         if writes > 0.0 { Err(format!("{writes} writes to flows that should be at rest").into()) } else { Ok(()) }

@@ -17,6 +17,9 @@ use crate::target::cpu_seconds;
 /// Maximum growth that counts as flat, for a thousand times as many configs.
 const FLAT: Limit = AtMost(1.25);
 
+/// The metric that is 1 until the cache of Stages is filled.
+const STAGES_PENDING: &str = r#"konfidence_check_failing{probe="readyz",check="promotion/cache/Stage"}"#;
+
 /// Number of flows that change at each size.
 const CHANGED: usize = 10;
 
@@ -29,14 +32,14 @@ pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchRe
         if let Some(megabytes) = megabytes {
             let [must, aim] = [2.0, 1.0].map(|seconds| (full == 10_000).then_some(AtMost(seconds)));
             let limits = [must, aim, Some(AtMost(megabytes))];
-            cold_starts(&cluster, &format!("{count} flows"), options.rounds.get(), limits, figures).await?;
+            cold_starts(&cluster, &format!("{count} flows"), count, options.rounds.get(), limits, figures).await?;
         }
         // New flows, so that their own history is as long at every size.
         costs.push((count, per_event(options, &cluster, &cluster.flows(stored..stored + CHANGED)).await?));
         stored = count;
     }
     cluster.store_history(0..stored).await?;
-    cold_starts(&cluster, &format!("{} promotions", stored * 10), 1, [None; 3], figures).await?;
+    cold_starts(&cluster, &format!("{} promotions", stored * 10), stored, 1, [None; 3], figures).await?;
 
     for (index, name) in ["requests", "cache entries read", "CPU ms"].into_iter().enumerate() {
         for (count, cost) in &costs {
@@ -52,6 +55,7 @@ pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchRe
 async fn cold_starts(
     cluster: &Cluster,
     name: &str,
+    flows: usize,
     rounds: usize,
     [must, aim, memory]: [Option<Limit>; 3],
     figures: &mut Figures,
@@ -63,6 +67,11 @@ async fn cold_starts(
         let mut leader = Controllers::spawn(cluster, &[]).await?;
         until("a config is decided", async || Ok(leader.metric(RECONCILES).await? > 0.0)).await?;
         figures.add(format!("{name}: start to first decision, s"), begin.elapsed().as_secs_f64()).must(must).aim(aim);
+        until("the Stages are listed", async || Ok(leader.metric(STAGES_PENDING).await? < 1.0)).await?;
+        figures.add(format!("{name}: start to last Stage listed, s"), begin.elapsed().as_secs_f64());
+        until("all are decided", async || Ok(leader.metric(RECONCILES).await? >= flows as f64)).await?;
+        until("the lists end", async || Ok(leader.metric("konfidence_check_failing").await? < 1.0)).await?;
+        figures.add(format!("{name}: start to last decision, s"), begin.elapsed().as_secs_f64());
         leader.settle().await?;
 
         until_idle(server).await?;

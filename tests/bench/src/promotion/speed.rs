@@ -21,10 +21,12 @@ const SHOPS: usize = 10;
 /// Numbers of flows that change at once.
 const BURSTS: [usize; 2] = [200, 1000];
 
+/// The order of the sides in a round of latencies. The server's speed drifts within seconds, so turns are short.
+const TURNS: [usize; 10] = [0, 1, 1, 0, 0, 1, 1, 0, 0, 1];
+
 /// What one side achieved in a round.
 #[derive(Default)]
 struct Turn {
-    latencies: Vec<f64>,
     rates: Vec<f64>,
     /// Seconds for 1,000 promotions in the last burst: of the side, of kube-apiserver and of etcd.
     cpu: [f64; 3],
@@ -40,17 +42,16 @@ pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchRe
     for round in 0..options.rounds.get() {
         let mut turns = [Turn::default(), Turn::default()];
         for side in [round % 2, 1 - round % 2] {
-            if side == 0 {
-                let ours = Controllers::start(&cluster, &[("KONFIDENCE_CONCURRENCY", &WORKERS.to_string())]).await?;
-                turns[side] = turn(options, &cluster, &flows, ours.id).await?;
-                ours.stop().await?;
-            } else {
-                let mut bare = start_bare(&[&cluster.target.location()]).await?;
-                turns[side] = turn(options, &cluster, &flows, bare.id().ok_or("the bare client has ended")?).await?;
-                bare.kill().await?;
-            }
-            latencies[side].extend(&turns[side].latencies);
+            turns[side] =
+                with_side(&cluster, side, async |process| turn(options, &cluster, &flows, process).await).await?;
         }
+        let mut times = [Vec::new(), Vec::new()];
+        for (side, flows) in TURNS.into_iter().zip(flows.chunks(options.size(30) + 1)) {
+            let promote = async |_| Driver::open(cluster.address()).await?.in_turn(flows).await;
+            // The first promotion opens connections.
+            times[side].extend(with_side(&cluster, side, promote).await?.into_iter().skip(1));
+        }
+        latencies.iter_mut().zip(&times).for_each(|(all, times)| all.extend(times));
         flows.rotate_left(options.size(BURSTS[0]));
         let turns = turns.each_ref();
         for (index, count) in BURSTS.into_iter().enumerate() {
@@ -62,11 +63,34 @@ pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchRe
         for (name, seconds) in [("bare", bare), ("kube-apiserver", server), ("etcd", etcd)] {
             figures.add(format!("CPU per 1000 promotions, {name}, s"), seconds);
         }
-        let medians = turns.map(|turn| percentile(&turn.latencies, 50));
+        let medians = times.map(|times| percentile(&times, 50));
         figures.compare("source to Stage, p50", "ms", medians).must(AtMost(1.15)).aim(AtMost(1.05));
     }
     figures.compare("source to Stage, p99", "ms", latencies.map(|all| percentile(&all, 99)));
     beside_noise(options, &cluster, figures).await
+}
+
+/// Calls `measure` with the process of the controllers (side 0) or of the bare client, once the server is idle.
+async fn with_side<T>(
+    cluster: &Cluster,
+    side: usize,
+    measure: impl AsyncFnOnce(u32) -> BenchResult<T>,
+) -> BenchResult<T> {
+    let [_, server] = cluster.target.real()?.process_ids()?;
+    let measure = async |process| {
+        until_idle(server).await?;
+        measure(process).await
+    };
+    if side == 0 {
+        let ours = Controllers::start(cluster, &[("KONFIDENCE_CONCURRENCY", &WORKERS.to_string())]).await?;
+        let result = measure(ours.id).await;
+        ours.stop().await.and(result)
+    } else {
+        let mut bare = start_bare(&[&cluster.target.location()]).await?;
+        let result = measure(bare.id().ok_or("the bare client has ended")?).await;
+        bare.kill().await?;
+        result
+    }
 }
 
 async fn turn(options: &Options, cluster: &Cluster, flows: &[Flow], process: u32) -> BenchResult<Turn> {
@@ -76,7 +100,7 @@ async fn turn(options: &Options, cluster: &Cluster, flows: &[Flow], process: u32
     // The controllers open their connections on demand.
     driver.at_once(&flows[..flows.len().min(2 * WORKERS)]).await?;
     until_idle(server).await?;
-    let mut turn = Turn { latencies: driver.in_turn(&flows[..options.size(100)]).await?, ..Turn::default() };
+    let mut turn = Turn::default();
     for count in BURSTS.map(|count| options.size(count)) {
         let before = cpu()?;
         let [_, time] = driver.at_once(&flows[..count]).await?;

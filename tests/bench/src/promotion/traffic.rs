@@ -17,8 +17,11 @@ use super::table::Limit::{AtLeast, AtMost};
 use crate::BenchResult;
 use crate::target::cpu_seconds;
 
-/// Duration of the measurement at rest: a multiple of the interval between renewals.
-const REST: Duration = Duration::from_secs(30);
+/// Duration of the measurement at rest: a multiple of the intervals between renewals and between bookmarks of watches.
+const REST: Duration = Duration::from_mins(1);
+
+/// Seconds of CPU a minute that count as none: 0.00, rounded. The server sends bookmarks unasked.
+const NO_CPU: f64 = 0.005;
 
 pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchResult {
     let count = options.size(100);
@@ -48,14 +51,19 @@ pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchRe
     let is_named = ours.agents.iter().all(|sent| sent.starts_with(agent));
     figures.add("User-Agent names binary and version (1: yes)", is_named.into()).must(AtLeast(1.0));
 
-    let before = cpu_seconds(controllers.id)?;
+    let alone = Controllers::start(&cluster, &[("KONFIDENCE_LEADER_ELECT", "false")]).await?;
+    let (before, _) = ([cpu_seconds(controllers.id)?, cpu_seconds(alone.id)?], proxy.take());
     sleep(REST).await;
-    let (cpu, rest) = (cpu_seconds(controllers.id)? - before, proxy.take());
+    let (cpu, rest) = ([cpu_seconds(controllers.id)? - before[0], cpu_seconds(alone.id)? - before[1]], proxy.take());
     let minutes = REST.as_secs_f64() / 60.0;
     let domains = rest.leases.iter().map(|call| &call.name).collect::<BTreeSet<_>>().len();
     let renewals = rest.leases.len() as f64 / domains as f64 / minutes;
     figures.add("at rest: lease requests a minute and domain", renewals).must(AtMost(6.0));
-    figures.add("at rest: other requests a minute", rest.calls.len() as f64 / minutes).must(AtMost(0.0));
-    figures.add("at rest: CPU a minute, s", cpu / minutes).must(AtMost(0.0));
+    let watches = rest.calls.iter().filter(|call| call.verb == "watch").count();
+    figures.add("at rest: watches resumed a minute", watches as f64 / minutes);
+    figures.add("at rest: other requests a minute", (rest.calls.len() - watches) as f64 / minutes).must(AtMost(0.0));
+    figures.add("at rest: CPU a minute without leases, s", cpu[1] / minutes).must(AtMost(NO_CPU));
+    figures.add("at rest: CPU a minute with leases, s", cpu[0] / minutes);
+    alone.stop().await?;
     controllers.stop().await
 }
