@@ -245,9 +245,8 @@ spec:
   - expression: '!(variables.releases) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''promote'').allowed()'
     message: releasing a hold needs the right promote on vectorpromotions
     reason: Forbidden
-  - expression: '!(variables.releases && variables.isOpen) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
-    message: releasing the hold of a flow without approval needs the right approve on
-      vectorpromotions
+  - expression: '!(variables.releases) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
+    message: releasing a hold needs the right approve on vectorpromotions
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -301,6 +300,14 @@ spec:
       || owner.name != object.spec.vectorPromotionConfigName)) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
     message: giving a promotion an owner other than its config needs the right approve
       on vectorpromotions
+    reason: Forbidden
+  - expression: '!(object.spec.sequence > 1000000000000) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
+    message: choosing a sequence above 1000000000000 needs the right approve on vectorpromotions
+    reason: Forbidden
+  - expression: size(bytes(object.metadata.?annotations[?'konfidence.cloud/overrules'].orValue('')))
+      <= 8192
+    message: the annotation konfidence.cloud/overrules has at most 8192 bytes; use `konfidence
+      promote`
     reason: Forbidden
   - expression: '!([''attempt'', ''failures'', ''corrections''].exists(key, ''konfidence.cloud/''
       + key in variables.changedAnnotations))'

@@ -121,6 +121,7 @@ metadata:
     konfidence.cloud/aggregate-to-viewer: "konfidence"
 rules:
 - {"apiGroups":["konfidence.cloud"],"resources":["landscapes","stages","vectorpromotionconfigs","vectorpromotions","vectortemplates"],"verbs":["get","list","watch"]}
+- {"apiGroups":["konfidence.cloud"],"resources":["vectorpromotions/status","vectortemplates/status"],"verbs":["get"]}
 - {"apiGroups":[""],"resources":["namespaces"],"verbs":["get"]}
 - {"apiGroups":["","events.k8s.io"],"resources":["events"],"verbs":["get","list","watch"]}
 ---

@@ -68,7 +68,8 @@ async fn operations(cluster: &Cluster) {
     assert_needs("promote", writer.promote(&config, "menu:0", "writer").await);
     editor.promote(&config, "menu:0", "editor").await.unwrap();
     assert_needs("promote", writer.release(&config, "writer").await);
-    editor.release(&config, "editor").await.unwrap();
+    assert_needs("approve", editor.release(&config, "editor").await);
+    approver.release(&config, "approver").await.unwrap();
     editor.suspend(&config).await.unwrap();
     assert_needs("approve", editor.resume(&config).await);
     approver.resume(&config).await.unwrap();
@@ -77,13 +78,14 @@ async fn operations(cluster: &Cluster) {
     assert_needs("approve", editor.promote(&automatic, "menu:0", "editor").await);
     user(r#"MILL\o'neil "jr"+approvers"#).await.promote(&automatic, "menu:0", unusual).await.unwrap();
     cluster.await_vector("bakery", "dev", "menu:0").await;
-    assert_needs("approve", editor.release(&automatic, "editor").await);
     approver.release(&automatic, "approver").await.unwrap();
+    cluster.shell.run("kubectl --as owner -n bakery patch vectortemplate menu --subresource status --type merge -p {}");
 }
 
 /// Sends the requests of `rights.cases`.
 async fn requests(cluster: &Cluster) {
     let cases = std::fs::read_to_string("tests/chart/rights.cases").unwrap();
+    let cases = cases.replace("TOO_LONG", &"a".repeat(8192));
     let (deadline, mut terms, mut wrong) = (Instant::now() + TIMEOUT, Vec::new(), Vec::new());
     for line in cases.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         if let Some(term) = line.split_once(" = ") {

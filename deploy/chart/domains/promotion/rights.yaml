@@ -10,6 +10,8 @@ roles:
   viewer:
   - resources: [landscapes, stages, vectorpromotionconfigs, vectorpromotions, vectortemplates]
     verbs: [get, list, watch]
+  # kubectl reads a subresource before it patches it.
+  - {resources: [vectorpromotions/status, vectortemplates/status], verbs: [get]}
   # A Landscape's recorded namespace counts only if the labels of that namespace agree (P1).
   - {apiGroups: [""], resources: [namespaces], verbs: [get]}
   - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [get, list, watch]}
@@ -46,6 +48,11 @@ policies:
       when: >-
         variables.new.metadata.?ownerReferences.orValue([]).exists(owner, !owner.apiVersion.startsWith('konfidence.cloud/')
         || owner.kind != 'VectorPromotionConfig' || owner.name != object.spec.vectorPromotionConfigName)
+    # With the last sequence used up, not even an approver could roll back.
+    - {action: choosing a sequence above 1000000000000, needs: approve, when: object.spec.sequence > 1000000000000}
+    # It is copied to the Stage, whose annotations have room for all its configs together.
+    - expression: "size(bytes(object.metadata.?annotations[?'konfidence.cloud/overrules'].orValue(''))) <= 8192"
+      message: the annotation konfidence.cloud/overrules has at most 8192 bytes; use `konfidence promote`
     - reserved: counting attempts, failures and corrections
       when: "['attempt', 'failures', 'corrections'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"
     - expression: >-
@@ -162,7 +169,8 @@ policies:
         && variables.old.?metadata.?managedFields.orValue([]).exists(entry,
         entry.?fieldsV1[?'f:spec'][?('f:' + gate)].hasValue()))
     - {action: releasing a hold, needs: promote, when: variables.releases}
-    - {action: releasing the hold of a flow without approval, needs: approve, when: variables.releases && variables.isOpen}
+    # Also behind a gate: anyone may add one, and the release outlasts it.
+    - {action: releasing a hold, needs: approve, when: variables.releases}
 
   config-status:
     resources: [vectorpromotionconfigs/status]
