@@ -78,6 +78,7 @@ async fn operations(cluster: &Cluster) {
     assert_needs("approve", editor.promote(&automatic, "menu:0", "editor").await);
     user(r#"MILL\o'neil "jr"+approvers"#).await.promote(&automatic, "menu:0", unusual).await.unwrap();
     cluster.await_vector("bakery", "dev", "menu:0").await;
+    assert_needs("approve", editor.release(&automatic, "editor").await);
     approver.release(&automatic, "approver").await.unwrap();
     cluster.shell.run("kubectl --as owner -n bakery patch vectortemplate menu --subresource status --type merge -p {}");
 }
