@@ -128,7 +128,7 @@ async fn whole<K: Object>(
 pub(super) fn select<K: Object>(mut entries: Vec<Entry<K>>, version: String, query: &Query<K>) -> Listed<K> {
     let mut listed = Listed { resource_version: version, ..Listed::default() };
     entries.retain(|entry| entry.is_selected_by(query));
-    // The server orders by key too, but nothing promises it.
+    // The server's order differs where one namespace is a prefix of another.
     entries.sort_by(|a, b| a.key.cmp(&b.key));
     for entry in entries {
         match &entry.content {

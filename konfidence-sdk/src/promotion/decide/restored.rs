@@ -1,6 +1,6 @@
 //! Restored promotions that must not run although they are above the Stage's record (P63).
 //!
-//! Only stored content of the members is read, so all controllers agree (R3).
+//! Superseding reads only stored content of the members, so all controllers agree (R3).
 
 use konfidence_types::annotation;
 use kube::core::ResourceExt;
@@ -11,7 +11,7 @@ use crate::promotion::objects::state::needs_approval;
 use crate::promotion::snapshot::controller_uid;
 
 impl Deciding<'_> {
-    /// Returns whether the next member to start is restored and its config is not, which may have been suspended.
+    /// Returns whether the next member to start was restored before its config, which may come back suspended.
     pub(in crate::promotion) fn awaits_config(&self) -> bool {
         let next = self.members.iter().rfind(|member| member.may_start());
         self.snapshot.config.is_absent()

@@ -102,7 +102,7 @@ pub(crate) struct OwnRecord {
     pub(crate) is_unreadable: bool,
 }
 
-/// The first result of [`get`](Self::get) with its annotation and name: a decision asks for its target's a dozen times.
+/// Keeps the first result of [`get`](Self::get): a decision reads the record of its target many times.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecordMemo(OnceLock<([String; 2], OwnRecord)>);
 
