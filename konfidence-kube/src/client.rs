@@ -55,10 +55,12 @@ pub fn connect_as(program: &str, mut config: Config) -> Result<Client, kube::Err
 }
 
 fn build(config: Config) -> Result<Client, kube::Error> {
+    let in_time = |response| async { within(HEAD_TIMEOUT, response).await? };
     Ok(ClientBuilder::try_from(config)?.with_layer(&MapFutureLayer::new(in_time)).build())
 }
 
-async fn in_time<T>(response: impl Future<Output = Result<T, BoxError>>) -> Result<T, BoxError> {
-    let silent = |_| format!("the API server did not answer within {} s", HEAD_TIMEOUT.as_secs());
-    tokio::time::timeout(HEAD_TIMEOUT, response).await.map_err(silent)?
+/// Waits at most `time` for a response of the server.
+pub(crate) async fn within<T>(time: Duration, response: impl Future<Output = T>) -> Result<T, BoxError> {
+    let silent = |_| format!("the API server did not answer within {} s", time.as_secs()).into();
+    tokio::time::timeout(time, response).await.map_err(silent)
 }

@@ -14,19 +14,16 @@
 //! text of a response.
 
 use std::convert::Infallible;
-use std::error::Error;
 use std::future::pending;
-use std::io::{self, ErrorKind};
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::stream::BoxStream;
-use futures::{AsyncBufRead, AsyncBufReadExt, StreamExt};
+use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::store::Object;
-use kube::api::{ListParams, Request, WatchEvent, WatchParams};
+use kube::api::{ListParams, Request, WatchEvent};
 use kube::runtime::utils::Backoff;
 use kube::runtime::watcher::{self, DefaultBackoff, Event};
 use kube::{Api, Client};
@@ -36,11 +33,9 @@ use tracing::{debug, warn};
 use super::cache::Cache;
 use super::coverage::Coverage;
 use super::entry::Entry;
+use super::watch_request::{self, Events, WATCH_SECONDS};
 use super::{decode, live};
-
-/// Server-side timeout for a watch, in seconds: well below the idle limits at which load balancers silently drop
-/// connections. The watch is then resumed.
-pub(super) const WATCH_SECONDS: u32 = 200;
+use crate::client::within;
 
 /// Maximum delay between attempts. The back-off alone reaches twice that, and after a long outage the kinds of one
 /// decision would recover up to a minute apart.
@@ -51,9 +46,6 @@ const REGISTRATION: Duration = Duration::from_millis(5);
 
 /// Time after which a resumed watch that has not failed counts as recovered.
 const SETTLED: Duration = Duration::from_secs(1);
-
-/// Silence after which a watch is opened again, in case its connection is dead. A server sends a bookmark every minute.
-const SILENCE: Duration = Duration::from_secs(75);
 
 /// Timeout for a page, above the server's own: a list that always timed out would never fill the cache.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(65);
@@ -165,7 +157,7 @@ impl<K: Object> Source<'_, K> {
         let params = ListParams { label_selector, continue_token, ..ListParams::default().limit(live::PAGE) };
         let list = if K::metadata_api() { Request::list_metadata } else { Request::list };
         let request = list(&live::path::<K>(self.cache.namespace()), &params).map_err(kube::Error::BuildRequest)?;
-        let text = within(PAGE_TIMEOUT, self.client.request_text(request)).await?;
+        let text = within(PAGE_TIMEOUT, self.client.request_text(request)).await.map_err(kube::Error::Service)??;
         let page = decode::Page::split(&text).map_err(kube::Error::SerdeError)?;
         check_version(&page.version)?;
         let mut decoded = 0;
@@ -182,15 +174,8 @@ impl<K: Object> Source<'_, K> {
 
     /// Passes all changes after `version` to the cache, and advances it, until an error.
     async fn watch(&self, version: &mut String) -> kube::Result<Infallible> {
-        let label_selector = self.cache.labels().map(ToString::to_string);
-        let params = WatchParams { label_selector, ..WatchParams::default().timeout(WATCH_SECONDS) };
-        let watch = if K::metadata_api() { Request::watch_metadata } else { Request::watch };
         loop {
-            let request = watch(&live::path::<K>(self.cache.namespace()), &params, version);
-            let mut request = request.map_err(kube::Error::BuildRequest)?;
-            // With kube's feature `gzip`, which a program may enable, only the first compressed event would be read.
-            request.headers_mut().insert(http::header::ACCEPT_ENCODING, http::HeaderValue::from_static("identity"));
-            let body = within(live::READ, self.client.request_stream(request)).await?;
+            let events = watch_request::open(self.client, self.cache.namespace(), self.cache.labels(), version).await?;
             let (opened, from) = (Instant::now(), version.clone());
             let settling = async {
                 // A resumed watch is silent until something changes, which may take days.
@@ -200,7 +185,7 @@ impl<K: Object> Source<'_, K> {
             };
             tokio::select! {
                 biased;
-                read = self.read(body, version) => read?,
+                read = self.read(events, version) => read?,
                 () = settling => {}
             }
             // A proxy may end every watch at once.
@@ -211,16 +196,8 @@ impl<K: Object> Source<'_, K> {
     }
 
     /// Reads the events of one response to its end.
-    async fn read(&self, body: impl AsyncBufRead, version: &mut String) -> kube::Result<()> {
-        let mut lines = pin!(body.lines());
-        while let Ok(Some(line)) = timeout(SILENCE, lines.next()).await {
-            let event = match line.map(|line| decode::event(&line)) {
-                Ok(Ok(event)) => event,
-                Ok(Err(error)) if error.is_eof() => break,
-                Ok(Err(error)) => return Err(kube::Error::SerdeError(error)),
-                Err(error) if is_cut(&error) => break,
-                Err(error) => return Err(kube::Error::ReadEvents(error)),
-            };
+    async fn read(&self, mut events: Events<K>, version: &mut String) -> kube::Result<()> {
+        while let Some(event) = events.try_next().await? {
             let (entry, change): (Entry<K>, fn(_) -> _) = match event {
                 WatchEvent::Added(entry) | WatchEvent::Modified(entry) => (entry, Event::Apply),
                 WatchEvent::Deleted(entry) => (entry, Event::Delete),
@@ -242,23 +219,12 @@ impl<K: Object> Source<'_, K> {
     }
 }
 
-async fn within<T>(time: Duration, response: impl Future<Output = kube::Result<T>>) -> kube::Result<T> {
-    let silent = |_| kube::Error::Service(format!("the API server did not answer within {} s", time.as_secs()).into());
-    timeout(time, response).await.map_err(silent)?
-}
-
 /// Rejects an empty version: a watch from it would miss deletions.
 fn check_version(version: &str) -> kube::Result<&str> {
     if version.is_empty() {
         return Err(kube::Error::SerdeError(serde::de::Error::missing_field("resourceVersion")));
     }
     Ok(version)
-}
-
-/// Returns whether the connection was closed in the middle of a response, as proxies do with long ones.
-fn is_cut(error: &(dyn Error + 'static)) -> bool {
-    let kind = error.downcast_ref().map(io::Error::kind);
-    matches!(kind, Some(ErrorKind::UnexpectedEof | ErrorKind::TimedOut)) || error.source().is_some_and(is_cut)
 }
 
 /// Returns an endless stream with an item whenever the definition of `K` appears or changes.

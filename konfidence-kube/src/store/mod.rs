@@ -28,6 +28,7 @@ mod live;
 mod objects;
 mod state;
 mod watch;
+mod watch_request;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

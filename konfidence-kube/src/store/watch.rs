@@ -3,19 +3,16 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use async_trait::async_trait;
-use futures::stream::{self, BoxStream, StreamExt};
+use futures::stream::{self, StreamExt};
 use konfidence_sdk::store::{
     Key, Object, ObjectRef, ObjectWatch, Query, StoreError, Unreadable, WatchEvent, WatchStream,
 };
 use kube::Client;
-use kube::api::{Request, WatchParams};
 use kube::core::WatchEvent as Wire;
 
 use super::entry::{Content, Entry};
-use super::feed::WATCH_SECONDS;
+use super::watch_request::{self, Events};
 use super::{KubeStore, answer, live};
-
-type Lines<K> = BoxStream<'static, kube::Result<Wire<Entry<K>>>>;
 
 #[async_trait]
 impl<K: Object> ObjectWatch<K> for KubeStore {
@@ -64,7 +61,7 @@ struct Watched<K> {
     /// The objects that the query's index currently selects.
     members: BTreeSet<Key<K>>,
     ready: VecDeque<Result<WatchEvent<K>, StoreError>>,
-    lines: Option<Lines<K>>,
+    lines: Option<Events<K>>,
 }
 
 impl<K: Object> Watched<K> {
@@ -76,8 +73,9 @@ impl<K: Object> Watched<K> {
             let lines = if let Some(lines) = &mut self.lines {
                 lines
             } else {
-                let opened = open(&self.client, &self.query, &self.version).await?;
-                self.lines.insert(opened)
+                let opened =
+                    watch_request::open(&self.client, self.query.namespace.as_deref(), None, &self.version).await;
+                self.lines.insert(opened.map_err(|error| answer::error(all(&self.query), error))?)
             };
             match lines.next().await {
                 None => self.lines = None,
@@ -130,15 +128,6 @@ impl<K: Object> Watched<K> {
             }
         }
     }
-}
-
-async fn open<K: Object>(client: &Client, query: &Query<K>, version: &str) -> Result<Lines<K>, StoreError> {
-    let params = WatchParams::default().timeout(WATCH_SECONDS);
-    let watch = if K::metadata_api() { Request::watch_metadata } else { Request::watch };
-    let request = watch(&live::path::<K>(query.namespace.as_deref()), &params, version);
-    let request = request.map_err(|error| answer::error(all(query), kube::Error::BuildRequest(error)))?;
-    let lines = client.request_events(request).await.map_err(|error| answer::error(all(query), error))?;
-    Ok(lines.boxed())
 }
 
 fn all<K: Object>(query: &Query<K>) -> ObjectRef {

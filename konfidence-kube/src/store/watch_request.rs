@@ -1,0 +1,60 @@
+//! One watch request, and the events of its response.
+
+use std::error::Error;
+use std::io::{self, ErrorKind};
+use std::time::Duration;
+
+use futures::stream::{self, BoxStream};
+use futures::{AsyncBufReadExt, StreamExt};
+use konfidence_sdk::store::Object;
+use kube::Client;
+use kube::api::{Request, WatchEvent, WatchParams};
+use kube::core::Selector;
+use tokio::time::timeout;
+
+use super::entry::Entry;
+use super::{decode, live};
+use crate::client::within;
+
+/// Server-side timeout for a watch, in seconds: well below the idle limits at which load balancers silently drop
+/// connections.
+pub(super) const WATCH_SECONDS: u32 = 200;
+
+/// Silence after which a watch is given up, in case its connection is dead. A server sends a bookmark every minute.
+const SILENCE: Duration = Duration::from_secs(75);
+
+/// The events of one response. It ends without an error where the watch should be resumed.
+pub(super) type Events<K> = BoxStream<'static, kube::Result<WatchEvent<Entry<K>>>>;
+
+/// Requests the changes after `version`.
+pub(super) async fn open<K: Object>(
+    client: &Client,
+    namespace: Option<&str>,
+    labels: Option<&Selector>,
+    version: &str,
+) -> kube::Result<Events<K>> {
+    let label_selector = labels.map(ToString::to_string);
+    let params = WatchParams { label_selector, ..WatchParams::default().timeout(WATCH_SECONDS) };
+    let watch = if K::metadata_api() { Request::watch_metadata } else { Request::watch };
+    let mut request = watch(&live::path::<K>(namespace), &params, version).map_err(kube::Error::BuildRequest)?;
+    // With kube's feature `gzip`, which a program may enable, only the first compressed event would be read.
+    request.headers_mut().insert(http::header::ACCEPT_ENCODING, http::HeaderValue::from_static("identity"));
+    let body = within(live::READ, client.request_stream(request)).await.map_err(kube::Error::Service)??;
+    let events = stream::unfold(Box::pin(body.lines()), |mut lines| async move {
+        let line = timeout(SILENCE, lines.next()).await.ok()??;
+        let event = match line.map(|line| decode::event(&line)) {
+            Ok(Err(error)) if error.is_eof() => return None,
+            Ok(decoded) => decoded.map_err(kube::Error::SerdeError),
+            Err(error) if is_cut(&error) => return None,
+            Err(error) => Err(kube::Error::ReadEvents(error)),
+        };
+        Some((event, lines))
+    });
+    Ok(events.boxed())
+}
+
+/// Returns whether the connection was closed in the middle of a response, as proxies do with long ones.
+fn is_cut(error: &(dyn Error + 'static)) -> bool {
+    let kind = error.downcast_ref().map(io::Error::kind);
+    matches!(kind, Some(ErrorKind::UnexpectedEof | ErrorKind::TimedOut)) || error.source().is_some_and(is_cut)
+}
