@@ -74,17 +74,31 @@ async fn r1_reads_of_other_objects_do_not_wait() {
 
 #[tokio::test(start_paused = true)]
 async fn r1_a_dead_watch_fails_reads_and_is_replaced() {
+    for fault in [Fault::Late(Duration::from_hours(9)), Fault::Refused(StatusCode::BAD_GATEWAY)] {
+        let cluster = Cluster::new().await;
+        cluster.stage("dev").await;
+        cluster.inject(move |call| (call.verb == "watch").then_some(fault));
+        let store = KubeStore::cached(cluster.client());
+        store.filled::<Stage>().await;
+        let stage = store.get(&dev()).await.unwrap().unwrap();
+        let written = store.patch(&dev(), &wants(&stage, "v1")).await.unwrap();
+        let error = store.get(&dev()).await.unwrap_err();
+        assert!(matches!(error, StoreError::Unavailable { .. }), "{error}");
+        // A live read does not wait.
+        assert_eq!(store.get_live(&dev()).await.unwrap().unwrap(), written);
+        // The relist delivers the write.
+        assert_eq!(store.get(&dev()).await.unwrap().unwrap(), written);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watch_that_ends_at_once_is_resumed_once_a_second() {
     let cluster = Cluster::new().await;
-    cluster.stage("dev").await;
-    let store = late(&cluster, Duration::from_hours(9)).await;
-    let stage = store.get(&dev()).await.unwrap().unwrap();
-    let written = store.patch(&dev(), &wants(&stage, "v1")).await.unwrap();
-    let error = store.get(&dev()).await.unwrap_err();
-    assert!(matches!(error, StoreError::Unavailable { .. }), "{error}");
-    // A live read does not wait.
-    assert_eq!(store.get_live(&dev()).await.unwrap().unwrap(), written);
-    // The relist delivers the write.
-    assert_eq!(store.get(&dev()).await.unwrap().unwrap(), written);
+    cluster.inject(|call| (call.verb == "watch").then_some(Fault::Empty));
+    let store = KubeStore::cached(cluster.client());
+    store.filled::<Stage>().await;
+    tokio::time::sleep(Duration::from_millis(4500)).await;
+    assert_eq!(cluster.calls().iter().filter(|call| call.verb == "watch").count(), 5);
 }
 
 #[tokio::test(start_paused = true)]

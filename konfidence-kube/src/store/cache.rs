@@ -7,7 +7,7 @@ use konfidence_sdk::kernel::CacheScope;
 use konfidence_sdk::store::{Index, Key, Listed, Object, Query, StoreError};
 use kube::core::{Selector, SelectorExt};
 use kube::runtime::watcher::Event;
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tracing::info;
 
@@ -37,8 +37,8 @@ pub(super) struct Cache<K> {
     moved: watch::Sender<()>,
     /// Fires when the watch recovers from an error.
     pub(super) recovered: watch::Sender<()>,
-    /// Requests a full list, because the watch failed to deliver an own write.
-    stalled: Notify,
+    /// Whether a read has timed out since the last list.
+    stalled: watch::Sender<bool>,
 }
 
 impl<K: Object> Cache<K> {
@@ -51,7 +51,7 @@ impl<K: Object> Cache<K> {
             state: Mutex::default(),
             moved: watch::Sender::new(()),
             recovered: watch::Sender::new(()),
-            stalled: Notify::new(),
+            stalled: watch::Sender::new(false),
         }
     }
 
@@ -96,6 +96,9 @@ impl<K: Object> Cache<K> {
             // The parser leaves room for four items in each list; a copy has none to spare.
             let compact = object.clone();
             *object = compact;
+        }
+        if matches!(event, Event::InitDone) {
+            self.stalled.send_replace(false);
         }
         let mut state = self.state();
         // A part of a list does not show that it will succeed.
@@ -231,7 +234,7 @@ impl<K: Object> Cache<K> {
             let _ = tokio::time::timeout_at(until, moved.changed()).await;
             now = Instant::now();
             if now >= deadline {
-                self.stalled.notify_waiters();
+                self.stalled.send_replace(true);
                 return Err(StoreError::Unavailable {
                     object: selection.object(),
                     message: self.watch_error().map_or_else(|| why.to_owned(), |error| format!("{why}: {error}")),
@@ -242,9 +245,9 @@ impl<K: Object> Cache<K> {
         }
     }
 
-    /// Waits until a read times out, which suggests a dead watch.
+    /// Waits until a read has timed out since the last list, which suggests a dead watch.
     pub(super) async fn stalled(&self) {
-        self.stalled.notified().await;
+        _ = self.stalled.subscribe().wait_for(|stalled| *stalled).await;
     }
 
     /// Waits until the coverage differs from `known`, and returns it.

@@ -73,8 +73,9 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
             definition = None;
             // Only a watch can stall. A list that is cancelled for slow reads would never end.
             tokio::select! {
-                Err(error) = source.watch(version.insert(from)) => Err(error),
+                biased;
                 () = cache.stalled() => Ok(()),
+                Err(error) = source.watch(version.insert(from)) => Err(error),
             }
         };
         let Err(error) = following.await else {

@@ -67,6 +67,8 @@ pub type Injector = dyn Fn(&Call) -> Option<Fault> + Send + Sync;
 pub enum Fault {
     /// Answered with this code and never seen by the server.
     Refused(StatusCode),
+    /// Answered with 200 and no content.
+    Empty,
     /// Done by the server, and the answer lost: 504.
     AnswerLost,
     /// Delayed before it reaches the server.
@@ -251,6 +253,7 @@ async fn inject(
     match injected {
         None => next.run(request).await,
         Some(Fault::Refused(code)) => status(code),
+        Some(Fault::Empty) => Response::default(),
         Some(Fault::AnswerLost) => {
             next.run(request).await;
             status(StatusCode::GATEWAY_TIMEOUT)
