@@ -235,6 +235,24 @@ async fn a_broken_watch_resumes_without_losing_a_change() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn p65_a_missing_role_is_a_refusal_only_while_watches_work() {
+    let cluster = Cluster::new().await;
+    cluster.stage("dev").await;
+    let store = KubeStore::cached(cluster.client());
+    store.filled::<Landscape>().await;
+    let stage = store.get(&dev()).await.unwrap().unwrap();
+    let by_policy = Fault::Refused(StatusCode::FORBIDDEN);
+    for (fault, watches_fail, is_refusal) in
+        [(Fault::NoRole, true, false), (by_policy, true, true), (Fault::NoRole, false, true)]
+    {
+        cluster.inject(move |call| (watches_fail || call.verb != "watch").then_some(fault));
+        tokio::time::sleep(Duration::from_mins(5)).await;
+        assert_eq!(store.patch(&dev(), &wants(&stage, "v1")).await.unwrap_err().is_refusal(), is_refusal);
+        assert_eq!(store.list_live(&Query::<Stage>::all()).await.unwrap_err().is_refusal(), is_refusal);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_watch_without_a_response_or_without_events_is_replaced() {
     for fault in [Fault::Slow, Fault::Late].map(|fault| fault(Duration::from_hours(24))) {
         let cluster = Cluster::new().await;

@@ -26,9 +26,22 @@ pub(super) type Parts<K> = Arc<Vec<Arc<Cache<K>>>>;
 struct Running {
     parts: Arc<dyn Any + Send + Sync>,
     feeds: Vec<AbortHandle>,
+    /// Returns whether the watch of a namespace is failing.
+    is_interrupted: Box<dyn Fn(&str) -> bool + Send + Sync>,
 }
 
 impl Running {
+    fn start<K: Object>(client: &Client, parts: Parts<K>) -> Self {
+        Self {
+            parts: parts.clone(),
+            feeds: parts.iter().map(|it| tokio::spawn(feed(client.clone(), it.clone())).abort_handle()).collect(),
+            is_interrupted: Box::new(move |namespace| {
+                let mut watching = parts.iter().filter(|it| it.namespace().is_none_or(|own| own == namespace));
+                watching.any(|it| it.watch_error().is_some() && !it.is_unserved())
+            }),
+        }
+    }
+
     fn parts<K: Object>(&self) -> Option<Parts<K>> {
         self.parts.clone().downcast().ok()
     }
@@ -72,6 +85,12 @@ impl Caches {
         self.running::<K>().is_some_and(|running| !running.feeds.iter().any(AbortHandle::is_finished))
     }
 
+    /// Returns whether the watch of any kind is failing for `namespace`.
+    pub(super) fn are_interrupted(&self, namespace: &str) -> bool {
+        let chosen = self.chosen.lock().unwrap_or_else(PoisonError::into_inner);
+        chosen.values().any(|running| (running.is_interrupted)(namespace))
+    }
+
     fn running<K: Object>(&self) -> Option<Arc<Running>> {
         self.chosen.lock().unwrap_or_else(PoisonError::into_inner).get(&TypeId::of::<K>()).cloned()
     }
@@ -108,8 +127,7 @@ impl Caches {
                 }
                 None => vec![cache(None)],
             };
-            let feeds = parts.iter().map(|it| tokio::spawn(feed(client.clone(), it.clone())).abort_handle()).collect();
-            let running = Arc::new(Running { parts: Arc::new(parts), feeds });
+            let running = Arc::new(Running::start(client, Arc::new(parts)));
             pool.push(running.clone());
             running
         });

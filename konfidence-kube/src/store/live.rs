@@ -23,6 +23,9 @@ pub(super) const PAGE: u32 = 500;
 /// Maximum number of restarts of a paged list whose version has expired.
 const RESTARTS: usize = 3;
 
+/// A request, or why it could not be built.
+pub(super) type Built = Result<http::Request<Vec<u8>>, RequestError>;
+
 /// Returns the path of the kind's objects; a cluster-scoped key has the empty namespace.
 pub(super) fn path<K: Object>(namespace: Option<&str>) -> Request {
     Request::new(K::url_path(&(), namespace.filter(|namespace| !namespace.is_empty())))
@@ -42,7 +45,7 @@ pub(super) async fn send<T>(
     client: &Client,
     object: impl Fn() -> ObjectRef,
     within: Duration,
-    request: Result<http::Request<Vec<u8>>, RequestError>,
+    request: Built,
     decode: fn(&str) -> serde_json::Result<T>,
 ) -> Result<T, StoreError> {
     let failed = |error| answer::error(object(), error);

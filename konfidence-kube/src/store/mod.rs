@@ -26,6 +26,7 @@ mod expectation;
 mod feed;
 mod live;
 mod objects;
+mod restart;
 mod state;
 mod watch;
 mod watch_request;
@@ -211,16 +212,26 @@ impl KubeStore {
         self.caches.as_ref()?.start(&self.client, &CacheScope::Everything, false, None)
     }
 
+    async fn send<K: Object, T>(
+        &self,
+        key: &Key<K>,
+        within: Duration,
+        request: live::Built,
+        decode: fn(&str) -> serde_json::Result<T>,
+    ) -> Result<T, StoreError> {
+        let answered = live::send(&self.client, || ObjectRef::named(key), within, request, decode).await;
+        answered.map_err(|error| self.allow_for_restart(error))
+    }
+
     async fn write<K: Object>(
         &self,
         key: &Key<K>,
         verb: &'static str,
-        request: Result<http::Request<Vec<u8>>, kube::core::request::Error>,
+        request: live::Built,
     ) -> Result<Entry<K>, StoreError> {
         self.check_scope(key)?;
         self.report_write::<K>(verb);
-        let entry =
-            live::send(&self.client, || ObjectRef::named(key), self.write_timeout, request, decode::object).await?;
+        let entry = self.send(key, self.write_timeout, request, decode::object).await?;
         if let Some(cache) = self.cache_in::<K>(Some(key.namespace())) {
             cache.expect_written(&entry);
         }
@@ -316,7 +327,7 @@ impl<K: Object> ObjectStore<K> for KubeStore {
         }
         let get = if K::metadata_api() { Request::get_metadata } else { Request::get };
         let request = get(&live::path::<K>(Some(key.namespace())), key.name(), &GetParams::default());
-        match live::send(&self.client, || ObjectRef::named(key), live::READ, request, decode::object).await {
+        match self.send(key, live::READ, request, decode::object).await {
             Ok(entry) => parsed(&entry).map(Some),
             Err(StoreError::NotFound { .. }) => Ok(None),
             Err(error) => Err(error),
@@ -328,7 +339,8 @@ impl<K: Object> ObjectStore<K> for KubeStore {
             return confinement::union(queries.iter().map(|query| self.list_live(query)).collect()).await;
         }
         self.check_scope(&Key::<K>::new(query.namespace.clone().unwrap_or_default(), ""))?;
-        let (received, version) = live::list(&self.client, query, None).await?;
+        let (received, version) =
+            live::list(&self.client, query, None).await.map_err(|error| self.allow_for_restart(error))?;
         Ok(live::select(received, version, query))
     }
 
@@ -374,14 +386,8 @@ impl<K: Object> ObjectStore<K> for KubeStore {
         self.report_write::<K>("delete");
         let request = live::path::<K>(Some(key.namespace())).delete(key.name(), &params);
         // Either the object, which stays while it has finalizers, or a Status that names its uid.
-        let answered: Result<Value, _> = live::send(
-            &self.client,
-            || ObjectRef::named(key),
-            self.write_timeout,
-            request,
-            |text| serde_json::from_str(text),
-        )
-        .await;
+        let answered: Result<Value, _> =
+            self.send(key, self.write_timeout, request, |text| serde_json::from_str(text)).await;
         let expected = precondition.uid.clone().unwrap_or_default();
         match answered {
             Ok(answer) => {

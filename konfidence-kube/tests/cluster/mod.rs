@@ -67,6 +67,8 @@ pub type Injector = dyn Fn(&Call) -> Option<Fault> + Send + Sync;
 pub enum Fault {
     /// Answered with this code and never seen by the server.
     Refused(StatusCode),
+    /// Answered as the authorizer does.
+    NoRole,
     /// Answered with 200 and no content.
     Empty,
     /// Done by the server, and the answer lost: 504.
@@ -252,11 +254,12 @@ async fn inject(
     calls.lock().unwrap().push(call);
     match injected {
         None => next.run(request).await,
-        Some(Fault::Refused(code)) => status(code),
+        Some(Fault::Refused(code)) => status(code, &format!("injected: {code}")),
+        Some(Fault::NoRole) => status(StatusCode::FORBIDDEN, r#"it is forbidden: User "baker" cannot do that"#),
         Some(Fault::Empty) => Response::default(),
         Some(Fault::AnswerLost) => {
             next.run(request).await;
-            status(StatusCode::GATEWAY_TIMEOUT)
+            status(StatusCode::GATEWAY_TIMEOUT, "injected: the answer is lost")
         }
         Some(Fault::Slow(by)) => {
             tokio::time::sleep(by).await;
@@ -282,10 +285,10 @@ async fn inject(
     }
 }
 
-fn status(code: StatusCode) -> Response {
+fn status(code: StatusCode, message: &str) -> Response {
     let status = json!({
         "kind": "Status", "apiVersion": "v1", "status": "Failure", "metadata": {},
-        "message": format!("injected: {code}"), "reason": "", "code": code.as_u16(),
+        "message": message, "reason": "", "code": code.as_u16(),
     });
     (code, [(http::header::CONTENT_TYPE, "application/json")], status.to_string()).into_response()
 }

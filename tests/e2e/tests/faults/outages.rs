@@ -7,11 +7,13 @@ use std::time::Duration;
 use e2e::{Call, Fault, until};
 use http::StatusCode;
 use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::Event;
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::promotion::Phase;
-use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk::store::{Key, ObjectStore, Query};
 use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
+use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
 use crate::world::{World, executes};
@@ -22,7 +24,7 @@ pub(crate) async fn pause(world: &World, minutes: i64) {
     let first = world.candidate(0).await;
     let second = world.candidate(minutes).await;
     let scenario = async {
-        world.interrupt(&first, Fault::Held).await;
+        world.interrupt(&first.proxy, Fault::Held).await;
         first.signal("-STOP").await;
         let (stopped, running) = (Instant::now(), world.promotions(Phase::InProgress));
         let answers = first.proxy.answers(executes);
@@ -61,7 +63,7 @@ pub(crate) async fn kills(world: &World, count: usize) {
         for kill in 0..count {
             let process = world.unelected().await;
             if kill == 0 {
-                world.interrupt(&process, Fault::Held).await;
+                world.interrupt(&process.proxy, Fault::Held).await;
             } else {
                 let writes = usize::try_from(random.hash_one(kill) % 24).unwrap();
                 until("it writes", async || process.proxy.writes() > writes).await;
@@ -89,16 +91,25 @@ async fn disturb(world: &World, name: &str, fault: impl AsyncFnOnce(&crate::prox
     world.settle(process, name, &evidence).await;
 }
 
+/// Delivers writes of a Stage and of a binding to a server that has not read its roles yet (P65).
 pub(crate) async fn restart(world: &World) {
     disturb(world, "API server killed and restarted", async |proxy| {
         let watches = || proxy.answers(|call| call.verb == "watch" && call.resource == "stages").len();
+        let address = world.server.lock().unwrap().url().replace("https://", "");
+        world.interrupt(proxy, Fault::Held).await;
         let (server, before, killed) = (world.server.clone(), watches(), Instant::now());
-        tokio::task::spawn_blocking(move || server.lock().unwrap().restart().unwrap()).await.unwrap();
-        let down = killed.elapsed();
+        let restarted = tokio::task::spawn_blocking(move || server.lock().unwrap().restart().unwrap());
         until("the watch is opened again", async || watches() > before).await;
-        format!("down for {down:.1?}")
+        until("the server listens", async || TcpStream::connect(&address).await.is_ok()).await;
+        proxy.wire.clear_faults();
+        restarted.await.unwrap();
+        let denied = proxy.answers(Call::writes).iter().filter(|status| **status == Some(403)).count();
+        format!("down for {:.1?}; {denied} writes denied while it started", killed.elapsed())
     })
     .await;
+    let events = world.admin.list(&Query::<Event>::all()).await.unwrap().items;
+    let refusals = ["PromotionFailed", "WriteRefused", "StartRefused"].map(Some);
+    assert_eq!(events.iter().find(|event| refusals.contains(&event.reason.as_deref())), None);
 }
 
 /// Compacts under open watches, and again while they are interrupted, so that they cannot be resumed.

@@ -26,7 +26,7 @@ async fn after_a_crash<T>(world: &World, edit: impl Future<Output = T>) -> T {
     let proxy = process.proxy.clone();
     let crash = async {
         world.progress().await;
-        world.interrupt(&process, Fault::Refused(StatusCode::SERVICE_UNAVAILABLE)).await;
+        world.interrupt(&process.proxy, Fault::Refused(StatusCode::SERVICE_UNAVAILABLE)).await;
         until("promotions queue up", async || world.promotions(Phase::Ready).len() >= 3).await;
         process.kill().await;
     };

@@ -28,6 +28,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::history::History;
 use crate::process::Process;
+use crate::proxy::Proxy;
 
 const PROJECT: &str = "bakery";
 pub(crate) const KRATIX: &str = "kratix-platform-system";
@@ -210,9 +211,9 @@ impl World {
     }
 
     /// Applies `fault` to the writes of Stages and bindings, and waits until it has met one of each.
-    pub(crate) async fn interrupt(&self, process: &Process, fault: Fault) {
-        process.proxy.wire.inject(move |call| executes(call).then_some(fault));
-        let sent = |resource| process.proxy.answers(|call| call.writes() && call.resource == resource);
+    pub(crate) async fn interrupt(&self, proxy: &Proxy, fault: Fault) {
+        proxy.wire.inject(move |call| executes(call).then_some(fault));
+        let sent = |resource| proxy.answers(|call| call.writes() && call.resource == resource);
         let before = ["stages", "resourcebindings"].map(|it| (it, sent(it).len()));
         until("both are interrupted", async || before.iter().all(|(it, count)| sent(it).len() > *count)).await;
         assert_eq!(self.half_done().await, [true; 2]);
