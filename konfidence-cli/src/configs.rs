@@ -41,7 +41,7 @@ impl ConfigArgs {
     pub(crate) async fn release(self) -> Result<(), Failure> {
         let (cluster, key) = self.connect().await?;
         let released = cluster.promotions().release(&key, &cluster.caller().await?).await?;
-        self.result.report(&*released, format!("config {key} follows its source again"))
+        self.result.report(&*released, format!("config {key} is no longer held"))
     }
 
     async fn connect(&self) -> Result<(Cluster, Key<VectorPromotionConfig>), Failure> {
