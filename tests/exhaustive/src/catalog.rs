@@ -22,6 +22,7 @@ pub fn scenarios() -> Vec<Scenario> {
         new("A", "automatic, 2 vectors, timeout, Stage edit").vectors(2).timeout().allow(1, StageEdits),
         new("B", "automatic, 2 timeouts, 2 takeovers").instants(&[0, 10, 300, 360, 660]).cut(),
         new("C", "automatic, Stage re-created, timeout").timeout().allow(1, StageDeletions).allow(3, Creations),
+        new("c", "automatic, 2 vectors, Stage re-created (R11)").vectors(2).allow(1, StageDeletions),
         gated("D", "approval, 2 vectors, timeout, Stage edit").vectors(2).timeout().allow(1, StageEdits),
         gated("N", "approval, 3 vectors, 1 approval, timeout").vectors(3).timeout(),
         gated("d", "approval, 3 vectors, 2 approvals, timeout").vectors(3).timeout().allow(2, Approvals),

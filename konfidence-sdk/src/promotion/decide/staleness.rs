@@ -15,7 +15,14 @@ impl Deciding<'_> {
     pub(super) fn views_are_stale(&self, config: &VectorPromotionConfig, target: &Stage) -> Result<bool, NeededChecks> {
         Ok((self.config_is_stale(config) && !self.settled(Check::Config)?)
             || (self.source_is_stale(config) && !self.settled(Check::Source)?)
-            || (!self.views_vouch_for_each_other(config, target) && !self.settled(Check::Creation)?))
+            || (!self.views_vouch_for_each_other(config, target) && !self.settled(self.creation_check(target))?))
+    }
+
+    /// Returns the check for views that do not vouch for each other. A re-created Stage needs no list (R11), which a
+    /// server delays by up to 100 ms and answers by scanning the namespace.
+    fn creation_check(&self, target: &Stage) -> Check {
+        let is_at_rest = self.numbers_agree() && self.newest().is_some_and(|newest| newest.viewed == Phase::Succeeded);
+        if is_at_rest && self.snapshot.record_on(target).is_none() { Check::Unrecorded } else { Check::Creation }
     }
 
     /// Returns whether the view of the config is older than the newest member's stamp (R13).

@@ -34,6 +34,7 @@ pub(super) fn check(check: &Check) -> String {
         Check::Config => "the config, whose view is older than the newest promotion".into(),
         Check::Source => "the source, whose view is older than the newest promotion".into(),
         Check::Creation => "config, source, target and promotions, whose views are not known to be consistent".into(),
+        Check::Unrecorded => "config, source and target, which has no record of the last promotion".into(),
         Check::Gone(stage) => format!("whether Stage {stage} is gone"),
     }
 }

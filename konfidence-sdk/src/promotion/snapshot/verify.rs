@@ -33,6 +33,8 @@ pub enum Check {
     /// Config, source, target, their Landscapes and the promotions, because their views are inconsistent and a creation
     /// is due (R11).
     Creation,
+    /// As [`Creation`](Self::Creation) without the promotions, because the target only lacks its record (R11).
+    Unrecorded,
     /// The absence of the Stage of a promotion that is past its deadline (R7).
     Gone(Key<Stage>),
 }
@@ -55,10 +57,10 @@ pub(crate) async fn verify(read: &Read<'_>, snapshot: &mut Snapshot, check: &Che
             snapshot.highest = held.chain(listed.unreadable.iter().filter_map(raw)).max().or(Some(0));
             Ok(true)
         }
-        Check::Creation => Ok(config_agrees(read, snapshot).await?
+        Check::Creation | Check::Unrecorded => Ok(config_agrees(read, snapshot).await?
             && source_agrees(read, snapshot, |view| (view.version.uid, view.vector)).await?
             && target_agrees(read, snapshot).await?
-            && promotions_agree(read, snapshot).await?),
+            && (*check == Check::Unrecorded || promotions_agree(read, snapshot).await?)),
         Check::Gone(stage) => Ok(read.get(stage).await?.is_absent()),
     }
 }

@@ -1,8 +1,8 @@
 //! Cost in requests to the store (section 12).
 
-use konfidence_types::{SourceRef, TargetRef};
+use konfidence_types::{SourceRef, Stage, TargetRef};
 
-use super::fixture::{AUTO, Fixture, GATED, promotion};
+use super::fixture::{AUTO, Fixture, GATED, MANAGED, promotion};
 use crate::store::Verb;
 
 #[test]
@@ -26,6 +26,18 @@ fn c1_an_automatic_promotion_costs_five_writes_and_no_live_read() {
     let live =
         requests.iter().filter(|request| request.verb == Verb::GetLive || request.verb == Verb::ListLive).count();
     assert_eq!(live, 0);
+}
+
+#[test]
+fn r11_a_recreated_stage_costs_no_live_list() {
+    let fixture = Fixture::promoted("menu:1");
+    fixture.delete::<Stage>(MANAGED, "dev");
+    fixture.publish("menu:2");
+    fixture.create_stage("dev");
+    fixture.store.inner().take();
+    fixture.settle(AUTO);
+    assert!(fixture.store.inner().take().iter().all(|request| request.verb != Verb::ListLive));
+    assert_eq!(fixture.vector("dev"), "menu:2");
 }
 
 #[test]

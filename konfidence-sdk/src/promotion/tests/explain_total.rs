@@ -152,7 +152,7 @@ proptest! {
     ) {
         let now: Timestamp = now.parse().unwrap();
         let gone = |stage| Check::Gone(Key::new("bakery-eu", stage));
-        let checks = [Check::Owner, Check::Initialise, Check::Creation, gone("gone"), gone("dev")];
+        let checks = [Check::Owner, Check::Initialise, Check::Creation, Check::Unrecorded, gone("gone"), gone("dev")];
         let checks = checks.map(|check| (check, CheckResult::from(!differs))).into();
         let facts = Facts { checks: &checks, ..snapshot.facts(now) };
         let plan = Promotions::decide(&facts).unwrap();

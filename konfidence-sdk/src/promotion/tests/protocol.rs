@@ -4,7 +4,7 @@ use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig, VectorTemp
 use kube::core::ResourceExt;
 use serde_json::json;
 
-use super::fixture::{AUTO, Fixture, MANAGED, PROJECT, decide, known, named, plan_of, promotion};
+use super::fixture::{AUTO, Fixture, MANAGED, PROJECT, decide, known, named, plan_of, promotion, verify};
 use crate::kernel::{CheckResult, End, LiveChecks, Plan, Seen};
 use crate::promotion::steps::Step;
 use crate::promotion::{Action, Check, Phase, Promotions, WritePhase};
@@ -181,6 +181,23 @@ fn r11_a_sequence_gap_or_superseded_newest_needs_a_live_check() {
     fixture.settle(AUTO);
     fixture.publish("menu:2");
     assert_eq!(decide(&fixture.snapshot(AUTO), fixture.now()), asks(Check::Creation), "c");
+}
+
+#[test]
+fn r11_without_a_record_the_live_config_shows_a_freed_name() {
+    let fixture = Fixture::automatic_with(|spec| spec.keep_last_promotions = 1);
+    let [first, ..] = ["menu:1", "menu:2", "menu:3"].map(|vector| {
+        fixture.publish(vector);
+        fixture.settle(AUTO);
+        fixture.snapshot(AUTO)
+    });
+    fixture.delete::<Stage>(MANAGED, "dev");
+    fixture.create_stage("dev");
+    let mut mixed = fixture.snapshot(AUTO);
+    assert_eq!(verify(&fixture, &mut mixed, &Check::Unrecorded), CheckResult::Agrees);
+    (mixed.config, mixed.promotions) = (first.config, first.promotions);
+    assert_eq!(decide(&mixed, fixture.now()), asks(Check::Unrecorded));
+    assert_eq!(verify(&fixture, &mut mixed, &Check::Unrecorded), CheckResult::Differs);
 }
 
 #[test]

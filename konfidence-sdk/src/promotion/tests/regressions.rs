@@ -93,7 +93,7 @@ fn p13_a_stale_view_of_a_moved_landscape_is_not_trusted() {
     snapshot.landscapes.insert("eu".to_owned(), Seen::Found(before));
     snapshot.namespaces.insert(MANAGED.to_owned(), Seen::Found(fixture.get("", MANAGED).unwrap()));
     snapshot.stages.insert(Key::new(MANAGED, "dev"), Seen::Found(fixture.stage("dev")));
-    assert_eq!(decide(&snapshot, fixture.now()), Err(LiveChecks(vec![Check::Creation])));
-    let found = verify(&fixture, &mut snapshot, &Check::Creation);
+    assert_eq!(decide(&snapshot, fixture.now()), Err(LiveChecks(vec![Check::Unrecorded])));
+    let found = verify(&fixture, &mut snapshot, &Check::Unrecorded);
     assert_eq!(found, CheckResult::Differs, "a second promotion for one drift would be created");
 }
