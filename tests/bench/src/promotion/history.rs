@@ -23,19 +23,23 @@ pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchRe
         cluster.store_flows(added.clone()).await?;
         cluster.store_history(added).await?;
         let controllers = Controllers::start(&cluster, &[]).await?;
-        if is_small {
-            for (name, blocked, first) in [("Blocked healed", true, count), ("drift promoted", false, 2 * count)] {
-                let times = targets_appear(&cluster, &cluster.flows(first..first + count), blocked).await?;
-                let name = format!("target appears beside {promotions} promotions: {name}, p99, ms");
-                figures.add(name, percentile(&times, 99)).must(AtMost(100.0)).aim(AtMost(30.0));
-            }
-        }
         for round in 0..options.rounds.get() {
             let used = declare(&cluster, &controllers, count, &format!("{promotions}-{round}")).await?;
             let limits = [("CPU, s", 0.3), ("CPU of kube-apiserver, s", 1.5), ("added peak RSS, MB", 5.0)];
             for ((name, limit), used) in limits.into_iter().zip(used) {
                 let name = format!("{count} new configs beside {promotions} promotions: {name}");
                 figures.add(name, used).must(is_small.then_some(AtMost(limit))).aim(AtMost(limit));
+            }
+        }
+        if is_small {
+            for (name, blocked, first) in [("Blocked healed", true, count), ("drift promoted", false, 2 * count)] {
+                let (flows, mut times) = (cluster.flows(first..first + count), Vec::new());
+                for sequence in (SEQUENCE + 1..).take(options.rounds.get()) {
+                    times.extend(targets_appear(&cluster, &flows, blocked.then_some(sequence)).await?);
+                }
+                let name = format!("target appears beside {promotions} promotions: {name}");
+                figures.add(format!("{name}, p50, ms"), percentile(&times, 50));
+                figures.add(format!("{name}, p99, ms"), percentile(&times, 99)).must(AtMost(100.0)).aim(AtMost(30.0));
             }
         }
         controllers.stop().await?;
@@ -67,8 +71,8 @@ async fn declare(cluster: &Cluster, controllers: &Controllers, count: usize, suf
 }
 
 /// Changes each source while its Stage is missing. Returns the milliseconds from the Stage's creation until it has the
-/// vector. With `blocked`, a promotion is waiting for it.
-async fn targets_appear(cluster: &Cluster, flows: &[Flow], blocked: bool) -> BenchResult<Vec<f64>> {
+/// vector. With `blocked`, a promotion of that sequence is waiting for it.
+async fn targets_appear(cluster: &Cluster, flows: &[Flow], blocked: Option<u64>) -> BenchResult<Vec<f64>> {
     let watch = |kind| Watch::open(cluster.address(), kind);
     let (mut stages, mut configs) = try_join!(watch(STAGES), watch(CONFIGS))?;
     let (mut api, mut times) = (Connection::open(cluster.address()).await?, Vec::new());
@@ -77,8 +81,8 @@ async fn targets_appear(cluster: &Cluster, flows: &[Flow], blocked: bool) -> Ben
         api.send("DELETE", &flow.path(STAGES), "", String::new()).await?;
         configs.expect(1, "StageNotFound").await?;
         api.publish(flow, &vector).await?;
-        if blocked {
-            api.post(&flow.collection(PROMOTIONS), &flow.promotion(SEQUENCE + 1, &vector)).await?;
+        if let Some(sequence) = blocked {
+            api.post(&flow.collection(PROMOTIONS), &flow.promotion(sequence, &vector)).await?;
             configs.expect(1, SucceededReason::PromotionTargetUnresolved.as_str()).await?;
         }
         sleep(PAUSE).await;

@@ -15,9 +15,11 @@ mod cluster;
 mod decide;
 mod driver;
 mod history;
+mod latency;
 mod process;
 mod proxy;
 mod scale;
+mod sides;
 mod speed;
 mod table;
 mod traffic;
@@ -38,7 +40,9 @@ const WORKERS: usize = 16;
 /// Rows that are measured together.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Rows {
-    /// Latency, rate and processor time beside the bare client; a noisy namespace
+    /// Time from a change of the source to the Stage, beside the bare client
+    Latency,
+    /// Rate and processor time beside the bare client; a noisy namespace
     Speed,
     /// Requests and bytes of a promotion; rest, leases, User-Agent
     Traffic,
@@ -91,6 +95,7 @@ pub(crate) async fn run(options: &Options) -> BenchResult {
     for rows in &options.rows {
         eprintln!("{:.0?}: {rows:?}", begin.elapsed());
         let measured = match rows {
+            Rows::Latency => latency::measure(options, &mut figures).await,
             Rows::Speed => speed::measure(options, &mut figures).await,
             Rows::Traffic => traffic::measure(options, &mut figures).await,
             Rows::Scale => scale::measure(options, &mut figures).await,

@@ -1,4 +1,4 @@
-//! Latency and rate beside the bare client, and latency beside a noisy namespace.
+//! Rate and processor time beside the bare client, and latency beside a noisy namespace.
 
 use std::time::Duration;
 
@@ -7,7 +7,8 @@ use tokio::time::interval;
 use super::api::Flow;
 use super::cluster::Cluster;
 use super::driver::{Driver, new_vector};
-use super::process::{Controllers, start_bare, until_idle};
+use super::process::{Controllers, until_idle};
+use super::sides::{Side, start_cluster};
 use super::table::Limit::{AtLeast, AtMost};
 use super::table::{Figures, percentile};
 use super::{Options, WORKERS};
@@ -15,14 +16,8 @@ use crate::BenchResult;
 use crate::client::Connection;
 use crate::target::cpu_seconds;
 
-/// Number of projects.
-const SHOPS: usize = 10;
-
 /// Numbers of flows that change at once.
 const BURSTS: [usize; 2] = [200, 1000];
-
-/// The order of the sides in a round of latencies. The server's speed drifts within seconds, so turns are short.
-const TURNS: [usize; 10] = [0, 1, 1, 0, 0, 1, 1, 0, 0, 1];
 
 /// What one side achieved in a round.
 #[derive(Default)]
@@ -33,25 +28,14 @@ struct Turn {
 }
 
 pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchResult {
-    let per_shop = options.size(100);
-    let cluster = Cluster::start(options, SHOPS, per_shop).await?;
-    cluster.store_flows(0..SHOPS * per_shop).await?;
-    // Neighbours are in different projects.
-    let mut flows = cluster.flows((0..SHOPS * per_shop).map(|index| index % SHOPS * per_shop + index / SHOPS));
-    let mut latencies = [Vec::new(), Vec::new()];
+    let (cluster, mut flows) = start_cluster(options).await?;
     for round in 0..options.rounds.get() {
         let mut turns = [Turn::default(), Turn::default()];
         for side in [round % 2, 1 - round % 2] {
-            turns[side] =
-                with_side(&cluster, side, async |process| turn(options, &cluster, &flows, process).await).await?;
+            let process = [Side::Ours, Side::Bare][side].start(&cluster).await?;
+            turns[side] = turn(options, &cluster, &flows, process.id()?).await?;
+            process.stop().await?;
         }
-        let mut times = [Vec::new(), Vec::new()];
-        for (side, flows) in TURNS.into_iter().zip(flows.chunks(options.size(30) + 1)) {
-            let promote = async |_| Driver::open(cluster.address()).await?.in_turn(flows).await;
-            // The first promotion opens connections.
-            times[side].extend(with_side(&cluster, side, promote).await?.into_iter().skip(1));
-        }
-        latencies.iter_mut().zip(&times).for_each(|(all, times)| all.extend(times));
         flows.rotate_left(options.size(BURSTS[0]));
         let turns = turns.each_ref();
         for (index, count) in BURSTS.into_iter().enumerate() {
@@ -63,34 +47,8 @@ pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchRe
         for (name, seconds) in [("bare", bare), ("kube-apiserver", server), ("etcd", etcd)] {
             figures.add(format!("CPU per 1000 promotions, {name}, s"), seconds);
         }
-        let medians = times.map(|times| percentile(&times, 50));
-        figures.compare("source to Stage, p50", "ms", medians).must(AtMost(1.15)).aim(AtMost(1.05));
     }
-    figures.compare("source to Stage, p99", "ms", latencies.map(|all| percentile(&all, 99)));
     beside_noise(options, &cluster, figures).await
-}
-
-/// Calls `measure` with the process of the controllers (side 0) or of the bare client, once the server is idle.
-async fn with_side<T>(
-    cluster: &Cluster,
-    side: usize,
-    measure: impl AsyncFnOnce(u32) -> BenchResult<T>,
-) -> BenchResult<T> {
-    let [_, server] = cluster.target.real()?.process_ids()?;
-    let measure = async |process| {
-        until_idle(server).await?;
-        measure(process).await
-    };
-    if side == 0 {
-        let ours = Controllers::start(cluster, &[("KONFIDENCE_CONCURRENCY", &WORKERS.to_string())]).await?;
-        let result = measure(ours.id).await;
-        ours.stop().await.and(result)
-    } else {
-        let mut bare = start_bare(&[&cluster.target.location()]).await?;
-        let result = measure(bare.id().ok_or("the bare client has ended")?).await;
-        bare.kill().await?;
-        result
-    }
 }
 
 async fn turn(options: &Options, cluster: &Cluster, flows: &[Flow], process: u32) -> BenchResult<Turn> {
