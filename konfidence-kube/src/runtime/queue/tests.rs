@@ -249,6 +249,18 @@ async fn p61_a_requeued_key_goes_behind_all_due_keys() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn p64_a_key_waits_until_its_namespace_is_listed() {
+    let queue = names();
+    for key in ["b/1", "a/1"] {
+        queue.add(&key);
+    }
+    for (coverage, expected) in [(Coverage::Nothing, ""), (Coverage::Before("b".into()), "a"), (Coverage::All, "b")] {
+        queue.admit(coverage);
+        assert_eq!(begun(&queue).await, expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn idle_namespaces_are_pruned() {
     let queue = Queue::<String>::new(Tuning { concurrency: 16, ..Tuning::DEFAULT });
     for n in 0..1_000 {
