@@ -74,21 +74,17 @@ async fn r1_reads_of_other_objects_do_not_wait() {
 
 #[tokio::test(start_paused = true)]
 async fn r1_a_dead_watch_fails_reads_and_is_replaced() {
-    for fault in [Fault::Late(Duration::from_hours(9)), Fault::Refused(StatusCode::BAD_GATEWAY)] {
-        let cluster = Cluster::new().await;
-        cluster.stage("dev").await;
-        cluster.inject(move |call| (call.verb == "watch").then_some(fault));
-        let store = KubeStore::cached(cluster.client());
-        store.filled::<Stage>().await;
-        let stage = store.get(&dev()).await.unwrap().unwrap();
-        let written = store.patch(&dev(), &wants(&stage, "v1")).await.unwrap();
-        let error = store.get(&dev()).await.unwrap_err();
-        assert!(matches!(error, StoreError::Unavailable { .. }), "{error}");
-        // A live read does not wait.
-        assert_eq!(store.get_live(&dev()).await.unwrap().unwrap(), written);
-        // The relist delivers the write.
-        assert_eq!(store.get(&dev()).await.unwrap().unwrap(), written);
-    }
+    let cluster = Cluster::new().await;
+    cluster.stage("dev").await;
+    let store = late(&cluster, Duration::from_hours(9)).await;
+    let stage = store.get(&dev()).await.unwrap().unwrap();
+    let written = store.patch(&dev(), &wants(&stage, "v1")).await.unwrap();
+    let error = store.get(&dev()).await.unwrap_err();
+    assert!(matches!(error, StoreError::Unavailable { .. }), "{error}");
+    // A live read does not wait.
+    assert_eq!(store.get_live(&dev()).await.unwrap().unwrap(), written);
+    // The relist delivers the write.
+    assert_eq!(store.get(&dev()).await.unwrap().unwrap(), written);
 }
 
 #[tokio::test(start_paused = true)]
@@ -219,7 +215,7 @@ async fn an_unreadable_object_does_not_end_the_watch() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_broken_watch_resumes_without_losing_a_change() {
+async fn p66_a_cache_is_not_read_until_its_watch_has_resumed() {
     let cluster = Cluster::new().await;
     cluster.stage("dev").await;
     let store = KubeStore::cached(cluster.client());
@@ -229,9 +225,25 @@ async fn a_broken_watch_resumes_without_losing_a_change() {
     tokio::time::sleep(Duration::from_mins(5)).await;
     assert!(store.watch_error::<Stage>().is_some());
     cluster.change::<Stage>(MANAGED, "dev", json!({"spec": {"vector": "v1"}})).await;
+    assert!(store.get(&dev()).await.unwrap_err().to_string().contains("the watch is failing"));
+    assert!(store.without_write_barrier().get(&dev()).await.is_ok());
     cluster.clear_faults();
-    until("the change arrives", async || store.get(&dev()).await.unwrap().unwrap().spec.vector == "v1").await;
+    until("it is read again", async || store.get(&dev()).await.is_ok()).await;
+    assert_eq!(store.get(&dev()).await.unwrap().unwrap().spec.vector, "v1");
     assert!(store.watch_error::<Stage>().is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_answers_of_a_starting_server_cost_one_long_back_off() {
+    let cluster = Cluster::new().await;
+    let store = KubeStore::cached(cluster.client());
+    store.filled::<Stage>().await;
+    cluster.inject(|_| Some(Fault::Refused(StatusCode::BAD_GATEWAY)));
+    tokio::time::sleep(Duration::from_mins(10)).await;
+    let codes = Mutex::new([StatusCode::FORBIDDEN, StatusCode::TOO_MANY_REQUESTS, StatusCode::GONE].into_iter());
+    cluster.inject(move |_| codes.lock().unwrap().next().map(Fault::Refused));
+    tokio::time::sleep(Duration::from_secs(36)).await;
+    assert_eq!(store.watch_error::<Stage>(), None);
 }
 
 #[tokio::test(start_paused = true)]

@@ -25,7 +25,7 @@ alerts:
     query: max by (check) (avg_over_time(konfidence_check_failing{$scope,check=~".*/watch/.*"}[5m])) > 0.5
     for: 5m
     severity: warning
-    summary: The watch {{ $labels.check }} fails, so changes are noticed late or never.
+    summary: The watch {{ $labels.check }} fails, so nothing that depends on it is decided.
     remedy: /readyz has the message of the API server. Check the roles and the definitions.
   KonfidenceNotReady:
     query: max by (check) (konfidence_check_failing{$scope,probe="readyz",check!~".*/watch/.*"}) == 1

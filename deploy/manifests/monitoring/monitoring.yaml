@@ -108,7 +108,7 @@ spec:
       for: 5m
       labels: {severity: warning, namespace: "konfidence-system"}
       annotations:
-        summary: "The watch {{ $labels.check }} fails, so changes are noticed late or never."
+        summary: "The watch {{ $labels.check }} fails, so nothing that depends on it is decided."
         description: "/readyz has the message of the API server. Check the roles and the definitions."
   - name: konfidence-promotion
     rules:

@@ -218,6 +218,10 @@ impl<K: Object> Cache<K> {
                 if !waits && state.coverage != Coverage::Nothing {
                     return Ok(read(&state));
                 }
+                if let Some(error) = state.watch_error.as_ref().filter(|_| state.coverage == Coverage::All) {
+                    // Not waited for: what the decision has read of other kinds would grow old meanwhile (P66).
+                    return Err(unavailable(selection, format!("the watch is failing: {error}")));
+                }
                 let undelivered = "the watch has not delivered a write of our own yet";
                 let (until, why) = match state.obstacle(selection, now) {
                     _ if !state.coverage.includes(selection.namespace()) => {
@@ -235,12 +239,8 @@ impl<K: Object> Cache<K> {
             now = Instant::now();
             if now >= deadline {
                 self.stalled.send_replace(true);
-                return Err(StoreError::Unavailable {
-                    object: selection.object(),
-                    message: self.watch_error().map_or_else(|| why.to_owned(), |error| format!("{why}: {error}")),
-                    outage: true,
-                    source: None,
-                });
+                let message = self.watch_error().map_or_else(|| why.to_owned(), |error| format!("{why}: {error}"));
+                return Err(unavailable(selection, message));
             }
         }
     }
@@ -260,6 +260,10 @@ impl<K: Object> Cache<K> {
             }
         }
     }
+}
+
+fn unavailable<K: Object>(selection: &Selection<'_, K>, message: String) -> StoreError {
+    StoreError::Unavailable { object: selection.object(), message, outage: true, source: None }
 }
 
 #[cfg(test)]

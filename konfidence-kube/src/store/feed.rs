@@ -5,7 +5,7 @@
 //! | a list is complete | a watch from its version; beside the first list it starts after one page (P64) |
 //! | the server ends the watch, or it is silent for too long | a watch from the last version |
 //! | a watch fails | a back-off, then a watch from the last version |
-//! | a list fails, the version has expired, an event does not decode | a back-off, then a list |
+//! | a list fails, the version has expired, the server cannot watch from it (500, 504), an event does not decode | a back-off, then a list |
 //! | an own write is not delivered | a list |
 //! | one of several namespaces is forbidden from the start | the others work without it (P62); a list after a back-off |
 //! | an optional kind is not served | an empty cache; a list when its definition changes, or after a back-off |
@@ -13,6 +13,7 @@
 //! This is not kube's `watcher`, which cannot watch while it lists, has no timeout for a list, and does not hand out the
 //! text of a response.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
@@ -37,9 +38,11 @@ use super::watch_request::{self, Events, WATCH_SECONDS};
 use super::{decode, live};
 use crate::client::within;
 
-/// Maximum delay between attempts. The back-off alone reaches twice that, and after a long outage the kinds of one
-/// decision would recover up to a minute apart.
+/// Maximum delay between attempts. The back-off alone reaches twice that.
 const LONGEST: Duration = Duration::from_secs(30);
+
+/// Maximum delay between attempts that do not reach the server, and so cost it nothing.
+const LONGEST_UNREACHABLE: Duration = Duration::from_secs(5);
 
 /// Delay between a change of a definition and the next list: servers announce a kind before they serve it.
 const REGISTRATION: Duration = Duration::from_millis(5);
@@ -55,12 +58,14 @@ const SLICE: usize = 64 * 1024;
 
 /// Feeds `cache` until the task is aborted.
 ///
-/// Each feed has its own back-off: with a shared one, a missing CRD would starve the other kinds. Only data from the
-/// server resets it.
+/// Each feed has its own back-off: with a shared one, a missing CRD would starve the other kinds. Data from the server
+/// resets it, and so does each new status code: a server that starts answers 403, 429 and 410 before it delivers.
 pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
     let kind = K::kind(&());
     let source = Source { client: &client, cache: &cache, delivered: AtomicBool::new(false) };
     let mut backoff = DefaultBackoff::default();
+    // The codes since the last delivery.
+    let mut codes = BTreeSet::new();
     // Watched only while the kind is not served.
     let mut definition = None;
     // A role cannot exist before its namespace, which the optional product creates.
@@ -86,9 +91,13 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
         let code = if let kube::Error::Api(status) = &error { Some(status.code) } else { None };
         // A role may allow the list and not the watch.
         if source.delivered.swap(false, Ordering::Relaxed) && code != Some(403) {
+            codes.clear();
+        }
+        if codes.insert(code) {
             backoff.reset();
         }
-        let delay = backoff.next().unwrap_or_default().min(LONGEST);
+        let longest = if matches!(error, kube::Error::Service(_)) { LONGEST_UNREACHABLE } else { LONGEST };
+        let delay = backoff.next().unwrap_or_default().min(longest);
         if cache.optional && code == Some(404) {
             cache.mark_unserved(None);
             let changed = definition.get_or_insert_with(|| definition_changes::<K>(&client)).next();
@@ -111,7 +120,7 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
             }
             sleep(delay).await;
         }
-        if cache.is_unserved() || code == Some(410) || matches!(error, kube::Error::SerdeError(_)) {
+        if cache.is_unserved() || matches!(code, Some(410 | 500 | 504)) || matches!(error, kube::Error::SerdeError(_)) {
             version = None;
         }
     }

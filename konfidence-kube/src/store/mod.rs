@@ -9,7 +9,8 @@
 //! **A cached read is a prefix of its kind's history.** A cache changes by what its watch delivers and by nothing else;
 //! a full list replaces it in one step. After a write of ours, reads that the write concerns wait until the watch has
 //! delivered it (`expectation.rs`); they do not see it earlier, and not without what happened before it. During the
-//! first list this holds for the namespaces that it has passed, and reads of the others wait (`coverage.rs`).
+//! first list this holds for the namespaces that it has passed, and reads of the others wait (`coverage.rs`). While
+//! its watch is failing, reads of a cache fail (P66).
 //!
 //! **A write is sent once.** The client must not repeat a write whose response is missing (see
 //! [`client`](crate::client)): the repetition would conflict with the first, as if another writer had come between.
