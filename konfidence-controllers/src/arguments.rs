@@ -176,6 +176,9 @@ impl Arguments {
 /// Installs the logger: text on a terminal, JSON otherwise.
 fn log() {
     let filter = EnvFilter::builder().with_default_directive(tracing::Level::INFO.into()).from_env_lossy();
+    // kube logs every failed connection as an error; the watches report an outage once.
+    let quiet = "kube_client::client::builder=off".parse().ok().filter(|_| !filter.to_string().contains("kube_client"));
+    let filter = quiet.into_iter().fold(filter, EnvFilter::add_directive);
     let subscriber = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
     if std::io::stderr().is_terminal() {
         subscriber.fmt_fields(OneLineFields).init();
