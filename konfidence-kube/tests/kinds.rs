@@ -302,8 +302,12 @@ async fn p57_a_foreign_definition_gates_its_domains() {
     until("the field is missed", async || running.health.is_ready().1.matches("lacks spec.locked").count() == 2).await;
     cluster.change::<ConfigMap>(PROJECT, "menu", team("kitchen")).await;
     assert_eq!(passes().await, (0, 0));
+    cluster.calls();
     cluster.change::<CustomResourceDefinition>("", Oven::crd_name(), complete).await;
     assert_eq!(passes().await, (1, 1));
+    let listed: Vec<_> =
+        cluster.calls().into_iter().filter(|call| call.verb == "list").map(|call| call.resource).collect();
+    assert_eq!(listed, ["ovens"; 2]);
 }
 
 #[tokio::test(start_paused = true)]

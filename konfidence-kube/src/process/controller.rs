@@ -140,7 +140,8 @@ impl<D: Domain> Controller<D> {
         }
 
         let (leadership, leads) = watch::channel(election.is_none());
-        let definitions = Definitions::new(wanted);
+        let caches = store.clone();
+        let definitions = Definitions::new(wanted, move |name| caches.require_list(name));
         let mut tasks = definitions.follow(client, report, &events, &leads);
         tasks.spawn(report_leadership(D::NAME, leads.clone(), telemetry.clone()));
         for follower in watches.followers {

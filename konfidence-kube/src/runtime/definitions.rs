@@ -41,14 +41,16 @@ pub(crate) struct Definitions {
     wanted: Vec<Wanted>,
     known: Mutex<Vec<Known>>,
     complete: watch::Sender<bool>,
+    restored: Box<dyn Fn(&str) + Send + Sync>,
 }
 
 impl Definitions {
-    /// Starts as incomplete, unless `wanted` is empty.
-    pub(crate) fn new(wanted: Vec<Wanted>) -> Arc<Self> {
+    /// Starts as incomplete, unless `wanted` is empty. Calls `restored` with the name of a definition that has its
+    /// fields back, before work resumes: what was cached meanwhile lacks them.
+    pub(crate) fn new(wanted: Vec<Wanted>, restored: impl Fn(&str) + Send + Sync + 'static) -> Arc<Self> {
         let known = Mutex::new(vec![Known::Nothing(None); wanted.len()]);
         let complete = watch::Sender::new(wanted.is_empty());
-        Arc::new(Self { wanted, known, complete })
+        Arc::new(Self { wanted, known, complete, restored: Box::new(restored) })
     }
 
     /// Returns a signal of whether every definition has every required field.
@@ -106,6 +108,9 @@ impl Definitions {
         };
         if *known == now {
             return None;
+        }
+        if matches!((&known, &now), (Known::Lacks(_), Known::Complete)) {
+            (self.restored)(&wanted.crd.name_any());
         }
         known.clone_from(&now);
         let problems: Vec<_> = all
@@ -199,7 +204,7 @@ mod tests {
     /// Otherwise a stale result could be published last and stop the domain permanently.
     #[test]
     fn p57_results_are_published_under_the_lock() {
-        let definitions = Definitions::new(vec![required(Landscape::crd())]);
+        let definitions = Definitions::new(vec![required(Landscape::crd())], |_| ());
         let reported = std::sync::atomic::AtomicBool::new(false);
         definitions.note(0, Ok(Some(established(Landscape::crd()))), &|_| {
             assert!(definitions.known.try_lock().is_err());
@@ -211,7 +216,7 @@ mod tests {
     #[test]
     fn p57_a_missing_field_stops_work_and_is_reported_once() {
         let (config, landscape) = (VectorPromotionConfig::crd(), Landscape::crd());
-        let definitions = Definitions::new(vec![required(config.clone()), required(landscape.clone())]);
+        let definitions = Definitions::new(vec![required(config.clone()), required(landscape.clone())], |_| ());
         let complete = definitions.complete();
         let reported = Mutex::new(Vec::new());
         let report = |problem| reported.lock().unwrap().push(problem);

@@ -37,8 +37,8 @@ pub(super) struct Cache<K> {
     moved: watch::Sender<()>,
     /// Fires when the watch recovers from an error.
     pub(super) recovered: watch::Sender<()>,
-    /// Whether a read has timed out since the last list.
-    stalled: watch::Sender<bool>,
+    /// Whether a new list is wanted: a read has timed out, or the definition has changed.
+    wants_list: watch::Sender<bool>,
 }
 
 impl<K: Object> Cache<K> {
@@ -51,7 +51,7 @@ impl<K: Object> Cache<K> {
             state: Mutex::default(),
             moved: watch::Sender::new(()),
             recovered: watch::Sender::new(()),
-            stalled: watch::Sender::new(false),
+            wants_list: watch::Sender::new(false),
         }
     }
 
@@ -97,15 +97,16 @@ impl<K: Object> Cache<K> {
             let compact = object.clone();
             *object = compact;
         }
-        if matches!(event, Event::InitDone) {
-            self.stalled.send_replace(false);
-        }
         let mut state = self.state();
         // A part of a list does not show that it will succeed.
         let is_visible = !matches!(event, Event::Init | Event::InitApply(_));
         let recovered = is_visible && state.watch_error.take().is_some();
-        let appeared = matches!(event, Event::InitDone) && std::mem::take(&mut state.unserved);
+        let is_listed = matches!(event, Event::InitDone);
+        let appeared = is_listed && (std::mem::take(&mut state.unserved) || state.may_be_pruned());
         state.apply(event);
+        if is_listed {
+            self.wants_list.send_replace(state.may_be_pruned());
+        }
         drop(state);
         if is_visible {
             self.moved.send_replace(());
@@ -116,6 +117,16 @@ impl<K: Object> Cache<K> {
         if recovered || appeared {
             self.recovered.send_replace(());
         }
+    }
+
+    /// Makes reads fail until a new list is complete, because the objects may lack fields (P57).
+    pub(super) fn require_list(&self) {
+        self.state().require_list();
+        self.wants_list.send_replace(true);
+    }
+
+    pub(super) fn may_be_pruned(&self) -> bool {
+        self.state().may_be_pruned()
     }
 
     /// Records the end of a page that is not the last.
@@ -222,6 +233,9 @@ impl<K: Object> Cache<K> {
                     // Not waited for: what the decision has read of other kinds would grow old meanwhile (P66).
                     return Err(unavailable(selection, format!("the watch is failing: {error}")));
                 }
+                if state.may_be_pruned() {
+                    return Err(unavailable(selection, "it is being listed again after a change of its CRD".into()));
+                }
                 let undelivered = "the watch has not delivered a write of our own yet";
                 let (until, why) = match state.obstacle(selection, now) {
                     _ if !state.coverage.includes(selection.namespace()) => {
@@ -238,16 +252,16 @@ impl<K: Object> Cache<K> {
             let _ = tokio::time::timeout_at(until, moved.changed()).await;
             now = Instant::now();
             if now >= deadline {
-                self.stalled.send_replace(true);
+                self.wants_list.send_replace(true);
                 let message = self.watch_error().map_or_else(|| why.to_owned(), |error| format!("{why}: {error}"));
                 return Err(unavailable(selection, message));
             }
         }
     }
 
-    /// Waits until a read has timed out since the last list, which suggests a dead watch.
-    pub(super) async fn stalled(&self) {
-        _ = self.stalled.subscribe().wait_for(|stalled| *stalled).await;
+    /// Waits until the watch has to be replaced by a new list.
+    pub(super) async fn list_wanted(&self) {
+        _ = self.wants_list.subscribe().wait_for(|wanted| *wanted).await;
     }
 
     /// Waits until the coverage differs from `known`, and returns it.

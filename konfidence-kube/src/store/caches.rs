@@ -22,28 +22,36 @@ use super::feed::feed;
 /// The caches of one kind and scope: one, or one per namespace.
 pub(super) type Parts<K> = Arc<Vec<Arc<Cache<K>>>>;
 
-/// The [`Parts`] of any kind, and the tasks that feed them.
+/// The [`Parts`] of any kind.
+trait AnyParts: Any + Send + Sync {
+    fn are_interrupted(&self, namespace: &str) -> bool;
+    fn require_list(&self, definition: &str);
+}
+
+impl<K: Object> AnyParts for Vec<Arc<Cache<K>>> {
+    fn are_interrupted(&self, namespace: &str) -> bool {
+        let mut watching = self.iter().filter(|it| it.namespace().is_none_or(|own| own == namespace));
+        watching.any(|it| it.watch_error().is_some() && !it.is_unserved())
+    }
+
+    fn require_list(&self, definition: &str) {
+        if definition.split_once('.') == Some((&K::plural(&()), &K::group(&()))) {
+            for cache in self {
+                cache.require_list();
+            }
+        }
+    }
+}
+
+/// The caches of a kind, and the tasks that feed them.
 struct Running {
-    parts: Arc<dyn Any + Send + Sync>,
+    parts: Arc<dyn AnyParts>,
     feeds: Vec<AbortHandle>,
-    /// Returns whether the watch of a namespace is failing.
-    is_interrupted: Box<dyn Fn(&str) -> bool + Send + Sync>,
 }
 
 impl Running {
-    fn start<K: Object>(client: &Client, parts: Parts<K>) -> Self {
-        Self {
-            parts: parts.clone(),
-            feeds: parts.iter().map(|it| tokio::spawn(feed(client.clone(), it.clone())).abort_handle()).collect(),
-            is_interrupted: Box::new(move |namespace| {
-                let mut watching = parts.iter().filter(|it| it.namespace().is_none_or(|own| own == namespace));
-                watching.any(|it| it.watch_error().is_some() && !it.is_unserved())
-            }),
-        }
-    }
-
     fn parts<K: Object>(&self) -> Option<Parts<K>> {
-        self.parts.clone().downcast().ok()
+        Arc::<dyn Any + Send + Sync>::downcast(self.parts.clone()).ok()
     }
 }
 
@@ -88,7 +96,12 @@ impl Caches {
     /// Returns whether the watch of any kind is failing for `namespace`.
     pub(super) fn are_interrupted(&self, namespace: &str) -> bool {
         let chosen = self.chosen.lock().unwrap_or_else(PoisonError::into_inner);
-        chosen.values().any(|running| (running.is_interrupted)(namespace))
+        chosen.values().any(|running| running.parts.are_interrupted(namespace))
+    }
+
+    pub(super) fn require_list(&self, definition: &str) {
+        let chosen = self.chosen.lock().unwrap_or_else(PoisonError::into_inner);
+        chosen.values().for_each(|running| running.parts.require_list(definition));
     }
 
     fn running<K: Object>(&self) -> Option<Arc<Running>> {
@@ -127,7 +140,8 @@ impl Caches {
                 }
                 None => vec![cache(None)],
             };
-            let running = Arc::new(Running::start(client, Arc::new(parts)));
+            let feeds = parts.iter().map(|it| tokio::spawn(feed(client.clone(), it.clone())).abort_handle()).collect();
+            let running = Arc::new(Running { parts: Arc::new(parts), feeds });
             pool.push(running.clone());
             running
         });

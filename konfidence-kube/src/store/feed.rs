@@ -6,7 +6,7 @@
 //! | the server ends the watch, or it is silent for too long | a watch from the last version |
 //! | a watch fails | a back-off, then a watch from the last version |
 //! | a list fails, the version has expired, the server cannot watch from it (500, 504), an event does not decode | a back-off, then a list |
-//! | an own write is not delivered | a list |
+//! | an own write is not delivered, or the definition has its fields back (P57) | a list |
 //! | one of several namespaces is forbidden from the start | the others work without it (P62); a list after a back-off |
 //! | an optional kind is not served | an empty cache; a list when its definition changes, or after a back-off |
 //!
@@ -47,6 +47,9 @@ const LONGEST_UNREACHABLE: Duration = Duration::from_secs(5);
 /// Delay between a change of a definition and the next list: servers announce a kind before they serve it.
 const REGISTRATION: Duration = Duration::from_millis(5);
 
+/// Time that servers get to apply a schema that they have announced.
+const NEW_SCHEMA: Duration = Duration::from_secs(1);
+
 /// Time after which a resumed watch that has not failed counts as recovered.
 const SETTLED: Duration = Duration::from_secs(1);
 
@@ -79,12 +82,16 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
             // Only a watch can stall. A list that is cancelled for slow reads would never end.
             tokio::select! {
                 biased;
-                () = cache.stalled() => Ok(()),
+                () = cache.list_wanted() => Ok(()),
                 Err(error) = source.watch(version.insert(from)) => Err(error),
             }
         };
         let Err(error) = following.await else {
-            warn!(%kind, "the watch did not deliver an own write; listing again");
+            if cache.may_be_pruned() {
+                sleep(NEW_SCHEMA).await;
+            } else {
+                warn!(%kind, "the watch did not deliver an own write; listing again");
+            }
             version = None;
             continue;
         };

@@ -195,6 +195,13 @@ impl KubeStore {
         self.caches.as_ref().is_some_and(|caches| caches.is_watching::<K>())
     }
 
+    /// Lists the kind of the CRD named `definition` again, and makes its cached reads fail until then (P57).
+    pub(crate) fn require_list(&self, definition: &str) {
+        if let Some(caches) = &self.caches {
+            caches.require_list(definition);
+        }
+    }
+
     /// Returns the caches of the kind, if there are any.
     fn parts<K: Object>(&self) -> Option<Parts<K>> {
         self.caches.as_ref()?.of()

@@ -93,6 +93,8 @@ pub(super) struct State<K> {
     /// Whether an optional kind is not served, or the namespace is forbidden.
     pub(super) unserved: bool,
     progress: Progress,
+    /// The number of the first list that is known to have the present schema (P57).
+    required_list: u64,
     expected: Vec<Expected<K>>,
     /// Called before a change can be read.
     observers: Vec<Box<Listener<K>>>,
@@ -109,6 +111,7 @@ impl<K: Object> Default for State<K> {
             coverage: Coverage::Nothing,
             unserved: false,
             progress: Progress::default(),
+            required_list: 0,
             expected: Vec::new(),
             observers: Vec::new(),
             subscribers: Vec::new(),
@@ -139,10 +142,10 @@ impl<K: Object> State<K> {
                 None => {}
             },
             Event::InitDone => {
-                (self.coverage, self.progress.list) = (Coverage::All, self.progress.lists_begun);
                 if let Some(Listing::Again(listed)) = self.listing.take() {
                     self.replace(listed);
                 }
+                (self.coverage, self.progress.list) = (Coverage::All, self.progress.lists_begun);
             }
             Event::Apply(entry) => {
                 self.note_watched(&entry);
@@ -160,6 +163,15 @@ impl<K: Object> State<K> {
         if let Some(Listing::First(first)) = &self.listing {
             self.coverage = first.reached.clone().map_or(Coverage::Nothing, Coverage::Before);
         }
+    }
+
+    /// Records that the lists so far, and their watches, may lack fields.
+    pub(super) fn require_list(&mut self) {
+        self.required_list = self.progress.lists_begun + 1;
+    }
+
+    pub(super) fn may_be_pruned(&self) -> bool {
+        self.progress.list < self.required_list
     }
 
     pub(super) fn is_in_first_list(&self) -> bool {
@@ -197,7 +209,12 @@ impl<K: Object> State<K> {
     }
 
     fn set(&mut self, entry: Entry<K>) {
-        let is_same = |it: &Entry<K>| it.resource_version() == entry.resource_version() && it.uid() == entry.uid();
+        // A schema changes what is served of an object, but not its version.
+        let is_same = |it: &Entry<K>| {
+            it.resource_version() == entry.resource_version()
+                && it.uid() == entry.uid()
+                && (!self.may_be_pruned() || it.json() == entry.json())
+        };
         if !self.objects.get(&entry.key).is_some_and(is_same) {
             let after = Some(entry.content.clone());
             let before = self.objects.insert(entry).map(|entry| entry.content);

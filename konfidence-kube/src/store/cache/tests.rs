@@ -88,6 +88,22 @@ async fn a_list_under_way_is_not_seen_before_it_is_complete() {
     assert_eq!(names(&cache, &Query::all()).await, ["menu-2"]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn p57_a_later_list_replaces_pruned_objects_of_equal_version() {
+    let cache = empty();
+    fill(&cache, vec![promotion("menu-1", 5)]);
+    cache.apply(Event::Init);
+    cache.apply(Event::InitApply(promotion("menu-1", 5)));
+    cache.require_list();
+    cache.apply(Event::InitDone);
+    assert!(cache.get(&key("menu-1"), true).await.is_err() && *cache.wants_list.borrow());
+    let mut whole = raw("menu-1", "to-dev", 5);
+    whole["spec"]["requireApproval"] = json!(true);
+    fill(&cache, vec![received(whole.clone())]);
+    assert_eq!(cache.get(&key("menu-1"), true).await.unwrap(), received(whole).content.ok());
+    assert!(!*cache.wants_list.borrow());
+}
+
 fn within(namespace: &str, name: &str, version: u64) -> Entry<VectorPromotion> {
     let mut object = raw(name, "to-dev", version);
     object["metadata"]["namespace"] = json!(namespace);
