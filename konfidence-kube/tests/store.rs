@@ -88,13 +88,17 @@ async fn r1_a_dead_watch_fails_reads_and_is_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_watch_that_ends_at_once_is_resumed_once_a_second() {
-    let cluster = Cluster::new().await;
-    cluster.inject(|call| (call.verb == "watch").then_some(Fault::Empty));
-    let store = KubeStore::cached(cluster.client());
-    store.filled::<Stage>().await;
-    tokio::time::sleep(Duration::from_millis(4500)).await;
-    assert_eq!(cluster.calls().iter().filter(|call| call.verb == "watch").count(), 5);
+async fn p66_a_watch_that_ends_at_once_or_hangs_fails_and_backs_off() {
+    for fault in [Fault::Empty, Fault::Slow(Duration::from_hours(1)), Fault::Refused(StatusCode::GATEWAY_TIMEOUT)] {
+        let cluster = Cluster::new().await;
+        cluster.inject(move |call| (call.verb == "watch").then_some(fault));
+        let store = KubeStore::cached(cluster.client());
+        store.filled::<Stage>().await;
+        tokio::time::sleep(Duration::from_secs(4)).await;
+        assert!(store.get(&dev()).await.is_err(), "{fault:?}");
+        tokio::time::sleep(Duration::from_mins(1)).await;
+        assert!(cluster.calls().len() < 40, "{fault:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -24,8 +24,8 @@ use super::installation::Wanted;
 /// Server-side timeout for a watch, in seconds; the watcher then resumes.
 const WATCH_SECONDS: u32 = 200;
 
-/// Maximum delay between attempts of a failing watch.
-const LONGEST: Duration = Duration::from_secs(30);
+/// Maximum delay between attempts of a failing watch: it should be back as soon as those of the objects.
+const LONGEST: Duration = Duration::from_secs(5);
 
 /// What is known of one definition.
 #[derive(Clone, Debug, PartialEq)]

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | a list is complete | a watch from its version; beside the first list it starts after one page (P64) |
 //! | the server ends the watch, or it is silent for too long | a watch from the last version |
-//! | a watch fails | a back-off, then a watch from the last version |
+//! | a watch fails, or ends at once twice in a row | a back-off, then a watch from the last version |
 //! | a list fails, the version has expired, the server cannot watch from it (500, 504), an event does not decode | a back-off, then a list |
 //! | an own write is not delivered, or the definition has its fields back (P57) | a list |
 //! | one of several namespaces is forbidden from the start | the others work without it (P62); a list after a back-off |
@@ -16,6 +16,7 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::pending;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -28,7 +29,7 @@ use kube::api::{ListParams, Request, WatchEvent};
 use kube::runtime::utils::Backoff;
 use kube::runtime::watcher::{self, DefaultBackoff, Event};
 use kube::{Api, Client};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, warn};
 
 use super::cache::Cache;
@@ -53,6 +54,12 @@ const NEW_SCHEMA: Duration = Duration::from_secs(1);
 /// Time after which a resumed watch that has not failed counts as recovered.
 const SETTLED: Duration = Duration::from_secs(1);
 
+/// Time within which a watch that ends without an event has not worked.
+const AT_ONCE: Duration = Duration::from_millis(500);
+
+/// Time after which a watch that has no response yet counts as failing.
+const OPENING: Duration = Duration::from_secs(3);
+
 /// Timeout for a page, above the server's own: a list that always timed out would never fill the cache.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(65);
 
@@ -61,13 +68,13 @@ const SLICE: usize = 64 * 1024;
 
 /// Feeds `cache` until the task is aborted.
 ///
-/// Each feed has its own back-off: with a shared one, a missing CRD would starve the other kinds. Data from the server
+/// Each feed has its own back-off: with a shared one, a missing CRD would starve the other kinds. A watch that works
 /// resets it, and so does each new status code: a server that starts answers 403, 429 and 410 before it delivers.
 pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
     let kind = K::kind(&());
-    let source = Source { client: &client, cache: &cache, delivered: AtomicBool::new(false) };
+    let source = Source { client: &client, cache: &cache, has_watched: AtomicBool::new(false) };
     let mut backoff = DefaultBackoff::default();
-    // The codes since the last delivery.
+    // The codes since a watch last worked.
     let mut codes = BTreeSet::new();
     // Watched only while the kind is not served.
     let mut definition = None;
@@ -96,8 +103,7 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
             continue;
         };
         let code = if let kube::Error::Api(status) = &error { Some(status.code) } else { None };
-        // A role may allow the list and not the watch.
-        if source.delivered.swap(false, Ordering::Relaxed) && code != Some(403) {
+        if source.has_watched.swap(false, Ordering::Relaxed) {
             codes.clear();
         }
         if codes.insert(code) {
@@ -137,8 +143,8 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
 struct Source<'a, K> {
     client: &'a Client,
     cache: &'a Cache<K>,
-    /// Whether a whole list or a change has arrived since the last error.
-    delivered: AtomicBool,
+    /// Whether a watch has worked since the last error.
+    has_watched: AtomicBool,
 }
 
 impl<K: Object> Source<'_, K> {
@@ -164,7 +170,7 @@ impl<K: Object> Source<'_, K> {
             listed = pages => listed?,
             () = changes, if self.cache.is_in_first_list() => {}
         }
-        self.deliver(Event::InitDone);
+        self.cache.apply(Event::InitDone);
         Ok(version)
     }
 
@@ -191,13 +197,14 @@ impl<K: Object> Source<'_, K> {
 
     /// Passes all changes after `version` to the cache, and advances it, until an error.
     async fn watch(&self, version: &mut String) -> kube::Result<Infallible> {
+        let mut was_empty = false;
         loop {
-            let events = watch_request::open(self.client, self.cache.namespace(), self.cache.labels(), version).await?;
+            let events = self.open(version).await?;
             let (opened, from) = (Instant::now(), version.clone());
             let settling = async {
                 // A resumed watch is silent until something changes, which may take days.
                 sleep(SETTLED).await;
-                self.cache.resumed();
+                self.resumed();
                 pending::<()>().await;
             };
             tokio::select! {
@@ -205,11 +212,28 @@ impl<K: Object> Source<'_, K> {
                 read = self.read(events, version) => read?,
                 () = settling => {}
             }
-            // A proxy may end every watch at once.
-            if *version == from {
-                sleep_until(opened + SETTLED).await;
+            // A proxy may end every watch before it has settled, or at once.
+            let is_empty = *version == from && opened.elapsed() < AT_ONCE;
+            if !is_empty {
+                self.resumed();
+            } else if was_empty {
+                return Err(kube::Error::Service(
+                    "each watch ends at once; check the proxies before the server".into(),
+                ));
             }
+            was_empty = is_empty;
         }
+    }
+
+    /// Opens a watch. If that is slow, the cache is not read meanwhile (P66).
+    async fn open(&self, version: &str) -> kube::Result<Events<K>> {
+        let mut opening = pin!(watch_request::open(self.client, self.cache.namespace(), self.cache.labels(), version));
+        match within(OPENING, &mut opening).await {
+            Ok(opened) => return opened,
+            Err(silence) if self.cache.watch_error().is_none() => note(self.cache, &kube::Error::Service(silence)),
+            Err(_) => {}
+        }
+        opening.await
     }
 
     /// Reads the events of one response to its end.
@@ -225,14 +249,15 @@ impl<K: Object> Source<'_, K> {
                 WatchEvent::Error(status) => return Err(kube::Error::Api(status)),
             };
             check_version(entry.resource_version())?.clone_into(version);
-            self.deliver(change(entry));
+            self.has_watched.store(true, Ordering::Relaxed);
+            self.cache.apply(change(entry));
         }
         Ok(())
     }
 
-    fn deliver(&self, event: Event<Entry<K>>) {
-        self.delivered.store(true, Ordering::Relaxed);
-        self.cache.apply(event);
+    fn resumed(&self) {
+        self.has_watched.store(true, Ordering::Relaxed);
+        self.cache.resumed();
     }
 }
 

@@ -56,5 +56,6 @@ pub(super) async fn open<K: Object>(
 /// Returns whether the connection was closed in the middle of a response, as proxies do with long ones.
 fn is_cut(error: &(dyn Error + 'static)) -> bool {
     let kind = error.downcast_ref().map(io::Error::kind);
-    matches!(kind, Some(ErrorKind::UnexpectedEof | ErrorKind::TimedOut)) || error.source().is_some_and(is_cut)
+    matches!(kind, Some(ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::TimedOut))
+        || error.source().is_some_and(is_cut)
 }
