@@ -200,3 +200,18 @@ async fn p62_a_forbidden_namespace_stops_no_other() {
     cluster.clear_faults();
     running.ready().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn p62_a_config_reports_a_lost_role_until_it_is_back() {
+    let cluster = Cluster::new().await;
+    cluster.flow().await;
+    let running = cluster.run(|it| it.with(Promotions::default()).with_namespaces([PROJECT, MANAGED]));
+    running.ready().await;
+    cluster.inject(|call| (call.namespace == MANAGED).then_some(cluster::Fault::NoRole));
+    tokio::time::sleep(std::time::Duration::from_mins(5)).await;
+    let status = json!(cluster.get::<VectorPromotionConfig>(PROJECT, "menu-to-dev").await.status).to_string();
+    assert!(status.contains("LandscapeNotReady"), "{status}");
+    cluster.assemble("menu:1").await;
+    cluster.clear_faults();
+    until("the vector is on the stage", async || on_stage(&cluster, "menu:1").await).await;
+}

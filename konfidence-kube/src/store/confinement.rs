@@ -28,7 +28,7 @@ impl KubeStore {
         Err(StoreError::Forbidden { object, message })
     }
 
-    /// Returns whether `namespace` is one of the namespaces, and its cache could not be filled for lack of a Role.
+    /// Returns whether `namespace` is one of the namespaces, and it cannot be watched for lack of a Role.
     pub(super) fn is_forbidden<K: Object>(&self, namespace: Option<&str>) -> bool {
         let parts = self.parts::<K>().unwrap_or_default();
         parts.iter().any(|cache| cache.part.as_deref() == namespace && !cache.optional && cache.is_unserved())

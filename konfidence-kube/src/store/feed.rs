@@ -7,7 +7,7 @@
 //! | a watch fails, or ends at once twice in a row | a back-off, then a watch from the last version |
 //! | a list fails, the version has expired, the server cannot watch from it (500, 504), an event does not decode | a back-off, then a list |
 //! | an own write is not delivered, or the definition has its fields back (P57) | a list |
-//! | one of several namespaces is forbidden from the start | the others work without it (P62); a list after a back-off |
+//! | one of several namespaces is forbidden | the others work without it (P62); a list after a back-off |
 //! | an optional kind is not served | an empty cache; a list when its definition changes, or after a back-off |
 //!
 //! This is not kube's `watcher`, which cannot watch while it lists, has no timeout for a list, and does not hand out the
@@ -106,7 +106,8 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
         if source.has_watched.swap(false, Ordering::Relaxed) {
             codes.clear();
         }
-        if codes.insert(code) {
+        let is_new = codes.insert(code);
+        if is_new {
             backoff.reset();
         }
         let longest = if matches!(error, kube::Error::Service(_)) { LONGEST_UNREACHABLE } else { LONGEST };
@@ -127,8 +128,9 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
             sleep(delay).await;
         } else {
             note(&cache, &error);
-            // A tenant who deletes a Landscape deletes its namespace, and our Role with it.
-            if code == Some(403) && cache.part.is_some() && cache.coverage() == Coverage::Nothing {
+            // A tenant who deletes a Landscape deletes its namespace, and our Role with it. A single denial
+            // may be that of a starting server.
+            if code == Some(403) && cache.part.is_some() && (!is_new || cache.coverage() == Coverage::Nothing) {
                 cache.mark_unserved(cache.watch_error());
             }
             sleep(delay).await;

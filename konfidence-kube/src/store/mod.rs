@@ -330,14 +330,14 @@ impl<K: Object> ObjectStore<K> for KubeStore {
         if live::check(key).is_err() {
             return Ok(None);
         }
-        if self.check_scope(key).is_err() {
-            return Err(StoreError::Unreadable(Box::new(Unreadable::out_of_scope(ObjectRef::named(key)))));
-        }
+        let unknown = || StoreError::Unreadable(Box::new(Unreadable::out_of_scope(ObjectRef::named(key))));
+        self.check_scope(key).map_err(|_| unknown())?;
         let get = if K::metadata_api() { Request::get_metadata } else { Request::get };
         let request = get(&live::path::<K>(Some(key.namespace())), key.name(), &GetParams::default());
         match self.send(key, live::READ, request, decode::object).await {
             Ok(entry) => parsed(&entry).map(Some),
             Err(StoreError::NotFound { .. }) => Ok(None),
+            Err(StoreError::Forbidden { .. }) if self.is_forbidden::<K>(Some(key.namespace())) => Err(unknown()),
             Err(error) => Err(error),
         }
     }

@@ -112,7 +112,7 @@ impl fmt::Display for Missing {
             Self::OutOfScope(object) => {
                 write!(
                     f,
-                    "{object} is outside of the controller's namespaces: add {} to --namespaces",
+                    "{object} is outside of the controller's namespaces: add {} to --namespaces, with a Role there",
                     object.namespace
                 )
             }
