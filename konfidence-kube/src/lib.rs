@@ -27,6 +27,7 @@
 //! ```
 
 pub mod access;
+mod backoff;
 pub mod client;
 pub mod election;
 pub mod events;

@@ -6,26 +6,22 @@
 
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use futures::StreamExt;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::event::{Event, EventSink};
 use konfidence_sdk::store::ObjectRef;
-use kube::runtime::utils::Backoff;
-use kube::runtime::watcher::{self, DefaultBackoff};
+use kube::runtime::watcher;
 use kube::{Api, Client, Resource, ResourceExt};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::{debug, info, warn};
 
 use super::installation::Wanted;
+use crate::backoff::WatchBackoff;
 
 /// Server-side timeout for a watch, in seconds; the watcher then resumes.
 const WATCH_SECONDS: u32 = 200;
-
-/// Maximum delay between attempts of a failing watch: it should be back as soon as those of the objects.
-const LONGEST: Duration = Duration::from_secs(5);
 
 /// What is known of one definition.
 #[derive(Clone, Debug, PartialEq)]
@@ -159,7 +155,7 @@ async fn watched(
     name: &str,
     mut see: impl FnMut(Result<Option<CustomResourceDefinition>, String>),
 ) {
-    let mut backoff = DefaultBackoff::default();
+    let mut backoff = WatchBackoff::default();
     loop {
         let config = watcher::Config::default().fields(&format!("metadata.name={name}")).timeout(WATCH_SECONDS);
         let mut events = pin!(watcher::watcher(api.clone(), config));
@@ -180,12 +176,21 @@ async fn watched(
                 Err(error) => {
                     debug!(%name, %error, "the watch of a definition failed; it will be tried again");
                     see(Err(error.to_string()));
-                    tokio::time::sleep(backoff.next().unwrap_or(LONGEST).min(LONGEST)).await;
+                    tokio::time::sleep(backoff.after(&cause(error))).await;
                     // A new watcher starts with a list, so no change is missed.
                     break;
                 }
             }
         }
+    }
+}
+
+fn cause(error: watcher::Error) -> kube::Error {
+    use watcher::Error::{InitialListFailed, NoResourceVersion, WatchError, WatchFailed, WatchStartFailed};
+    match error {
+        InitialListFailed(error) | WatchStartFailed(error) | WatchFailed(error) => error,
+        WatchError(status) => kube::Error::Api(status),
+        NoResourceVersion => kube::Error::Service(error.into()),
     }
 }
 

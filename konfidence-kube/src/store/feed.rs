@@ -13,7 +13,6 @@
 //! This is not kube's `watcher`, which cannot watch while it lists, has no timeout for a list, and does not hand out the
 //! text of a response.
 
-use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::pending;
 use std::pin::pin;
@@ -26,8 +25,7 @@ use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::store::Object;
 use kube::api::{ListParams, Request, WatchEvent};
-use kube::runtime::utils::Backoff;
-use kube::runtime::watcher::{self, DefaultBackoff, Event};
+use kube::runtime::watcher::{self, Event};
 use kube::{Api, Client};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, warn};
@@ -37,13 +35,8 @@ use super::coverage::Coverage;
 use super::entry::Entry;
 use super::watch_request::{self, Events, WATCH_SECONDS};
 use super::{decode, live};
+use crate::backoff::{LONGEST, WatchBackoff, status_code};
 use crate::client::within;
-
-/// Maximum delay between attempts. The back-off alone reaches twice that.
-const LONGEST: Duration = Duration::from_secs(30);
-
-/// Maximum delay between attempts that do not reach the server, and so cost it nothing.
-const LONGEST_UNREACHABLE: Duration = Duration::from_secs(5);
 
 /// Delay between a change of a definition and the next list: servers announce a kind before they serve it.
 const REGISTRATION: Duration = Duration::from_millis(5);
@@ -67,15 +60,10 @@ const PAGE_TIMEOUT: Duration = Duration::from_secs(65);
 const SLICE: usize = 64 * 1024;
 
 /// Feeds `cache` until the task is aborted.
-///
-/// Each feed has its own back-off: with a shared one, a missing CRD would starve the other kinds. A watch that works
-/// resets it, and so does each new status code: a server that starts answers 403, 429 and 410 before it delivers.
 pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
     let kind = K::kind(&());
     let source = Source { client: &client, cache: &cache, has_watched: AtomicBool::new(false) };
-    let mut backoff = DefaultBackoff::default();
-    // The codes since a watch last worked.
-    let mut codes = BTreeSet::new();
+    let mut backoff = WatchBackoff::default();
     // Watched only while the kind is not served.
     let mut definition = None;
     // A role cannot exist before its namespace, which the optional product creates.
@@ -102,16 +90,11 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
             version = None;
             continue;
         };
-        let code = if let kube::Error::Api(status) = &error { Some(status.code) } else { None };
         if source.has_watched.swap(false, Ordering::Relaxed) {
-            codes.clear();
-        }
-        let is_new = codes.insert(code);
-        if is_new {
             backoff.reset();
         }
-        let longest = if matches!(error, kube::Error::Service(_)) { LONGEST_UNREACHABLE } else { LONGEST };
-        let delay = backoff.next().unwrap_or_default().min(longest);
+        let (code, was_denied) = (status_code(&error), backoff.has_seen(403));
+        let delay = backoff.after(&error);
         if cache.optional && code == Some(404) {
             cache.mark_unserved(None);
             let changed = definition.get_or_insert_with(|| definition_changes::<K>(&client)).next();
@@ -130,7 +113,7 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
             note(&cache, &error);
             // A tenant who deletes a Landscape deletes its namespace, and our Role with it. A single denial
             // may be that of a starting server.
-            if code == Some(403) && cache.part.is_some() && (!is_new || cache.coverage() == Coverage::Nothing) {
+            if code == Some(403) && cache.part.is_some() && (was_denied || cache.coverage() == Coverage::Nothing) {
                 cache.mark_unserved(cache.watch_error());
             }
             sleep(delay).await;
