@@ -16,7 +16,7 @@ use kube::ResourceExt;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
-use crate::world::{World, executes};
+use crate::world::{TICK, World, executes};
 
 /// Stops the leader while its writes of a Stage and of a binding are on their way, and delivers them after a standby
 /// whose clock is `minutes` ahead has gone on. Then the standby hands the leases back.
@@ -100,6 +100,8 @@ pub(crate) async fn restart(world: &World) {
         let (server, before, killed) = (world.server.clone(), watches(), Instant::now());
         let restarted = tokio::task::spawn_blocking(move || server.lock().unwrap().restart().unwrap());
         until("the watch is opened again", async || watches() > before).await;
+        // A killed process may close its connections before its listener.
+        sleep(TICK).await;
         until("the server listens", async || TcpStream::connect(&address).await.is_ok()).await;
         proxy.wire.clear_faults();
         restarted.await.unwrap();
