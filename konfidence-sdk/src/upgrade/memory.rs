@@ -25,6 +25,10 @@ const LIST_INTERVAL: SignedDuration = SignedDuration::from_secs(10);
 /// Delay before a refused write is tried again; it doubles with each refusal (U85).
 const FIRST_DELAY: SignedDuration = SignedDuration::from_mins(1);
 const MAX_DELAY: SignedDuration = SignedDuration::from_hours(1);
+/// Delay before a refused start is tried again (U101).
+const START_DELAY: SignedDuration = SignedDuration::from_mins(5);
+/// The least such delay, after failures that may have been a short outage of the server (U101).
+const MIN_START_DELAY: SignedDuration = SignedDuration::from_secs(30);
 /// Number of conflicts after which a binding is read live (U48).
 const CONTENDED: u32 = 2;
 /// Number of conflicts that count as a refusal (U48).
@@ -55,8 +59,9 @@ pub(super) struct RunMemory {
     pub(super) entries: BTreeMap<ResourceRef, Attempts>,
     /// The uids of the bindings whose version this process has set (U32).
     moved: BTreeSet<String>,
-    /// The namespaces whose last start got no certain answer. They cost time and slots, and so come last (U101).
-    pub(super) unanswered: BTreeSet<String>,
+    /// The namespaces whose starts get no certain answer, and since when. They cost time and slots, and so come last
+    /// (U101).
+    pub(super) unanswered: BTreeMap<String, Timestamp>,
     /// By namespace, since a webhook that hangs for one binding hangs for its neighbours too.
     pub(super) failed_fences: BTreeMap<String, FailedFence>,
 }
@@ -66,10 +71,17 @@ pub(super) struct RunMemory {
 pub(super) struct Attempts {
     binding: String,
     pub(super) conflicts: u32,
-    /// Time and message of the last start that failed for this binding.
-    pub(super) failed: Option<(Timestamp, String)>,
+    /// The last start that failed for this binding.
+    pub(super) failed: Option<FailedStart>,
     /// Whether the entry waits for its retry.
     pub(super) is_refused: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct FailedStart {
+    pub(super) at: Timestamp,
+    pub(super) message: String,
+    delay: SignedDuration,
 }
 
 #[derive(Debug)]
@@ -217,6 +229,12 @@ impl RunMemory {
         contended.collect()
     }
 
+    /// Returns when a start that failed in `namespace` may be repeated (U101).
+    pub(super) fn retry_at(&self, namespace: &str, failed: &FailedStart) -> Timestamp {
+        // An earlier start would renew the slot that the failing fence is about to give up.
+        after(failed.at, if self.failed_fences.contains_key(namespace) { START_DELAY } else { failed.delay })
+    }
+
     /// Records the result of a start or a fence, and returns the message if the entry is refused for the first time.
     fn note(&mut self, resource: &ResourceRef, report: &Report<Upgrades>) -> Option<String> {
         let Task::Write(write) = &report.step.task else { return None };
@@ -231,26 +249,26 @@ impl RunMemory {
         let attempts = self.entries.entry(resource.clone()).or_default();
         attempts.binding.clone_from(&write.target.name);
         attempts.conflicts += u32::from(matches!(failure, Failure::Conflict(_)));
-        let (message, is_final) = match failure {
+        let (message, is_final, delay) = match failure {
             Failure::Uncertain { message, .. } if is_fence => {
                 let first = earlier.map_or(now, |earlier| earlier.first);
                 let failed = FailedFence { first, last: now, message: message.clone() };
                 return self.failed_fences.insert(resource.namespace.clone(), failed).and(None);
             }
             _ if is_fence => return None,
-            Failure::Refused { server_message, .. } => (&**server_message, true),
+            Failure::Refused { server_message, .. } => (&**server_message, true, START_DELAY),
             Failure::Uncertain { message, outage: false, .. } => {
-                self.unanswered.insert(resource.namespace.clone());
-                (&**message, attempts.failed.is_some())
+                let since = *self.unanswered.entry(resource.namespace.clone()).or_insert(now);
+                (&**message, attempts.failed.is_some(), now.duration_since(since).clamp(MIN_START_DELAY, START_DELAY))
             }
             // Each retry has five attempts again, so that it reaches the live read.
             Failure::Conflict(_) if attempts.conflicts.is_multiple_of(MAX_CONFLICTS) => {
-                ("its binding changed during each of five attempts", true)
+                ("its binding changed during each of five attempts", true, START_DELAY)
             }
             _ => return None,
         };
         let message = steps::one_line(message, steps::MAX_MESSAGE);
-        attempts.failed = Some((now, message.clone()));
+        attempts.failed = Some(FailedStart { at: now, message: message.clone(), delay });
         (is_final && !std::mem::replace(&mut attempts.is_refused, true)).then_some(message)
     }
 
@@ -264,7 +282,8 @@ impl RunMemory {
         }
         let message = "its starts are undone together with their annotations; stop that writer, or skip the resource";
         let attempts = self.entries.entry(resource.clone()).or_default();
-        (attempts.failed, attempts.is_refused) = (Some((now, message.into())), true);
+        attempts.failed = Some(FailedStart { at: now, message: message.into(), delay: START_DELAY });
+        attempts.is_refused = true;
     }
 
     /// Forgets an entry that was started, and all of its namespace if that was closed (U101).

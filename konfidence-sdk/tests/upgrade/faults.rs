@@ -113,15 +113,16 @@ fn u99_an_outdated_decision_starts_nothing() {
 
 #[test]
 fn u101_a_failing_start_stops_its_entry_only() {
-    for (fault, attempts) in [(Fault::Forbidden, 1), (Fault::Invalid, 1), (Fault::RequestFailed, 2)] {
+    let rows = [(Fault::Forbidden, 1, "12:05"), (Fault::Invalid, 1, "12:05"), (Fault::RequestFailed, 2, "12:00:30")];
+    for (fault, attempts, retry) in rows {
         let (shop, run) = previewed(json!([{"maxConcurrent": 1}]), "north/a1 a2 a3");
         shop.fail("patch binding north", fault);
-        assert_eq!(shop.pass(), Some(at("12:05")), "{fault:?}");
+        assert_eq!(shop.pass(), Some(at(retry)), "{fault:?}");
         assert_eq!((shop.requests(&["patch binding north"]).len(), shop.started().as_str()), (attempts, "a2"));
         assert_one(&shop.events("StartRefused"), &["Warning: Resource north/a1 could not be started: ", "injected"]);
         assert_has(&run.condition("Stalled"), &["True/StartRefused", "north/a1"]);
         shop.heal();
-        shop.clock.set(at("12:05"));
+        shop.clock.set(at(retry));
         shop.finish("a2");
         assert_eq!(shop.started(), "a2 a3");
         shop.finish("a3");
@@ -143,6 +144,29 @@ fn u101_a_namespace_that_refuses_is_probed_by_one_start() {
     shop.heal();
     shop.pass_at("12:15");
     assert_eq!(shop.requests(&["patch binding north"]).len(), 2);
+}
+
+#[test]
+fn u101_the_delay_after_server_errors_doubles_up_to_five_minutes() {
+    let (shop, _) = previewed(json!([{}]), "a1");
+    shop.fail("patch binding", Fault::RequestFailed);
+    for retry in ["12:00:30", "12:01", "12:02", "12:04", "12:08", "12:13"].map(at) {
+        assert_eq!(shop.pass(), Some(retry));
+        shop.clock.set(retry);
+    }
+}
+
+#[test]
+fn u101_a_short_outage_delays_a_namespace_by_half_a_minute() {
+    for count in [1, 12] {
+        let (shop, _) = previewed(json!([{}]), &many("a", count));
+        shop.fail("patch binding", Fault::RequestFailed);
+        shop.fail("fence binding", Fault::RequestFailed);
+        shop.pass();
+        shop.heal();
+        shop.pass_at("12:00:30");
+        assert_eq!(shop.started().split_whitespace().count(), count);
+    }
 }
 
 #[test]

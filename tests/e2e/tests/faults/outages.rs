@@ -1,8 +1,7 @@
 //! Faults of processes, of the network and of the server. Each scenario asserts that its fault took effect.
 
 use std::hash::{BuildHasher, RandomState};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
 use e2e::{Call, Fault, until};
@@ -152,16 +151,11 @@ pub(crate) async fn cuts(world: &World, seconds: u64) {
 pub(crate) async fn errors(world: &World, seconds: u64) {
     const CODES: [u16; 5] = [429, 500, 502, 503, 504];
     disturb(world, &format!("429 and 5xx for {seconds} s"), async |proxy| {
-        let binding_has_failed = Arc::new(AtomicBool::new(false));
         for every in [2, 1] {
-            let (count, binding_has_failed) = (AtomicUsize::new(0), binding_has_failed.clone());
-            proxy.wire.inject(move |call| {
-                let number = Some(count.fetch_add(1, SeqCst)).filter(|number| number.is_multiple_of(every))?;
-                let code = CODES[number % 5];
-                // A second 500 or 504 is taken for the binding's own failure, and its retry is five minutes away (U101).
-                let blames_binding = call.writes() && call.resource == "resourcebindings" && [500, 504].contains(&code);
-                let code = if blames_binding && binding_has_failed.swap(true, SeqCst) { 503 } else { code };
-                Some(Fault::Refused(StatusCode::from_u16(code).unwrap()))
+            let count = AtomicUsize::new(0);
+            proxy.wire.inject(move |_| {
+                let number = count.fetch_add(1, SeqCst);
+                number.is_multiple_of(every).then(|| Fault::Refused(StatusCode::from_u16(CODES[number % 5]).unwrap()))
             });
             sleep(Duration::from_secs(seconds / 2)).await;
         }

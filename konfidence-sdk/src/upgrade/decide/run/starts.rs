@@ -13,15 +13,13 @@ use crate::kernel::gate::Verdict;
 use crate::kernel::schedule::Windows;
 use crate::upgrade::after;
 use crate::upgrade::evaluate::Start;
-use crate::upgrade::memory::CLOSES_NAMESPACE;
+use crate::upgrade::memory::{CLOSES_NAMESPACE, FailedStart};
 use crate::upgrade::run::RunExt;
 use crate::upgrade::snapshot::Group;
 use crate::upgrade::steps::{self, some_of};
 
 /// Maximum number of listed entries (U99).
 pub(super) const MAX_LISTED: usize = 100;
-/// Delay before a refused start is tried again (U101).
-const RETRY_DELAY: SignedDuration = SignedDuration::from_mins(5);
 /// Resolution of `startingAt`.
 const TICK: SignedDuration = SignedDuration::from_micros(1);
 
@@ -121,27 +119,28 @@ impl RunDraft<'_, '_> {
 
     /// Returns the waiting entries that may be tried, in order, and when the next of the others may (U101).
     fn candidates<'t>(&self, waiting: &[Candidate<'t>]) -> (Vec<Candidate<'t>>, Option<Timestamp>) {
-        let failed_at = |resource| self.memory.entries.get(resource).and_then(|it| Some(it.failed.as_ref()?.0));
+        let failed = |resource| self.memory.entries.get(resource).and_then(|it| it.failed.as_ref());
         let listed: BTreeSet<_> = self.unstarted.iter().map(|entry| entry.resource).collect();
         let unfenced = self.unstarted.iter().filter(|entry| self.failing_fence(entry).is_some());
         let unfenced: BTreeSet<_> = unfenced.map(|entry| &entry.resource.namespace).collect();
         let rank = |(resource, _): &Candidate<'t>| {
-            (!listed.contains(resource), failed_at(*resource), self.is_unanswered(resource))
+            (!listed.contains(resource), failed(*resource).map(|it| it.at), self.is_unanswered(resource))
         };
         let (mut candidates, mut retries) = (Vec::new(), BTreeSet::new());
-        let mut is_due = |failed: Option<Timestamp>| {
-            let retry = failed.map(|failed| after(failed, RETRY_DELAY)).filter(|retry| self.now < *retry);
-            retries.extend(retry);
-            retry.is_none()
-        };
         for tenant in waiting.chunk_by(|one, other| one.0.namespace == other.0.namespace) {
-            let failures = || tenant.iter().filter_map(|(resource, _)| failed_at(*resource));
-            if unfenced.contains(&tenant[0].0.namespace) {
+            let namespace = &tenant[0].0.namespace;
+            let mut is_due = |failed: Option<&FailedStart>| {
+                let retry = failed.map(|it| self.memory.retry_at(namespace, it)).filter(|retry| self.now < *retry);
+                retries.extend(retry);
+                retry.is_none()
+            };
+            let failures = || tenant.iter().filter_map(|(resource, _)| failed(*resource));
+            if unfenced.contains(namespace) {
                 continue;
             }
             if failures().count() < CLOSES_NAMESPACE {
-                candidates.extend(tenant.iter().filter(|(resource, _)| is_due(self.refused(resource).map(|it| it.0))));
-            } else if is_due(failures().max()) {
+                candidates.extend(tenant.iter().filter(|(resource, _)| is_due(self.refused(resource))));
+            } else if is_due(failures().max_by_key(|it| it.at)) {
                 candidates.extend(tenant.iter().copied().min_by_key(rank));
             }
         }
@@ -150,11 +149,11 @@ impl RunDraft<'_, '_> {
     }
 
     fn is_unanswered(&self, resource: &ResourceRef) -> bool {
-        self.memory.unanswered.contains(&resource.namespace)
+        self.memory.unanswered.contains_key(&resource.namespace)
     }
 
-    /// Returns time and message of the entry's last refusal.
-    fn refused(&self, resource: &ResourceRef) -> Option<&(Timestamp, String)> {
+    /// Returns the entry's last refusal.
+    fn refused(&self, resource: &ResourceRef) -> Option<&FailedStart> {
         self.memory.entries.get(resource).filter(|attempts| attempts.is_refused)?.failed.as_ref()
     }
 
@@ -192,7 +191,7 @@ impl RunDraft<'_, '_> {
     fn report_refusals(&mut self, waiting: &[Candidate<'_>], next_retry: Option<Timestamp>) -> bool {
         let refused = waiting.iter().filter_map(|(resource, _)| {
             let attempts = self.memory.entries.get(resource).filter(|it| it.is_refused || next_retry.is_some())?;
-            Some((resource, &attempts.failed.as_ref()?.1))
+            Some((resource, &attempts.failed.as_ref()?.message))
         });
         let (resources, causes): (Vec<&ResourceRef>, Vec<_>) = refused.unzip();
         let Some(cause) = causes.first() else { return false };
