@@ -83,7 +83,7 @@ async fn r1_a_dead_watch_fails_reads_and_is_replaced() {
     assert!(matches!(error, StoreError::Unavailable { .. }), "{error}");
     // A live read does not wait.
     assert_eq!(store.get_live(&dev()).await.unwrap().unwrap(), written);
-    // The relist delivers the write.
+    until("it is listed again", async || store.get(&dev()).await.is_ok()).await;
     assert_eq!(store.get(&dev()).await.unwrap().unwrap(), written);
 }
 
@@ -102,15 +102,17 @@ async fn p66_a_watch_that_ends_at_once_or_hangs_fails_and_backs_off() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn r1_reads_that_time_out_do_not_restart_a_slow_list() {
+async fn p66_nothing_is_read_between_a_lost_write_and_the_next_list() {
     let cluster = Cluster::new().await;
     cluster.stage("dev").await;
     let store = late(&cluster, Duration::from_hours(1)).await;
     cluster::rest().await;
     store.patch(&dev(), &wants(&store.get(&dev()).await.unwrap().unwrap(), "v1")).await.unwrap();
     cluster.inject(|call| (call.verb == "list").then_some(Fault::Slow(Duration::from_secs(45))));
+    assert!(store.get(&dev()).await.is_err());
     for is_listed in [false, false, true] {
-        assert_eq!(store.get(&dev()).await.is_ok(), is_listed);
+        tokio::time::sleep(Duration::from_secs(20)).await;
+        assert_eq!(store.get(&Key::<Stage>::new(MANAGED, "other")).await.is_ok(), is_listed);
     }
 }
 

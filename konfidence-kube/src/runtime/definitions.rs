@@ -19,9 +19,7 @@ use tracing::{debug, info, warn};
 
 use super::installation::Wanted;
 use crate::backoff::WatchBackoff;
-
-/// Server-side timeout for a watch, in seconds; the watcher then resumes.
-const WATCH_SECONDS: u32 = 200;
+use crate::store::WATCH_SECONDS;
 
 /// What is known of one definition.
 #[derive(Clone, Debug, PartialEq)]

@@ -33,7 +33,7 @@ use tracing::{debug, warn};
 use super::cache::Cache;
 use super::coverage::Coverage;
 use super::entry::Entry;
-use super::watch_request::{self, Events, WATCH_SECONDS};
+use super::watch_request::{self, AT_ONCE, Events, WATCH_SECONDS};
 use super::{decode, live};
 use crate::backoff::{LONGEST, WatchBackoff, status_code};
 use crate::client::within;
@@ -46,9 +46,6 @@ const NEW_SCHEMA: Duration = Duration::from_secs(1);
 
 /// Time after which a resumed watch that has not failed counts as recovered.
 const SETTLED: Duration = Duration::from_secs(1);
-
-/// Time within which a watch that ends without an event has not worked.
-const AT_ONCE: Duration = Duration::from_millis(500);
 
 /// Time after which a watch that has no response yet counts as failing.
 const OPENING: Duration = Duration::from_secs(3);
@@ -85,7 +82,8 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
             if cache.may_be_pruned() {
                 sleep(NEW_SCHEMA).await;
             } else {
-                warn!(%kind, "the watch did not deliver an own write; listing again");
+                // It has missed the changes of others too (P66).
+                note(&cache, &kube::Error::Service("the watch did not deliver an own write; listing again".into()));
             }
             version = None;
             continue;

@@ -56,6 +56,7 @@ pub use entry::Content;
 use entry::Entry;
 use expectation::Expectation;
 pub(crate) use live::WRITE_TIMEOUT;
+pub(crate) use watch_request::WATCH_SECONDS;
 
 /// A callback for every write request, called before it is sent.
 type WriteObserver = dyn Fn(&str, &'static str) + Send + Sync;

@@ -9,9 +9,10 @@ use konfidence_sdk::store::{
 };
 use kube::Client;
 use kube::core::WatchEvent as Wire;
+use tokio::time::{Instant, sleep_until};
 
 use super::entry::{Content, Entry};
-use super::watch_request::{self, Events};
+use super::watch_request::{self, AT_ONCE, Events};
 use super::{KubeStore, answer, live};
 
 #[async_trait]
@@ -41,8 +42,15 @@ impl<K: Object> ObjectWatch<K> for KubeStore {
                 version.to_owned()
             }
         };
-        let watched =
-            Watched { client: self.client().clone(), query: query.clone(), version, members, ready, lines: None };
+        let watched = Watched {
+            client: self.client().clone(),
+            query: query.clone(),
+            version,
+            members,
+            ready,
+            lines: None,
+            next_request: Instant::now(),
+        };
         Ok(stream::unfold(Some(watched), |watched| async move {
             let mut watched = watched?;
             let item = watched.next().await;
@@ -62,6 +70,8 @@ struct Watched<K> {
     members: BTreeSet<Key<K>>,
     ready: VecDeque<Result<WatchEvent<K>, StoreError>>,
     lines: Option<Events<K>>,
+    /// The earliest time of the next request, in case a proxy ends each at once.
+    next_request: Instant,
 }
 
 impl<K: Object> Watched<K> {
@@ -73,6 +83,8 @@ impl<K: Object> Watched<K> {
             let lines = if let Some(lines) = &mut self.lines {
                 lines
             } else {
+                sleep_until(self.next_request).await;
+                self.next_request = Instant::now() + AT_ONCE;
                 let opened =
                     watch_request::open(&self.client, self.query.namespace.as_deref(), None, &self.version).await;
                 self.lines.insert(opened.map_err(|error| answer::error(all(&self.query), error))?)

@@ -18,7 +18,10 @@ use crate::client::within;
 
 /// Server-side timeout for a watch, in seconds: well below the idle limits at which load balancers silently drop
 /// connections.
-pub(super) const WATCH_SECONDS: u32 = 200;
+pub(crate) const WATCH_SECONDS: u32 = 200;
+
+/// Time within which a watch that ends without an event has not worked.
+pub(super) const AT_ONCE: Duration = Duration::from_millis(500);
 
 /// Silence after which a watch is given up, in case its connection is dead. A server sends a bookmark every minute.
 const SILENCE: Duration = Duration::from_secs(75);
