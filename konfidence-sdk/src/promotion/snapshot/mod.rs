@@ -109,25 +109,16 @@ impl Snapshot {
 
     /// Returns the namespace that a Landscape has recorded, if that namespace's labels confirm it (P1).
     pub fn managed_namespace(&self, landscape: &str) -> Result<&str, Missing> {
-        let key = Key::new(self.key.namespace(), landscape);
-        match self.landscapes.get(landscape) {
-            Some(Seen::Unreadable(unreadable)) => Err(Missing::of(unreadable)),
-            Some(seen) => match seen.present() {
-                None => Err(Missing::Landscape(key)),
-                Some(landscape) => match recorded_namespace(landscape) {
-                    None => Err(Missing::ManagedNamespace(key)),
-                    Some(namespace)
-                        if self.namespaces.get(namespace).is_some_and(|seen| is_labelled_for(seen, &key)) =>
-                    {
-                        Ok(namespace)
-                    }
-                    Some(namespace) => {
-                        Err(Missing::ForeignNamespace { landscape: key, namespace: namespace.to_owned() })
-                    }
-                },
-            },
-            None => Err(Missing::Landscape(key)),
+        let key = || Key::new(self.key.namespace(), landscape);
+        let present = match self.landscapes.get(landscape) {
+            Some(Seen::Unreadable(unreadable)) => return Err(Missing::of(unreadable)),
+            seen => seen.and_then(Seen::present).ok_or_else(|| Missing::Landscape(key()))?,
+        };
+        let namespace = recorded_namespace(present).ok_or_else(|| Missing::ManagedNamespace(key()))?;
+        if !self.namespaces.get(namespace).is_some_and(|seen| is_labelled_for(seen, self.key.namespace(), landscape)) {
+            return Err(Missing::ForeignNamespace { landscape: key(), namespace: namespace.to_owned() });
         }
+        Ok(namespace)
     }
 
     /// Resolves `target` to the key of a Stage, which need not exist.
@@ -234,10 +225,10 @@ pub(crate) fn recorded_namespace(landscape: &Landscape) -> Option<&str> {
 
 /// Returns whether the labels of a namespace name `landscape` and its parent namespace (R62). A Landscape's name is
 /// unique only within its project.
-pub(crate) fn is_labelled_for(namespace: &Seen<Namespace>, landscape: &Key<Landscape>) -> bool {
+pub(crate) fn is_labelled_for(namespace: &Seen<Namespace>, parent: &str, landscape: &str) -> bool {
     namespace.found().is_some_and(|namespace| {
         let is_label = |name: &str, value: &str| namespace.labels().get(name).is_some_and(|label| label == value);
-        is_label(label::LANDSCAPE, landscape.name()) && is_label(label::PARENT, landscape.namespace())
+        is_label(label::LANDSCAPE, landscape) && is_label(label::PARENT, parent)
     })
 }
 
