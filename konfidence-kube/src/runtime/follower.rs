@@ -29,13 +29,15 @@ where
     let queueing = async {
         while let Some(change) = changes.recv().await {
             let is_noise = LazyCell::new(|| change.is_noise(usage.unread, usage.metadata_prefixes));
+            let mut keys = Keys::<D>::new();
             for side in change.before.iter().chain(&change.after) {
-                for key in &affected(&usage, &*store, &side.clone().into()).await {
-                    if queue.is_sensitive_to_noise(key) && *is_noise {
-                        queue.add_noise(key, usage.pace);
-                    } else {
-                        queue.add_paced(key, usage.pace);
-                    }
+                keys.extend(affected(&usage, &*store, &side.clone().into()).await);
+            }
+            for key in &keys {
+                if queue.is_sensitive_to_noise(key) && *is_noise {
+                    queue.add_noise(key, usage.pace);
+                } else {
+                    queue.add_paced(key, usage.pace);
                 }
             }
         }

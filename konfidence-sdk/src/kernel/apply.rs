@@ -110,7 +110,7 @@ pub async fn perform_step<D: Domain>(
 /// [continues](Step::continuing) the previous one runs regardless of the time too.
 pub async fn apply<D: Domain>(
     ports: &Ports<'_, D>,
-    steps: &[Step<D>],
+    steps: Vec<Step<D>>,
     now: Timestamp,
     memory: &mut D::Memory,
     has_time: impl Fn() -> bool,
@@ -118,15 +118,15 @@ pub async fn apply<D: Domain>(
 ) -> Applied<D> {
     let mut book = VersionBook::default();
     let mut applied = Applied { done: 0, changed: false, failures: Vec::new(), end: End::Whole };
-    for (number, step) in steps.iter().enumerate() {
+    for (number, step) in steps.into_iter().enumerate() {
         if number > 0 && !step.continues && !has_time() {
             applied.end = End::OutOfTime;
             return applied;
         }
-        let result = perform_step(ports, step, &mut book, memory).await;
+        let result = perform_step(ports, &step, &mut book, memory).await;
         let then = result.as_ref().err().map_or(Then::Accept, |failure| step.on_failure.of(failure));
         let versions = if result.is_err() { book.clone() } else { VersionBook::default() };
-        let done = Report { step: step.clone(), result, then, at: now, versions };
+        let done = Report { step, result, then, at: now, versions };
         report(memory, &done);
         match (&done.result, then) {
             (Ok(written), _) => {

@@ -80,7 +80,7 @@ impl<'a, S: ?Sized> Reader<'a, S> {
 
     /// Reads `contested` objects live, whatever else is cached.
     pub(super) fn with_contested(self, contested: &'a BTreeSet<Target>) -> Self {
-        Self { contested: Some(contested), ..self }
+        Self { contested: Some(contested).filter(|contested| !contested.is_empty()), ..self }
     }
 
     /// Returns a reader that bypasses the caches.

@@ -192,7 +192,7 @@ impl<D: Domain> Pass<'_, D> {
                 return Ok(Outcome { wake_up: Some(until), ..rest });
             }
             let (observer, key, events, held) = (self.observer, self.key, self.ports.events, &mut self.held);
-            let applied = apply(&self.ports, &plan.steps, now, memory, has_time, |memory, report| {
+            let applied = apply(&self.ports, plan.steps, now, memory, has_time, |memory, report| {
                 if report.result.is_ok() {
                     held.done(&report.step, events);
                 }

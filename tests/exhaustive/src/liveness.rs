@@ -89,7 +89,8 @@ impl Exploration {
         let Some(progress) = plans.find(|it| !it.plan.steps.is_empty()) else { return Ok(false) };
         log(format_args!("the controller applies {}", describe_steps(&progress.plan.steps)));
         let ports = Ports { domain: &Promotions::default(), store: server, clock: &now, events: &NoEvents };
-        match apply(&ports, &progress.plan.steps, now, &mut Memory::default(), || true, |_, _| ()).now_or_never() {
+        match apply(&ports, progress.plan.steps.clone(), now, &mut Memory::default(), || true, |_, _| ()).now_or_never()
+        {
             Some(applied) if matches!(applied.end, End::Whole) => Ok(true),
             applied => violates("S6", format!("a plan from the newest views fails: {applied:?}")),
         }

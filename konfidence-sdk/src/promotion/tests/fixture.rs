@@ -266,7 +266,7 @@ impl Fixture {
     pub(crate) fn apply(&self, steps: &[Step]) -> Applied<Promotions> {
         let domain = Promotions::default();
         let ports = Ports { domain: &domain, store: &self.store, clock: &self.clock, events: &self.events };
-        block_on(kernel::apply(&ports, steps, self.now(), &mut Memory::default(), || true, |_, _| ()))
+        block_on(kernel::apply(&ports, steps.to_vec(), self.now(), &mut Memory::default(), || true, |_, _| ()))
     }
 
     /// Returns another process over the same store, such as the command line.
