@@ -10,7 +10,7 @@ use super::driver::Driver;
 use super::process::{Controllers, RECONCILES, until, until_idle};
 use super::proxy::Proxy;
 use super::table::Limit::AtMost;
-use super::table::{Figures, Limit, percentile};
+use super::table::{Figures, Limit};
 use crate::BenchResult;
 use crate::target::cpu_seconds;
 
@@ -35,13 +35,18 @@ pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchRe
             cold_starts(&cluster, &format!("{count} flows"), count, options.rounds.get(), limits, figures).await?;
         }
         // New flows, so that their own history is as long at every size.
-        costs.push((count, per_event(options, &cluster, &cluster.flows(stored..stored + CHANGED)).await?));
+        let flows = cluster.flows(stored..stored + CHANGED);
+        costs.push((count, work_per_event(&cluster, &flows).await?));
+        for [small, large] in cpu_per_event(options, &cluster, &flows).await? {
+            figures.add(format!("per event: CPU ms, {count} configs"), large);
+            figures.add(format!("per event: CPU, {count} : {CHANGED} configs"), large / small).must(FLAT);
+        }
         stored = count;
     }
     cluster.store_history(0..stored).await?;
     cold_starts(&cluster, &format!("{} promotions", stored * 10), stored, 1, [None; 3], figures).await?;
 
-    for (index, name) in ["requests", "cache entries read", "CPU ms"].into_iter().enumerate() {
+    for (index, name) in ["requests", "cache entries read"].into_iter().enumerate() {
         for (count, cost) in &costs {
             figures.add(format!("per event: {name}, {count} configs"), cost[index]);
         }
@@ -90,8 +95,8 @@ async fn cold_starts(
     Ok(())
 }
 
-/// Returns the requests, cache entries and milliseconds of CPU that a change of a source costs.
-async fn per_event(options: &Options, cluster: &Cluster, flows: &[Flow]) -> BenchResult<[f64; 3]> {
+/// Returns the requests and cache entries that a change of a source costs.
+async fn work_per_event(cluster: &Cluster, flows: &[Flow]) -> BenchResult<[f64; 2]> {
     let (mut driver, proxy) = (Driver::open(cluster.address()).await?, Proxy::start(cluster.address()).await?);
     let log = ("RUST_LOG", "info,konfidence_kube::store::state=trace");
     let counted = Controllers::start(cluster, &[proxy.variable(), log]).await?;
@@ -100,13 +105,32 @@ async fn per_event(options: &Options, cluster: &Cluster, flows: &[Flow]) -> Benc
     until_idle(counted.id).await?;
     let (entries, requests) = (counted.entries_read()? - before, proxy.take().calls.len() as f64);
     counted.stop().await?;
+    Ok([requests, entries].map(|total| total / flows.len() as f64))
+}
 
-    let (timed, mut cpu) = (Controllers::start(cluster, &[]).await?, Vec::new());
-    for _ in 0..=2 * options.rounds.get() {
-        let before = cpu_seconds(timed.id)?;
-        driver.in_turn(flows).await?;
-        cpu.push((cpu_seconds(timed.id)? - before) * 1e3);
+/// Returns, for each round, the milliseconds of CPU that a change of a source costs in a new cluster of the least size
+/// and in `cluster`. They alternate with every change, because the speed of the machine varies by more than [`FLAT`].
+async fn cpu_per_event(options: &Options, cluster: &Cluster, flows: &[Flow]) -> BenchResult<Vec<[f64; 2]>> {
+    let small = Cluster::start(options, 1, CHANGED).await?;
+    small.store_flows(0..CHANGED).await?;
+    let (small_flows, mut sides, mut rounds) = (small.flows(0..CHANGED), Vec::new(), Vec::new());
+    for (cluster, flows) in [(&small, &*small_flows), (cluster, flows)] {
+        sides.push((Controllers::start(cluster, &[]).await?, Driver::open(cluster.address()).await?, flows));
     }
-    timed.stop().await?;
-    Ok([requests, entries, percentile(&cpu, 50)].map(|total| total / flows.len() as f64))
+    let ids = [sides[0].0.id, sides[1].0.id];
+    let cpu = || BenchResult::Ok([cpu_seconds(ids[0])?, cpu_seconds(ids[1])?]);
+    for _ in 0..=2 * options.rounds.get() {
+        let before = cpu()?;
+        for index in 0..CHANGED {
+            for (_, driver, flows) in &mut sides {
+                driver.in_turn(&flows[index..=index]).await?;
+            }
+        }
+        let after = cpu()?;
+        rounds.push([0, 1].map(|side| (after[side] - before[side]) * 1e3 / CHANGED as f64));
+    }
+    for (controllers, ..) in sides {
+        controllers.stop().await?;
+    }
+    Ok(rounds)
 }

@@ -19,6 +19,9 @@ use crate::target::cpu_seconds;
 /// Numbers of flows that change at once.
 const BURSTS: [usize; 2] = [200, 1000];
 
+/// Number of samples after which quiet and noise take turns, so that a slow phase of the machine meets both.
+const STRETCH: usize = 20;
+
 /// What one side achieved in a round.
 #[derive(Default)]
 struct Turn {
@@ -76,8 +79,8 @@ async fn beside_noise(options: &Options, cluster: &Cluster, figures: &mut Figure
     let controllers = Controllers::start(cluster, &[]).await?;
     let (mut driver, mut api) = (Driver::open(cluster.address()).await?, Connection::open(cluster.address()).await?);
     let (mut quiet, mut noisy, mut others) = (Vec::new(), Vec::new(), others.iter().cycle());
-    for _ in 0..options.rounds.get() {
-        quiet.extend(driver.in_turn(&flows).await?);
+    for flows in (0..options.rounds.get()).flat_map(|_| flows.chunks(STRETCH)) {
+        quiet.extend(driver.in_turn(flows).await?);
         let done = std::cell::Cell::new(false);
         let changes = async {
             let mut ticks = interval(Duration::from_millis(100));
@@ -87,7 +90,7 @@ async fn beside_noise(options: &Options, cluster: &Cluster, figures: &mut Figure
             }
             until_idle(controllers.id).await
         };
-        let timed = async { driver.in_turn(&flows).await.inspect(|_| done.set(true)) };
+        let timed = async { driver.in_turn(flows).await.inspect(|_| done.set(true)) };
         noisy.extend(tokio::try_join!(timed, changes)?.0);
     }
     let [quiet, noisy] = [quiet, noisy].map(|times| percentile(&times, 99));
