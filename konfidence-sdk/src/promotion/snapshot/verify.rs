@@ -4,7 +4,7 @@
 //! the decision asks for a [`Check`], that part is read live, and the decision is repeated. A live read never replaces
 //! the cached view: if they differ, the decision waits for the watch (R1).
 
-use futures::future::{try_join, try_join3};
+use futures::future::{join, join3};
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig};
 use kube::core::ResourceExt;
 use serde_json::Value;
@@ -59,11 +59,15 @@ pub(crate) async fn verify(read: &Read<'_>, snapshot: &mut Snapshot, check: &Che
             Ok(true)
         }
         Check::Creation | Check::Unrecorded => {
-            // Each read only has to begin after the snapshot was loaded (R11).
+            // Each read only has to begin after the snapshot was loaded (R11). After a difference, errors of later
+            // reads do not count: they may concern objects that the config no longer refers to.
             let source = source_agrees(read, snapshot, |view| (view.version.uid, view.vector));
             let (config, source, target) =
-                try_join3(config_agrees(read, snapshot), source, target_agrees(read, snapshot)).await?;
-            Ok(config && source && target && (*check == Check::Unrecorded || promotions_agree(read, snapshot).await?))
+                join3(config_agrees(read, snapshot), source, target_agrees(read, snapshot)).await;
+            Ok(config?
+                && source?
+                && target?
+                && (*check == Check::Unrecorded || promotions_agree(read, snapshot).await?))
         }
         Check::Gone(stage) => Ok(read.get(stage).await?.is_absent()),
     }
@@ -121,9 +125,9 @@ async fn target_agrees(read: &Read<'_>, snapshot: &Snapshot) -> Result<bool, Sto
     let Some(config) = snapshot.config.found() else { return Ok(false) };
     let Ok(viewed) = snapshot.target_stage(&config.spec.target) else { return Ok(false) };
     let landscape = landscape_agrees(read, snapshot, &config.spec.target.landscape);
-    let (landscape, live) = try_join(landscape, read.get(&Key::of(&**viewed))).await?;
+    let (landscape, live) = join(landscape, read.get(&Key::of(&**viewed))).await;
     let reads = |stage: &Stage| (stage.uid(), stage.spec.vector.clone(), own_annotations(stage));
-    Ok(landscape && live.present().map(|stage| reads(stage)) == Some(reads(viewed)))
+    Ok(landscape? && live?.present().map(|stage| reads(stage)) == Some(reads(viewed)))
 }
 
 /// Checks the Landscape and its namespace's labels, which determine the Stage that a reference means. A stale view of a
