@@ -18,7 +18,9 @@ use konfidence_kube::events::PostedEvents;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::event::{Event, EventSink};
 use konfidence_sdk::indexes::{LANDSCAPES_BY_NAMESPACE, PROMOTIONS_BY_CONFIG};
-use konfidence_sdk::store::{Key, ObjectRef, ObjectStore, Patch, Precondition, Query, StoreError, Version};
+use konfidence_sdk::store::{
+    Key, ObjectRef, ObjectStore, ObjectWatch, Patch, Precondition, Query, StoreError, Version,
+};
 use konfidence_sdk::types::{Landscape, Stage, VectorPromotion, VectorTemplate, crds};
 use kube::ResourceExt;
 use serde_json::{Value, json};
@@ -99,6 +101,20 @@ async fn p66_a_watch_that_ends_at_once_or_hangs_fails_and_backs_off() {
         tokio::time::sleep(Duration::from_mins(1)).await;
         assert!(cluster.calls().len() < 40, "{fault:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_pauses_between_watches_that_end_at_once() {
+    let cluster = Cluster::new().await;
+    let ended = AtomicUsize::new(0);
+    cluster.inject(move |call| {
+        (call.verb == "watch" && ended.fetch_add(1, Ordering::Relaxed) < 10).then_some(Fault::Empty)
+    });
+    let mut stream = KubeStore::direct(cluster.client()).watch(&Query::<Stage>::all(), None).await.unwrap();
+    cluster.stage("dev").await;
+    let start = Instant::now();
+    assert!(stream.try_next().await.unwrap().is_some());
+    assert_eq!(start.elapsed().as_secs(), 5);
 }
 
 #[tokio::test(start_paused = true)]

@@ -248,14 +248,14 @@ impl<K: Object> Cache<K> {
                 // Under the lock, so that no later change is missed.
                 (until, why, self.moved.subscribe())
             };
-            // The channel cannot be closed: `self` owns the sender.
-            let _ = tokio::time::timeout_at(until, moved.changed()).await;
-            now = Instant::now();
             if now >= deadline {
                 self.wants_list.send_replace(true);
                 let message = self.watch_error().map_or_else(|| why.to_owned(), |error| format!("{why}: {error}"));
                 return Err(unavailable(selection, message));
             }
+            // The channel cannot be closed: `self` owns the sender.
+            let _ = tokio::time::timeout_at(until, moved.changed()).await;
+            now = Instant::now();
         }
     }
 
