@@ -60,8 +60,8 @@ fn main() -> ExitCode {
         }),
         trial("other_versions_restores_and_forgeries", &[], async move |world| {
             stored::other_versions(world).await;
-            for order in &stored::ORDERS[..restores] {
-                stored::restore(world, order).await;
+            for (number, order) in stored::ORDERS[..restores].iter().enumerate() {
+                stored::restore(world, order, number % 2 == 0).await;
             }
             stored::forgeries(world).await;
         }),

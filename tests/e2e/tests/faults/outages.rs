@@ -133,12 +133,23 @@ pub(crate) async fn compaction(world: &World) {
     .await;
 }
 
+/// Cuts all watches every second. After `seconds`, both domains have to make progress while that goes on.
 pub(crate) async fn cuts(world: &World, seconds: u64) {
     disturb(world, &format!("watches cut every second for {seconds} s"), async |proxy| {
         let before = world.history.state().promoted;
-        for _ in 0..seconds {
-            proxy.cut.notify_waiters();
-            sleep(Duration::from_secs(1)).await;
+        let cutting = async {
+            loop {
+                proxy.cut.notify_waiters();
+                sleep(Duration::from_secs(1)).await;
+            }
+        };
+        let working = async {
+            sleep(Duration::from_secs(seconds)).await;
+            world.progress().await;
+        };
+        tokio::select! {
+            () = cutting => {}
+            () = working => {}
         }
         let (broken, promoted) = (proxy.broken.load(SeqCst), world.history.state().promoted - before);
         assert!(broken >= 10, "{broken}");

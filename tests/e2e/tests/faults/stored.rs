@@ -104,10 +104,13 @@ async fn back_up<K: Object>(world: &World) -> Vec<http::Request<Vec<u8>>> {
     requests
 }
 
-/// Restores all objects under running controllers, which get the time to act on each kind before the next.
-pub(crate) async fn restore(world: &World, order: &str) {
+/// Restores all objects under running controllers, which get the time to act on each kind before the next. The
+/// templates get `new_vectors`, or their old ones again.
+pub(crate) async fn restore(world: &World, order: &str, new_vectors: bool) {
+    let mut templates = Vec::new();
     // Dependants come first, or the garbage collector would take them.
     let backup = async {
+        templates = world.history.all::<VectorTemplate>();
         [
             ('p', back_up::<VectorPromotion>(world).await),
             ('c', back_up::<VectorPromotionConfig>(world).await),
@@ -132,14 +135,24 @@ pub(crate) async fn restore(world: &World, order: &str) {
             }
         }
         world.history.catch_up().await;
-        if kind == 't' {
-            world.publish().await;
-            world.publish().await;
+        for template in templates.iter().filter(|_| kind == 't') {
+            if new_vectors {
+                world.publish().await;
+            } else {
+                merge(world.admin.client(), &**template, json!({"status": template.status})).await.unwrap();
+            }
         }
         process.proxy.wire.rest().await;
     }
     until("the restored runs end", async || world.history.all::<UpgradeRun>().iter().all(|it| it.is_terminal())).await;
     assert_eq!(world.history.state().upgraded, upgraded, "U8: they start nothing");
+    // Before the next vector, which could free a flow that is stuck.
+    let rest = || world.history.state().audit.at_rest(SystemClock.now());
+    let converges = e2e::soon(async || {
+        world.approve().await;
+        rest().is_ok()
+    });
+    assert!(converges.await, "{order}: {:?}", rest());
     world.under_load(world.progress()).await;
     let evidence = format!("{restored} objects restored, {taken} names taken meanwhile");
     world.settle(process, &format!("restore in the order `{order}`"), &evidence).await;

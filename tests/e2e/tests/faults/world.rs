@@ -160,7 +160,7 @@ impl World {
         }
     }
 
-    async fn approve(&self) {
+    pub(crate) async fn approve(&self) {
         let waiting = self.promotions(Phase::Waiting).into_iter().max_by_key(|it| it.spec.sequence);
         if let Some(newest) = waiting {
             _ = Promotions::over(self.admin.clone()).approve(&Key::of(&*newest), Role::Admin.user()).await;
