@@ -7,3 +7,4 @@ mod cluster;
 mod install;
 mod monitoring;
 mod rights;
+mod workloads;
