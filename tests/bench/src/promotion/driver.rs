@@ -39,8 +39,8 @@ impl Driver {
         Ok(Self { connections, stages, configs, events })
     }
 
-    /// Promotes all flows at once. Returns the times until the last Stage, and until the last write of any kind.
-    pub(super) async fn at_once(&mut self, flows: &[Flow]) -> BenchResult<[Duration; 2]> {
+    /// Promotes all flows at once, and waits for all their writes. Returns the time until the last Stage.
+    pub(super) async fn at_once(&mut self, flows: &[Flow]) -> BenchResult<Duration> {
         let (vector, begin) = (&new_vector(), Instant::now());
         let published = self.connections.iter_mut().enumerate().map(|(first, connection)| async move {
             for flow in flows.iter().skip(first).step_by(WORKERS) {
@@ -55,7 +55,7 @@ impl Driver {
             self.events.expect(flows.len(), &success),
             try_join_all(published),
         )?;
-        Ok([written, begin.elapsed()])
+        Ok(written)
     }
 
     /// Promotes one flow after the other. Returns the milliseconds from each change until its Stage was written.
@@ -63,7 +63,7 @@ impl Driver {
         let mut times = Vec::new();
         for flow in flows.chunks(1) {
             sleep(PAUSE).await;
-            times.push(self.at_once(flow).await?[0].as_secs_f64() * 1e3);
+            times.push(self.at_once(flow).await?.as_secs_f64() * 1e3);
         }
         Ok(times)
     }

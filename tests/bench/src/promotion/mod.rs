@@ -4,7 +4,7 @@
 //!   this process   stores flows, changes their sources, watches the results
 //!   server         kube-apiserver, etcd and the garbage collector; a new one for each group of rows
 //!   controllers    the binary that users run      } processes of their own, which take turns
-//!   bare client    the same writes, no decision   } on the same flows
+//!   bare client    the same writes, no decision   } on equal flows
 //! ```
 
 #![expect(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
@@ -20,6 +20,7 @@ mod process;
 mod proxy;
 mod scale;
 mod sides;
+mod slices;
 mod speed;
 mod table;
 mod traffic;

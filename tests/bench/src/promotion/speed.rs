@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use tokio::time::interval;
 
-use super::api::Flow;
+use super::api::{Flow, TIMEOUT};
 use super::cluster::Cluster;
 use super::driver::{Driver, new_vector};
 use super::process::{Controllers, until_idle};
-use super::sides::{Side, start_cluster};
+use super::sides::{Running, Side, start_cluster};
+use super::slices::{SLICE, alternate};
 use super::table::Limit::{AtLeast, AtMost};
 use super::table::{Figures, percentile};
 use super::{Options, WORKERS};
@@ -22,54 +23,96 @@ const BURSTS: [usize; 2] = [200, 1000];
 /// Number of samples after which quiet and noise take turns, so that a slow phase of the machine meets both.
 const STRETCH: usize = 20;
 
-/// What one side achieved in a round.
-#[derive(Default)]
-struct Turn {
-    rates: Vec<f64>,
-    /// Seconds for 1,000 promotions in the last burst: of the side, of kube-apiserver and of etcd.
+/// What one side achieved.
+struct Achieved {
+    rate: f64,
+    /// Seconds for 1,000 promotions: of the side, of kube-apiserver and of etcd.
     cpu: [f64; 3],
 }
 
 pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchResult {
-    let (cluster, mut flows) = start_cluster(options).await?;
-    for round in 0..options.rounds.get() {
-        let mut turns = [Turn::default(), Turn::default()];
-        for side in [round % 2, 1 - round % 2] {
-            let process = [Side::Ours, Side::Bare][side].start(&cluster).await?;
-            turns[side] = turn(options, &cluster, &flows, process.id()?).await?;
-            process.stop().await?;
+    let ((one, flows), (other, _)) = (start_cluster(options).await?, start_cluster(options).await?);
+    let (mut clusters, [few, many]) = ([&one, &other], BURSTS.map(|count| options.size(count)));
+    let ratio = |[one, other]: [Achieved; 2]| one.rate / other.rate;
+    for _ in 0..options.rounds.get() {
+        let mut pair = Pair::start([Side::Ours, Side::Bare], clusters, &flows).await?;
+        let (small, large) = (pair.promote(&flows, few, SLICE).await?, pair.promote(&flows, many, SLICE).await?);
+        // Timers run on in a stopped process, so slices would hide half of a delay.
+        let unsliced = pair.promote(&flows, few, TIMEOUT).await?;
+        pair.stop().await?;
+        // Shows the random error.
+        let mut pair = Pair::start([Side::Bare; 2], clusters, &flows).await?;
+        let control = pair.promote(&flows, few, SLICE).await?;
+        pair.stop().await?;
+        clusters.reverse();
+
+        for (count, [ours, bare]) in [(few, &small), (many, &large)] {
+            let name = format!("{count} flows at once");
+            figures.compare(&name, "promotions/s", [ours.rate, bare.rate]).must(AtLeast(0.92)).aim(AtLeast(0.98));
         }
-        flows.rotate_left(options.size(BURSTS[0]));
-        let turns = turns.each_ref();
-        for (index, count) in BURSTS.into_iter().enumerate() {
-            let (name, rates) = (format!("{} flows at once", options.size(count)), turns.map(|it| it.rates[index]));
-            figures.compare(&name, "promotions/s", rates).must(AtLeast(0.92)).aim(AtLeast(0.98));
-        }
-        let [[ours, server, etcd], [bare, ..]] = turns.map(|turn| turn.cpu);
-        figures.add("CPU per 1000 promotions, s", ours).must(AtMost(2.0)).aim(AtMost(1.2));
-        for (name, seconds) in [("bare", bare), ("kube-apiserver", server), ("etcd", etcd)] {
-            figures.add(format!("CPU per 1000 promotions, {name}, s"), seconds);
-        }
+        figures.add(format!("{few} flows at once, without slices, ours : bare"), ratio(unsliced));
+        figures.add(format!("{few} flows at once, bare : bare"), ratio(control));
+        let [ours, bare] = large.map(|achieved| achieved.cpu);
+        figures.add("CPU per 1000 promotions, s", ours[0]).must(AtMost(2.0)).aim(AtMost(1.2));
+        figures.add("CPU per 1000 promotions, bare, s", bare[0]);
+        figures.compare("CPU per 1000 promotions, kube-apiserver", "s", [ours[1], bare[1]]);
+        figures.add("CPU per 1000 promotions, etcd, s", ours[2]);
     }
-    beside_noise(options, &cluster, figures).await
+    drop(other);
+    beside_noise(options, &one, figures).await
 }
 
-async fn turn(options: &Options, cluster: &Cluster, flows: &[Flow], process: u32) -> BenchResult<Turn> {
-    let [etcd, server] = cluster.target.real()?.process_ids()?;
-    let cpu = || BenchResult::Ok([cpu_seconds(process)?, cpu_seconds(server)?, cpu_seconds(etcd)?]);
-    let mut driver = Driver::open(cluster.address()).await?;
-    // The controllers open their connections on demand.
-    driver.at_once(&flows[..flows.len().min(2 * WORKERS)]).await?;
-    until_idle(server).await?;
-    let mut turn = Turn::default();
-    for count in BURSTS.map(|count| options.size(count)) {
-        let before = cpu()?;
-        let [_, time] = driver.at_once(&flows[..count]).await?;
-        let after = cpu()?;
-        turn.rates.push(count as f64 / time.as_secs_f64());
-        turn.cpu = [0, 1, 2].map(|index| (after[index] - before[index]) * 1e3 / count as f64);
+/// Two sides, each on a cluster of its own.
+struct Pair([Contender; 2]);
+
+impl Pair {
+    async fn start(sides: [Side; 2], clusters: [&Cluster; 2], flows: &[Flow]) -> BenchResult<Self> {
+        let start = |side: usize| Contender::start(sides[side], clusters[side], flows);
+        Ok(Self([start(0).await?, start(1).await?]))
     }
-    Ok(turn)
+
+    /// Lets each side promote all `flows`, `at_once` at a time. A single small burst varies by a fifth.
+    async fn promote(&mut self, flows: &[Flow], at_once: usize, slice: Duration) -> BenchResult<[Achieved; 2]> {
+        let (before, mut times) = ([self.0[0].cpu()?, self.0[1].cpu()?], [Duration::ZERO; 2]);
+        for burst in flows.chunks(at_once) {
+            let taken = alternate(slice, self.0.each_mut().map(|it| (it.processes, it.driver.at_once(burst)))).await?;
+            times = [0, 1].map(|side| times[side] + taken[side]);
+        }
+        let (after, count) = ([self.0[0].cpu()?, self.0[1].cpu()?], flows.len() as f64);
+        Ok([0, 1].map(|side| Achieved {
+            rate: count / times[side].as_secs_f64(),
+            cpu: [0, 1, 2].map(|process| (after[side][process] - before[side][process]) * 1e3 / count),
+        }))
+    }
+
+    async fn stop(self) -> BenchResult {
+        let [one, other] = self.0;
+        one.running.stop().await?;
+        other.running.stop().await
+    }
+}
+
+/// A side that is ready for a burst.
+struct Contender {
+    running: Running,
+    driver: Driver,
+    /// The side, kube-apiserver and etcd.
+    processes: [u32; 3],
+}
+
+impl Contender {
+    async fn start(side: Side, cluster: &Cluster, flows: &[Flow]) -> BenchResult<Self> {
+        let [etcd, server] = cluster.target.real()?.process_ids()?;
+        let (running, mut driver) = (side.start(cluster).await?, Driver::open(cluster.address()).await?);
+        // The controllers open their connections on demand.
+        driver.at_once(&flows[..flows.len().min(2 * WORKERS)]).await?;
+        until_idle(server).await?;
+        Ok(Self { processes: [running.id()?, server, etcd], running, driver })
+    }
+
+    fn cpu(&self) -> BenchResult<Vec<f64>> {
+        self.processes.into_iter().map(cpu_seconds).collect()
+    }
 }
 
 /// Times the flows of one project, in turn with and without changes in another.

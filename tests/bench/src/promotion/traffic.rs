@@ -48,7 +48,7 @@ pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchRe
     figures.compare("sent per promotion", "bytes", [ours.sent, least.sent].map(each)).aim(AtMost(1.2));
     figures.compare("received per promotion", "bytes", [ours.received, least.received].map(each)).aim(AtMost(1.2));
     let agent = concat!("konfidence-controllers/", env!("CARGO_PKG_VERSION"));
-    let is_named = ours.agents.iter().all(|sent| sent.starts_with(agent));
+    let is_named = !ours.agents.is_empty() && ours.agents.iter().all(|sent| sent.starts_with(agent));
     figures.add("User-Agent names binary and version (1: yes)", is_named.into()).must(AtLeast(1.0));
 
     let alone = Controllers::start(&cluster, &[("KONFIDENCE_LEADER_ELECT", "false")]).await?;
