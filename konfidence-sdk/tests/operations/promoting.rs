@@ -82,15 +82,17 @@ async fn r10_concurrent_promotes_get_distinct_sequences() {
 }
 
 #[tokio::test]
-async fn r10_a_name_taken_by_another_config_is_skipped() {
+async fn r10_names_taken_by_another_config_are_skipped() {
     let fixture = Fixture::automatic().await;
-    fixture.insert_promotion("menu-to-dev-2", "another", 1, "bread:1", true, Value::Null);
+    for taken in (2..100).chain(101..200) {
+        fixture.insert_promotion(&format!("menu-to-dev-{taken}"), "another", 1, "bread:1", true, Value::Null);
+    }
     let created = fixture.promote("menu-to-dev", "menu:8", "anna").await.unwrap();
-    assert_eq!((created.metadata.name.as_deref(), created.spec.sequence), (Some("menu-to-dev-3"), 3));
+    assert_eq!((created.metadata.name.as_deref(), created.spec.sequence), (Some("menu-to-dev-100"), 100));
 }
 
 #[tokio::test]
-async fn r10_promote_gives_up_after_sixteen_taken_names() {
+async fn r10_promote_gives_up_after_sixteen_lost_races() {
     let fixture = Fixture::automatic().await;
     for _ in 0..100 {
         fixture.store.inner().fail_next::<VectorPromotion>(Verb::Create, Fault::AlreadyExists);

@@ -1,10 +1,10 @@
 //! Manual creation of a promotion: `promote` and `retry` (P18, P38, P52).
 //!
-//! Everything is read live, and the name is the lock (R10): if it already exists, the next sequence is tried.
+//! Everything is read live, and the name is the lock (R10): if it already exists, the next free one is tried.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use konfidence_types::{EventReason, MAX_SEQUENCE, TargetRef, VectorPromotion, VectorPromotionConfig, annotation};
 use kube::core::ResourceExt;
@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::refusal::{Refusal, user_name};
 use crate::kernel::{Reconciler, ensure_stored, operate};
+use crate::naming::promotion_name;
 use crate::promotion::Promotions;
 use crate::promotion::decide::exhausted::exhausted;
 use crate::promotion::objects::dropped_fields::dropped_gate;
@@ -20,7 +21,7 @@ use crate::promotion::objects::overrule::Overrule;
 use crate::promotion::objects::state::Phase;
 use crate::promotion::snapshot::missing::Missing;
 use crate::promotion::snapshot::{Snapshot, controller_uid};
-use crate::store::{Key, ObjectRef};
+use crate::store::{Key, ObjectRef, Query, StoreError};
 
 /// The promotion that a user asks for.
 struct Request<'a> {
@@ -89,12 +90,13 @@ impl Reconciler<Promotions> {
         key: &Key<VectorPromotionConfig>,
         request: &Request<'_>,
     ) -> Result<Arc<VectorPromotion>, Refusal> {
-        // A name that already exists uses up its sequence, even if it belongs to another config's promotion.
-        let tried = AtomicI64::new(0);
+        let has_tried = AtomicBool::new(false);
         let (created, sent, config) = operate::<_, Refusal, _>(|| async {
             let (snapshot, config) = self.load_live(key).await?;
-            let next = next_promotion(&snapshot, &config, request, tried.load(Ordering::Relaxed))?;
-            tried.store(next.spec.sequence, Ordering::Relaxed);
+            // Promotions of other configs may hold any number of the next names.
+            let is_repeated = has_tried.swap(true, Ordering::Relaxed);
+            let taken = if is_repeated { self.promotion_names(key.namespace()).await? } else { BTreeSet::new() };
+            let next = next_promotion(&snapshot, &config, request, &taken)?;
             Ok(self.store().create(&next).await.map(|created| (created, json!({"spec": next.spec}), config)))
         })
         .await?;
@@ -104,14 +106,20 @@ impl Reconciler<Promotions> {
         self.emit_operation(ObjectRef::of(&*config), EventReason::PromotionCreated, "Promote", note);
         Ok(created)
     }
+
+    async fn promotion_names(&self, namespace: &str) -> Result<BTreeSet<String>, StoreError> {
+        let listed = self.store().list_live(&Query::<VectorPromotion>::within(namespace)).await?;
+        let unreadable = listed.unreadable.into_iter().map(|unreadable| unreadable.object.name);
+        Ok(listed.items.iter().map(|promotion| promotion.name_any()).chain(unreadable).collect())
+    }
 }
 
-/// Validates `request` and builds its promotion, with a sequence above `taken`.
+/// Validates `request` and builds its promotion, with the next sequence whose name is not `taken`.
 fn next_promotion(
     snapshot: &Snapshot,
     config: &VectorPromotionConfig,
     request: &Request<'_>,
-    taken: i64,
+    taken: &BTreeSet<String>,
 ) -> Result<VectorPromotion, Refusal> {
     let key = &snapshot.key;
     if config.metadata.deletion_timestamp.is_some() {
@@ -135,11 +143,12 @@ fn next_promotion(
     if let Err(missing @ Missing::Record { .. }) = snapshot.target_stage(target) {
         return Err(Refusal::RecordUnreadable { config: key.clone(), missing });
     }
-    let sequence = snapshot.highest_sequence().max(recorded(snapshot, target)).max(taken).saturating_add(1);
-    if sequence > MAX_SEQUENCE {
+    let first = snapshot.highest_sequence().max(recorded(snapshot, target)).saturating_add(1);
+    let is_free = |sequence: &i64| !taken.contains(&promotion_name(key.name(), *sequence));
+    let Some(sequence) = (first..=MAX_SEQUENCE).find(is_free) else {
         let why = exhausted(snapshot).unwrap_or_else(|| "all sequence numbers are used up".to_owned());
         return Err(Refusal::Exhausted { config: key.clone(), why });
-    }
+    };
     let source = match snapshot.source(&config.spec.source) {
         Ok(source) => Some(source),
         Err(missing @ Missing::Unreadable(_)) => {
