@@ -228,7 +228,8 @@ impl Inbox {
         else {
             return Candidates::default();
         };
-        reader.taken = reader.taken.max(newest_member);
+        // A later version is forged or from another etcd, or the view is stale, and then R13 holds creations back.
+        reader.taken = reader.taken.max(newest_member.filter(|stamped| Some(*stamped) <= present));
         let Some(own) = sources.get(source) else { return Candidates::default() };
         let some_lost = own.lost > reader.taken;
         if some_lost && !is_dry_run {

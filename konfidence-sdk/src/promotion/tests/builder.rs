@@ -35,6 +35,10 @@ impl Stored {
         self.with("/spec/vector", json!(vector))
     }
 
+    pub(crate) fn following(self, landscape: &str, stage: &str) -> Self {
+        self.with("/spec/source", json!({"kind": "Stage", "landscape": landscape, "name": stage}))
+    }
+
     pub(crate) fn to(self, landscape: &str, stage: &str) -> Self {
         self.with("/spec/target", json!({"kind": "Stage", "landscape": landscape, "name": stage}))
     }

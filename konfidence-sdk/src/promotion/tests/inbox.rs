@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use konfidence_types::{SourceRef, TargetRef, VectorPromotion, VectorTemplate, VectorTemplateStatus};
+use konfidence_types::{SourceRef, TargetRef, VectorPromotion, VectorTemplate, VectorTemplateStatus, annotation};
 use serde_json::json;
 
+use super::builder::promotion;
 use super::fixture::{AUTO, Fixture, GATED, MANAGED, PROJECT};
 
 #[test]
@@ -137,6 +138,21 @@ fn p8_a_deleted_candidate_is_not_recreated() {
     fixture.delete::<VectorPromotion>(PROJECT, "dev-to-test-1");
     fixture.settle(GATED);
     assert_eq!(fixture.overview().len(), 2);
+}
+
+#[test]
+fn p8_a_source_version_from_the_future_drops_no_candidate() {
+    let fixture = Fixture::gated();
+    fixture.settle(GATED);
+    let forged = promotion(GATED, 1).following("eu", "dev").to("eu", "test").of("bread:1").gated();
+    forged.annotated(annotation::SOURCE_VERSION, "any/999999999").into(&fixture);
+    fixture.settle(GATED);
+    for number in 1..=3 {
+        fixture.set_vector("dev", &format!("menu:{number}"));
+    }
+    fixture.settle(GATED);
+    let vectors: Vec<_> = fixture.promotions().iter().map(|created| created.spec.vector.clone()).collect();
+    assert_eq!(vectors, ["bread:1", "menu:1", "menu:2", "menu:3"]);
 }
 
 #[test]
