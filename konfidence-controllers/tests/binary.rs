@@ -215,3 +215,23 @@ async fn p62_a_config_reports_a_lost_role_until_it_is_back() {
     cluster.clear_faults();
     until("the vector is on the stage", async || on_stage(&cluster, "menu:1").await).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn p62_a_name_that_cannot_be_read_uses_up_no_sequence() {
+    let cluster = Cluster::new().await;
+    cluster.flow().await;
+    cluster.assemble("menu:1").await;
+    let is_denied =
+        |call: &cluster::Call| call.resource == "vectorpromotions" && ["get", "watch"].contains(&&*call.verb);
+    // Without a delay, a stream of writes would stop the virtual clock.
+    let slow = |call: &cluster::Call| call.writes().then_some(cluster::Fault::Slow(Duration::from_secs(1)));
+    cluster.inject(move |call| if is_denied(call) { Some(cluster::Fault::NoRole) } else { slow(call) });
+    let running = cluster.run(|it| it.with(Promotions::default()).with_namespaces([PROJECT, MANAGED]));
+    tokio::time::sleep(Duration::from_mins(2)).await;
+    assert!(!running.health.is_ready().0);
+    cluster.clear_faults();
+    until("the vector is on the stage", async || on_stage(&cluster, "menu:1").await).await;
+    cluster::rest().await;
+    let config = cluster.get::<VectorPromotionConfig>(PROJECT, "menu-to-dev").await;
+    assert_eq!(json!(config.status)["sequence"], 1);
+}

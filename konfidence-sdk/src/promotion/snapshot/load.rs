@@ -77,7 +77,11 @@ pub(crate) async fn load_own<S: PromotionStore + ?Sized>(
             snapshot.candidates_were_lost = candidates.some_lost;
         }
         let next: Key<VectorPromotion> = Key::new(key.namespace(), snapshot.next_name());
-        snapshot.next_name_is_taken = !read.get(&next).await?.is_absent();
+        snapshot.next_name_is_taken = match read.get(&next).await? {
+            // All later names are unknown too, and skipping each would cost a write (P62).
+            Seen::Unreadable(unknown) if unknown.is_out_of_scope() => return Err(StoreError::Unreadable(unknown)),
+            seen => !seen.is_absent(),
+        };
     }
     Ok(snapshot)
 }
