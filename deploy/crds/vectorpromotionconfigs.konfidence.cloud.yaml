@@ -48,7 +48,9 @@ spec:
             properties:
               keepLastPromotions:
                 default: 10
-                description: Maximum number of finished promotions that are kept.
+                description: |-
+                  Number of finished promotions that are kept. Those that were superseded without an approval do not push out
+                  others, so up to twice as many can stay.
                 format: int64
                 minimum: 0.0
                 type: integer

@@ -57,7 +57,8 @@ pub struct VectorPromotionConfigSpec {
     /// promotion. Absent: no limit in time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_after_finished: Option<GoDuration>,
-    /// Maximum number of finished promotions that are kept.
+    /// Number of finished promotions that are kept. Those that were superseded without an approval do not push out
+    /// others, so up to twice as many can stay.
     #[serde(default = "default_keep_last_promotions")]
     #[schemars(range(min = 0))]
     pub keep_last_promotions: i64,

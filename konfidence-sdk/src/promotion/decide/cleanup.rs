@@ -6,6 +6,9 @@
 //! | newest terminal, newest succeeded | kept, counted | deleted | kept (cap 0: deleted) | TTL |
 //! | other | the N highest, those two counted | deleted | deleted when it runs out | TTL |
 //!
+//! A candidate that was superseded without its approval counts only against other such candidates: a user who may not
+//! approve can create any number of them, and must not push out what was deployed, approved or rejected.
+//!
 //! Nothing above the config's stored sequence is deleted, because its sequence would be reused (R14).
 
 use std::collections::BTreeSet;
@@ -18,6 +21,30 @@ use super::member::Member;
 use crate::promotion::objects::state::Phase;
 use crate::promotion::steps::{Action, Write, step};
 
+/// The numbers of terminal members that stay.
+#[derive(Default)]
+struct Survivors {
+    all: usize,
+    passed_over: usize,
+}
+
+impl Survivors {
+    fn add(&mut self, member: &Member) {
+        self.all += 1;
+        self.passed_over += usize::from(is_passed_over(member));
+    }
+
+    /// Returns how many count towards the cap for `member`.
+    fn against(&self, member: &Member) -> usize {
+        if is_passed_over(member) { self.all } else { self.all - self.passed_over }
+    }
+}
+
+/// Returns whether `member` was superseded without the approval that it needed.
+fn is_passed_over(member: &Member) -> bool {
+    member.phase == Phase::Superseded && !member.gate_is_open()
+}
+
 impl Deciding<'_> {
     pub(super) fn clean_up(&mut self) {
         let config = self.config();
@@ -27,7 +54,8 @@ impl Deciding<'_> {
         let kept = config.map_or_else(BTreeSet::new, |config| self.kept(config));
         let cap = config.map(|config| usize::try_from(config.spec.keep_last_promotions).unwrap_or(0));
         let settled_sequence = config.map(|_| self.settled_sequence());
-        let mut surviving = kept.len();
+        let mut surviving = Survivors::default();
+        kept.iter().filter_map(|index| self.members.get(*index)).for_each(|member| surviving.add(member));
         let mut deletions = Vec::new();
         let mut wake_ups = Vec::new();
         let exempt = config.map_or_else(BTreeSet::new, |config| self.needed(config));
@@ -39,15 +67,15 @@ impl Deciding<'_> {
             if kept.contains(&index) {
                 continue;
             }
-            let over_cap = cap.is_some_and(|cap| surviving >= cap);
+            let over_cap = cap.is_some_and(|cap| surviving.against(member) >= cap);
             match self.expiry(member) {
                 _ if over_cap => deletions.push(index),
                 Some(expiry) if expiry <= self.now => deletions.push(index),
                 Some(expiry) => {
-                    surviving += 1;
+                    surviving.add(member);
                     wake_ups.push(expiry);
                 }
-                None => surviving += 1,
+                None => surviving.add(member),
             }
         }
         // A correction that is kept only for its count is deleted as soon as the count expires.

@@ -51,6 +51,22 @@ fn p43_the_newest_terminal_and_newest_succeeded_are_kept() {
 }
 
 #[test]
+fn p43_unapproved_candidates_displace_only_each_other() {
+    let fixture = Fixture::automatic_with(|spec| spec.keep_last_promotions = 3);
+    fixture.settle(AUTO);
+    promotion(AUTO, 1).succeeded().into(&fixture);
+    promotion(AUTO, 2).gated().failed("PromotionRejected").into(&fixture);
+    promotion(AUTO, 3).gated().failed("PromotionSuperseded").approved().into(&fixture);
+    promotion(AUTO, 4).gated().succeeded().approved().into(&fixture);
+    for sequence in 5..=15 {
+        promotion(AUTO, sequence).gated().failed("PromotionSuperseded").into(&fixture);
+    }
+    fixture.settle(AUTO);
+    assert_eq!(left(&fixture), [2, 3, 4, 14, 15]);
+    fixture.assert_quiet(AUTO);
+}
+
+#[test]
 fn p43_a_cap_of_zero_keeps_nothing() {
     let fixture = Fixture::automatic_with(|spec| spec.keep_last_promotions = 0);
     fixture.publish("menu:1");

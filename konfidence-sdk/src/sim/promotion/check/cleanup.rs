@@ -8,7 +8,7 @@ use konfidence_types::{VectorPromotion, annotation, condition, condition_type};
 use kube::core::ResourceExt;
 
 use super::{PromotionChecker, Violation, violates};
-use crate::promotion::{Phase, conditions_of, controller_uid};
+use crate::promotion::{Phase, conditions_of, controller_uid, gate_is_open, needs_approval};
 use crate::sim::promotion::invariants::{self, FlowAtRest, config_key};
 use crate::store::Key;
 
@@ -32,6 +32,7 @@ impl PromotionChecker {
         };
         let place = |it: &VectorPromotion| (it.spec.sequence, it.uid());
         let own = self.promotions.values().filter(|it| config_key(it) == config);
+        let passed_over = own.clone().filter(|it| place(it) > place(promotion) && is_passed_over(it)).count();
         let ended = own.map(|it| (place(it), Phase::of_promotion(it))).filter(|(_, phase)| phase.is_terminal());
         let above: Vec<_> = ended.clone().filter(|(at, _)| *at > place(promotion)).map(|(_, phase)| phase).collect();
         let below = ended.filter(|(at, _)| *at < place(promotion)).map(|(_, phase)| phase);
@@ -40,7 +41,8 @@ impl PromotionChecker {
         let trail_is_below = !succeeded
             && !above.contains(&Phase::Succeeded)
             && below.into_iter().any(|phase| phase == Phase::Succeeded);
-        let counted = above.len() + usize::from(trail_is_below);
+        let uncounted = if is_passed_over(promotion) { 0 } else { passed_over };
+        let counted = above.len() - uncounted + usize::from(trail_is_below);
         let over_cap = u32::try_from(counted).is_ok_and(|counted| counted >= *cap);
         if !is_expired && !over_cap {
             let what = format!("{key} is cleaned up with {counted} finished ones before it and a cap of {cap}");
@@ -63,7 +65,7 @@ impl FlowAtRest<'_> {
         let ended = self.members.iter().enumerate().filter(|(_, (_, phase))| phase.is_terminal());
         let (mut counted, mut late) = (Vec::new(), None);
         for (at, (promotion, _)) in ended.filter(|(at, _)| !needed.contains(at)) {
-            counted.push(promotion.name_any());
+            counted.push((at, promotion));
             if !trail.contains(&at) && expiry(promotion).is_some_and(|expiry| expiry <= now) {
                 late = Some(promotion.name_any());
             }
@@ -73,9 +75,11 @@ impl FlowAtRest<'_> {
         }
         let Some(config) = &self.config else { return Ok(()) };
         let cap = usize::try_from(config.spec.keep_last_promotions).unwrap_or(0);
-        let most = if cap == 0 { 0 } else { cap.max(trail.len()) };
-        if counted.len() > most {
-            return violates("P43", format!("{} keeps {} with a cap of {cap}", self.key, counted.join(", ")));
+        for (at, promotion) in counted.iter().filter(|(at, _)| !trail.contains(at)) {
+            let before = counted.iter().filter(|(other, _)| other > at || trail.contains(other));
+            if before.filter(|(_, other)| is_passed_over(promotion) || !is_passed_over(other)).count() >= cap {
+                return violates("P43", format!("{} keeps {} beyond a cap of {cap}", self.key, promotion.name_any()));
+            }
         }
         Ok(())
     }
@@ -103,6 +107,12 @@ impl FlowAtRest<'_> {
         });
         last.into_iter().chain(self.holds().map(|(at, _)| at)).collect()
     }
+}
+
+/// Returns whether the promotion was superseded without the approval that it needed (P43).
+fn is_passed_over(promotion: &VectorPromotion) -> bool {
+    Phase::of_promotion(promotion) == Phase::Superseded
+        && !gate_is_open(conditions_of(promotion), needs_approval(promotion))
 }
 
 /// Returns whether the promotion is a correction that still counts: for an hour after its success (P51).
