@@ -81,7 +81,8 @@ pub(super) struct Attempts {
 pub(super) struct FailedStart {
     pub(super) at: Timestamp,
     pub(super) message: String,
-    delay: SignedDuration,
+    /// Time until the start may be repeated.
+    pub(super) delay: SignedDuration,
 }
 
 #[derive(Debug)]
@@ -227,12 +228,6 @@ impl RunMemory {
             Some(Key::new(&*resource.namespace, &*attempts.binding))
         });
         contended.collect()
-    }
-
-    /// Returns when a start that failed in `namespace` may be repeated (U101).
-    pub(super) fn retry_at(&self, namespace: &str, failed: &FailedStart) -> Timestamp {
-        // An earlier start would renew the slot that the failing fence is about to give up.
-        after(failed.at, if self.failed_fences.contains_key(namespace) { START_DELAY } else { failed.delay })
     }
 
     /// Records the result of a start or a fence, and returns the message if the entry is refused for the first time.

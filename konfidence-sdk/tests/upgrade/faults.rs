@@ -183,14 +183,19 @@ fn u101_an_outage_ends_the_pass() {
 }
 
 #[test]
-fn u101_three_refusing_tenants_do_not_stop_a_fourth() {
-    let (shop, _) = previewed(json!([{}]), "bad1/a1 bad2/a2 bad3/a3 a4");
-    shop.fail("patch binding bad", Fault::RequestFailed);
-    shop.fail("fence binding bad", Fault::RequestFailed);
-    for _ in 0..4 {
-        _ = shop.try_pass();
+fn u101_failing_tenants_share_the_slots_with_the_others() {
+    for (limit, each, minutes) in [(100, 1, 0), (100, 100, 2), (10, 30, 2), (3, 5, 2), (1, 1, 6)] {
+        let failing = ["bad1/a1", "bad2/a2", "bad3/a3"].map(|prefix| many(prefix, each)).join(" ");
+        let (shop, _) = previewed(json!([{"maxConcurrent": limit}]), &(failing + " a4"));
+        shop.fail("patch binding bad", Fault::RequestFailed);
+        shop.fail("fence binding bad", Fault::RequestFailed);
+        let is_started_in = |minute: &u32| {
+            shop.clock.set(at(&format!("12:{minute:02}")));
+            (0..4).for_each(|_| _ = shop.try_pass());
+            shop.started() == "a4"
+        };
+        assert_eq!((0..10).find(is_started_in), Some(minutes), "{limit} slots, {each} resources each");
     }
-    assert_eq!(shop.started(), "a4");
 }
 
 #[test]

@@ -120,7 +120,9 @@ impl RunDraft<'_, '_> {
     /// Returns the waiting entries that may be tried, in order, and when the next of the others may (U101).
     fn candidates<'t>(&self, waiting: &[Candidate<'t>]) -> (Vec<Candidate<'t>>, Option<Timestamp>) {
         let failed = |resource| self.memory.entries.get(resource).and_then(|it| it.failed.as_ref());
-        let listed: BTreeSet<_> = self.unstarted.iter().map(|entry| entry.resource).collect();
+        // Where a fence has failed, another start would renew the slot that the entry is about to give up.
+        let listed = self.unstarted.iter().map(|entry| entry.resource);
+        let listed: BTreeSet<_> = listed.filter(|it| !self.memory.failed_fences.contains_key(&it.namespace)).collect();
         let unfenced = self.unstarted.iter().filter(|entry| self.failing_fence(entry).is_some());
         let unfenced: BTreeSet<_> = unfenced.map(|entry| &entry.resource.namespace).collect();
         let rank = |(resource, _): &Candidate<'t>| {
@@ -130,7 +132,7 @@ impl RunDraft<'_, '_> {
         for tenant in waiting.chunk_by(|one, other| one.0.namespace == other.0.namespace) {
             let namespace = &tenant[0].0.namespace;
             let mut is_due = |failed: Option<&FailedStart>| {
-                let retry = failed.map(|it| self.memory.retry_at(namespace, it)).filter(|retry| self.now < *retry);
+                let retry = failed.map(|it| after(it.at, it.delay)).filter(|retry| self.now < *retry);
                 retries.extend(retry);
                 retry.is_none()
             };
@@ -139,13 +141,16 @@ impl RunDraft<'_, '_> {
                 continue;
             }
             if failures().count() < CLOSES_NAMESPACE {
-                candidates.extend(tenant.iter().filter(|(resource, _)| is_due(self.refused(resource))));
+                let due = tenant.iter().copied().filter(|(resource, _)| is_due(self.refused(resource)));
+                candidates.extend(due.enumerate());
             } else if is_due(failures().max_by_key(|it| it.at)) {
-                candidates.extend(tenant.iter().copied().min_by_key(rank));
+                candidates.extend(tenant.iter().copied().min_by_key(rank).map(|probe| (0, probe)));
             }
         }
-        candidates.sort_by_cached_key(rank);
-        (candidates, retries.first().copied())
+        // Otherwise each failing namespace would fill all slots for two minutes, one after the other.
+        let takes_turns = !self.memory.unanswered.is_empty();
+        candidates.sort_by_cached_key(|(turn, candidate)| (rank(candidate), takes_turns.then_some(*turn)));
+        (candidates.into_iter().map(|(_, candidate)| candidate).collect(), retries.first().copied())
     }
 
     fn is_unanswered(&self, resource: &ResourceRef) -> bool {
