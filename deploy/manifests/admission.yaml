@@ -301,8 +301,10 @@ spec:
     message: giving a promotion an owner other than its config needs the right approve
       on vectorpromotions
     reason: Forbidden
-  - expression: '!(object.spec.sequence > 1000000000000) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
-    message: choosing a sequence above 1000000000000 needs the right approve on vectorpromotions
+  - expression: '!(object.spec.sequence > int(timestamp(variables.new.metadata.creationTimestamp))
+      * 1000) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
+    message: choosing a sequence above the Unix time in milliseconds needs the right
+      approve on vectorpromotions
     reason: Forbidden
   - expression: size(bytes(object.metadata.?annotations[?'konfidence.cloud/overrules'].orValue('')))
       <= 8192
@@ -561,6 +563,47 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: "konfidence-upgrade-cancellations"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    objectSelector: {}
+    namespaceSelector: {}
+    resourceRules:
+    - apiGroups: ["platform.syntasso.io"]
+      apiVersions: ["*"]
+      resources: ["upgraderuns"]
+      operations: ["UPDATE","DELETE"]
+      scope: "*"
+  matchConditions:
+  - name: by-a-user
+    expression: >-
+      !(request.userInfo.username in ['system:serviceaccount:konfidence-system:konfidence-controllers',
+      'system:serviceaccount:kube-system:generic-garbage-collector',
+      'system:serviceaccount:kube-system:namespace-controller', 'system:kube-controller-manager'])
+      && !request.userInfo.?groups.orValue([]).exists(group, group in ["system:masters","konfidence:break-glass"])
+  variables:
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
+    name: old
+  - expression: 'object == null ? dyn({}) : dyn(object)'
+    name: new
+  - expression: request.operation == 'UPDATE' && variables.old.metadata.?ownerReferences
+      != variables.new.metadata.?ownerReferences
+    name: changesOwners
+  validations:
+  - expression: '!(variables.old.?status.?state.orValue('''') == ''InProgress'' && !variables.old.?status.?supersededBy.hasValue()
+      && (object == null || variables.changesOwners)) || authorizer.group(''platform.syntasso.io'').resource(''upgraderuns'').subresource(''approve'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''update'').allowed()'
+    message: deleting a run in progress, or changing its owners, needs the right update
+      on upgraderuns/approve
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: "konfidence-upgrade-runs"
   labels:
     app.kubernetes.io/name: konfidence
@@ -794,6 +837,17 @@ metadata:
     app.kubernetes.io/instance: "konfidence"
 spec:
   policyName: konfidence-templates
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: "konfidence-upgrade-cancellations"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  policyName: konfidence-upgrade-cancellations
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -48,8 +48,11 @@ policies:
       when: >-
         variables.new.metadata.?ownerReferences.orValue([]).exists(owner, !owner.apiVersion.startsWith('konfidence.cloud/')
         || owner.kind != 'VectorPromotionConfig' || owner.name != object.spec.vectorPromotionConfigName)
-    # With the last sequence used up, not even an approver could roll back.
-    - {action: choosing a sequence above 1000000000000, needs: approve, when: object.spec.sequence > 1000000000000}
+    # With the last sequence used up, not even an approver could roll back. The limit grows, since one editor could
+    # use up a fixed one for all others. The server sets creationTimestamp before it applies policies.
+    - action: choosing a sequence above the Unix time in milliseconds
+      needs: approve
+      when: object.spec.sequence > int(timestamp(variables.new.metadata.creationTimestamp)) * 1000
     # It is copied to the Stage, whose annotations have room for all its configs together.
     - expression: "size(bytes(object.metadata.?annotations[?'konfidence.cloud/overrules'].orValue(''))) <= 8192"
       message: the annotation konfidence.cloud/overrules has at most 8192 bytes; use `konfidence promote`
