@@ -133,6 +133,19 @@ async fn p66_nothing_is_read_between_a_lost_write_and_the_next_list() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_read_that_times_out_does_not_cancel_a_slow_list() {
+    let cluster = Cluster::new().await;
+    cluster.stage("dev").await;
+    cluster.inject(|call| (call.verb == "list").then_some(Fault::Slow(Duration::from_secs(45))));
+    let store = KubeStore::cached(cluster.client());
+    drop(store.changes::<Stage>());
+    assert!(store.get(&dev()).await.is_err());
+    assert!(store.get(&dev()).await.unwrap().is_some());
+    cluster::rest().await;
+    assert_eq!(cluster.calls().iter().filter(|call| call.verb == "list").count(), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_read_after_a_conflict_returns_the_newer_version() {
     let cluster = Cluster::new().await;
     cluster.stage("dev").await;

@@ -232,6 +232,20 @@ async fn r1_a_read_waits_until_the_watch_delivers_an_own_write() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn r1_a_write_delivered_at_the_deadline_needs_no_list() {
+    let cache = empty();
+    fill(&cache, vec![]);
+    cache.expect_written(&promotion("menu-1", 5));
+    let delivery = async {
+        tokio::time::sleep(READ_WAIT).await;
+        cache.apply(Event::Apply(promotion("menu-1", 5)));
+    };
+    let name = key("menu-1");
+    let ((), read) = futures::future::join(delivery, cache.get(&name, true)).await;
+    assert!(read.unwrap().is_some() && !*cache.wants_list.borrow());
+}
+
+#[tokio::test(start_paused = true)]
 async fn r1_a_read_of_the_previous_index_value_waits_too() {
     let cache = empty();
     fill(&cache, vec![promotion("menu-1", 5)]);

@@ -1,13 +1,15 @@
 //! The traces of `promotion-protocol.md`, section 5, with two controllers of which one pauses after deciding.
 
+use futures::executor::block_on;
 use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate, annotation};
 use kube::core::ResourceExt;
 use serde_json::json;
 
 use super::fixture::{AUTO, Fixture, MANAGED, PROJECT, decide, known, named, plan_of, promotion, verify};
-use crate::kernel::{CheckResult, End, LiveChecks, Plan, Seen};
+use crate::kernel::{CheckResult, End, LiveChecks, Plan, Reader, Seen};
 use crate::promotion::steps::Step;
-use crate::promotion::{Action, Check, Phase, Promotions, WritePhase};
+use crate::promotion::{Action, Check, Phase, PromotionStore, Promotions, WritePhase, snapshot};
+use crate::store::{Fault, Verb};
 
 /// Resumes a paused controller, which applies the steps that it had decided.
 fn wake(fixture: &Fixture, steps: &[Step]) -> End {
@@ -198,6 +200,20 @@ fn r11_without_a_record_the_live_config_shows_a_freed_name() {
     (mixed.config, mixed.promotions) = (first.config, first.promotions);
     assert_eq!(decide(&mixed, fixture.now()), asks(Check::Unrecorded));
     assert_eq!(verify(&fixture, &mut mixed, &Check::Unrecorded), CheckResult::Differs);
+}
+
+#[test]
+fn r11_a_changed_config_outranks_an_error_of_its_target() {
+    let fixture = Fixture::promoted("menu:1");
+    let mut snapshot = fixture.snapshot(AUTO);
+    let mut check = || {
+        fixture.store.fail_next::<Stage>(Verb::GetLive, Fault::Forbidden);
+        let read = Reader::cached(&fixture.store as &dyn PromotionStore).live();
+        block_on(snapshot::verify::verify(&read, &mut snapshot, &Check::Creation)).ok()
+    };
+    assert_eq!(check(), None);
+    fixture.edit_config(AUTO, json!({"spec": {"target": {"name": "test"}}}));
+    assert_eq!(check(), Some(false));
 }
 
 #[test]
