@@ -1,13 +1,12 @@
 //! Latency beside the bare client.
 //!
-//! The speed of a shared machine can halve within a second, so the sides alternate with every promotion. Both would
-//! answer a change, so each has a server of its own, and they swap servers in the middle of a round.
+//! The speed of a shared machine can halve within a second, so the sides alternate with every promotion. They swap
+//! servers in the middle of a round.
 
 use super::Options;
 use super::api::Flow;
 use super::cluster::Cluster;
-use super::driver::Driver;
-use super::sides::{Side, start_cluster};
+use super::sides::{Pair, Side, start_cluster};
 use super::table::Limit::AtMost;
 use super::table::{Figures, percentile};
 use crate::BenchResult;
@@ -33,19 +32,14 @@ pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchRe
 async fn round(sides: [Side; 2], mut clusters: [&Cluster; 2], flows: &[Flow]) -> BenchResult<[Vec<f64>; 2]> {
     let mut times = [Vec::new(), Vec::new()];
     for _ in 0..clusters.len() {
-        let mut running = Vec::new();
-        for (side, cluster) in sides.into_iter().zip(clusters) {
-            running.push((side.start(cluster).await?, Driver::open(cluster.address()).await?));
-        }
+        let mut pair = Pair::start(sides, clusters).await?;
         for (number, flow) in flows.chunks(1).enumerate() {
-            for ((_, driver), times) in running.iter_mut().zip(&mut times) {
+            for (side, times) in pair.0.iter_mut().zip(&mut times) {
                 // The first promotion opens connections.
-                times.extend(driver.in_turn(flow).await?.into_iter().filter(|_| number > 0));
+                times.extend(side.driver.in_turn(flow).await?.into_iter().filter(|_| number > 0));
             }
         }
-        for (process, _) in running {
-            process.stop().await?;
-        }
+        pair.stop().await?;
         clusters.reverse();
     }
     Ok(times)

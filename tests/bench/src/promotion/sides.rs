@@ -4,6 +4,7 @@ use tokio::process::Child;
 
 use super::api::Flow;
 use super::cluster::Cluster;
+use super::driver::Driver;
 use super::process::{Controllers, start_bare, until_idle};
 use super::{Options, WORKERS};
 use crate::BenchResult;
@@ -26,39 +27,54 @@ pub(super) enum Side {
     Bare,
 }
 
-impl Side {
-    /// Starts its process, and waits until the server is idle.
-    pub(super) async fn start(self, cluster: &Cluster) -> BenchResult<Running> {
-        let running = match self {
-            Self::Ours => {
-                let ours = Controllers::start(cluster, &[("KONFIDENCE_CONCURRENCY", &WORKERS.to_string())]).await?;
-                Running::Ours(ours)
+/// Two sides, each on a cluster of its own, since both would answer a change.
+pub(super) struct Pair(pub(super) [Contender; 2]);
+
+impl Pair {
+    pub(super) async fn start(sides: [Side; 2], clusters: [&Cluster; 2]) -> BenchResult<Self> {
+        Ok(Self([Contender::start(sides[0], clusters[0]).await?, Contender::start(sides[1], clusters[1]).await?]))
+    }
+
+    pub(super) async fn stop(self) -> BenchResult {
+        for contender in self.0 {
+            match contender.running {
+                Running::Ours(ours) => ours.stop().await?,
+                Running::Bare(mut bare) => bare.kill().await?,
             }
-            Self::Bare => Running::Bare(start_bare(&[&cluster.target.location()]).await?),
+        }
+        Ok(())
+    }
+}
+
+/// A side that is ready for changes.
+pub(super) struct Contender {
+    running: Running,
+    pub(super) driver: Driver,
+    /// The side, kube-apiserver and etcd.
+    pub(super) processes: [u32; 3],
+}
+
+impl Contender {
+    /// Starts the side's process, and waits until the server is idle.
+    async fn start(side: Side, cluster: &Cluster) -> BenchResult<Self> {
+        let (id, running) = match side {
+            Side::Ours => {
+                let ours = Controllers::start(cluster, &[("KONFIDENCE_CONCURRENCY", &WORKERS.to_string())]).await?;
+                (ours.id, Running::Ours(ours))
+            }
+            Side::Bare => {
+                let bare = start_bare(&[&cluster.target.location()]).await?;
+                (bare.id().ok_or("the bare client has ended")?, Running::Bare(bare))
+            }
         };
-        let [_, server] = cluster.target.real()?.process_ids()?;
-        until_idle(server).await.map(|()| running)
+        let [etcd, server] = cluster.target.real()?.process_ids()?;
+        until_idle(server).await?;
+        Ok(Self { running, driver: Driver::open(cluster.address()).await?, processes: [id, server, etcd] })
     }
 }
 
 /// The process of a side.
-pub(super) enum Running {
+enum Running {
     Ours(Controllers),
     Bare(Child),
-}
-
-impl Running {
-    pub(super) fn id(&self) -> BenchResult<u32> {
-        match self {
-            Self::Ours(ours) => Ok(ours.id),
-            Self::Bare(bare) => Ok(bare.id().ok_or("the bare client has ended")?),
-        }
-    }
-
-    pub(super) async fn stop(self) -> BenchResult {
-        match self {
-            Self::Ours(ours) => ours.stop().await,
-            Self::Bare(mut bare) => Ok(bare.kill().await?),
-        }
-    }
 }

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use tokio::time::interval;
+use tokio::time::{interval, sleep};
 
 use super::api::{Flow, TIMEOUT};
 use super::cluster::Cluster;
 use super::driver::{Driver, new_vector};
 use super::process::{Controllers, until_idle};
-use super::sides::{Running, Side, start_cluster};
+use super::sides::{Contender, Pair, Side, start_cluster};
 use super::slices::{SLICE, alternate};
 use super::table::Limit::{AtLeast, AtMost};
 use super::table::{Figures, percentile};
@@ -23,6 +23,9 @@ const BURSTS: [usize; 2] = [200, 1000];
 /// Number of samples after which quiet and noise take turns, so that a slow phase of the machine meets both.
 const STRETCH: usize = 20;
 
+/// Time for which the noise runs before its samples, so that a backlog can build up.
+const LEAD: Duration = Duration::from_secs(1);
+
 /// What one side achieved.
 struct Achieved {
     rate: f64,
@@ -33,86 +36,61 @@ struct Achieved {
 pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchResult {
     let ((one, flows), (other, _)) = (start_cluster(options).await?, start_cluster(options).await?);
     let (mut clusters, [few, many]) = ([&one, &other], BURSTS.map(|count| options.size(count)));
-    let ratio = |[one, other]: [Achieved; 2]| one.rate / other.rate;
+    let rates = |achieved: &[Achieved; 2]| [achieved[0].rate, achieved[1].rate];
     for _ in 0..options.rounds.get() {
-        let mut pair = Pair::start([Side::Ours, Side::Bare], clusters, &flows).await?;
-        let (small, large) = (pair.promote(&flows, few, SLICE).await?, pair.promote(&flows, many, SLICE).await?);
-        // Timers run on in a stopped process, so slices would hide half of a delay.
-        let unsliced = pair.promote(&flows, few, TIMEOUT).await?;
+        let mut pair = warmed([Side::Ours, Side::Bare], clusters, &flows).await?;
+        // Timers run on in a stopped process, so slices alone would hide half of a delay.
+        for (count, slice, method) in [(few, SLICE, ""), (few, TIMEOUT, ", without slices"), (many, SLICE, "")] {
+            let achieved = promote(&mut pair, &flows, count, slice).await?;
+            let name = format!("{count} flows at once{method}");
+            figures.compare(&name, "promotions/s", rates(&achieved)).must(AtLeast(0.92)).aim(AtLeast(0.98));
+            if count == many {
+                report_cpu(achieved.map(|achieved| achieved.cpu), figures);
+            }
+        }
         pair.stop().await?;
         // Shows the random error.
-        let mut pair = Pair::start([Side::Bare; 2], clusters, &flows).await?;
-        let control = pair.promote(&flows, few, SLICE).await?;
+        let mut pair = warmed([Side::Bare; 2], clusters, &flows).await?;
+        let [bare, again] = rates(&promote(&mut pair, &flows, few, SLICE).await?);
+        figures.add(format!("{few} flows at once, bare : bare"), bare / again);
         pair.stop().await?;
         clusters.reverse();
-
-        for (count, [ours, bare]) in [(few, &small), (many, &large)] {
-            let name = format!("{count} flows at once");
-            figures.compare(&name, "promotions/s", [ours.rate, bare.rate]).must(AtLeast(0.92)).aim(AtLeast(0.98));
-        }
-        figures.add(format!("{few} flows at once, without slices, ours : bare"), ratio(unsliced));
-        figures.add(format!("{few} flows at once, bare : bare"), ratio(control));
-        let [ours, bare] = large.map(|achieved| achieved.cpu);
-        figures.add("CPU per 1000 promotions, s", ours[0]).must(AtMost(2.0)).aim(AtMost(1.2));
-        figures.add("CPU per 1000 promotions, bare, s", bare[0]);
-        figures.compare("CPU per 1000 promotions, kube-apiserver", "s", [ours[1], bare[1]]);
-        figures.add("CPU per 1000 promotions, etcd, s", ours[2]);
     }
     drop(other);
     beside_noise(options, &one, figures).await
 }
 
-/// Two sides, each on a cluster of its own.
-struct Pair([Contender; 2]);
-
-impl Pair {
-    async fn start(sides: [Side; 2], clusters: [&Cluster; 2], flows: &[Flow]) -> BenchResult<Self> {
-        let start = |side: usize| Contender::start(sides[side], clusters[side], flows);
-        Ok(Self([start(0).await?, start(1).await?]))
-    }
-
-    /// Lets each side promote all `flows`, `at_once` at a time. A single small burst varies by a fifth.
-    async fn promote(&mut self, flows: &[Flow], at_once: usize, slice: Duration) -> BenchResult<[Achieved; 2]> {
-        let (before, mut times) = ([self.0[0].cpu()?, self.0[1].cpu()?], [Duration::ZERO; 2]);
-        for burst in flows.chunks(at_once) {
-            let taken = alternate(slice, self.0.each_mut().map(|it| (it.processes, it.driver.at_once(burst)))).await?;
-            times = [0, 1].map(|side| times[side] + taken[side]);
-        }
-        let (after, count) = ([self.0[0].cpu()?, self.0[1].cpu()?], flows.len() as f64);
-        Ok([0, 1].map(|side| Achieved {
-            rate: count / times[side].as_secs_f64(),
-            cpu: [0, 1, 2].map(|process| (after[side][process] - before[side][process]) * 1e3 / count),
-        }))
-    }
-
-    async fn stop(self) -> BenchResult {
-        let [one, other] = self.0;
-        one.running.stop().await?;
-        other.running.stop().await
-    }
+fn report_cpu([ours, bare]: [[f64; 3]; 2], figures: &mut Figures) {
+    figures.add("CPU per 1000 promotions, s", ours[0]).must(AtMost(2.0)).aim(AtMost(1.2));
+    figures.add("CPU per 1000 promotions, bare, s", bare[0]);
+    figures.compare("CPU per 1000 promotions, kube-apiserver", "s", [ours[1], bare[1]]);
+    figures.add("CPU per 1000 promotions, etcd, s", ours[2]);
 }
 
-/// A side that is ready for a burst.
-struct Contender {
-    running: Running,
-    driver: Driver,
-    /// The side, kube-apiserver and etcd.
-    processes: [u32; 3],
-}
-
-impl Contender {
-    async fn start(side: Side, cluster: &Cluster, flows: &[Flow]) -> BenchResult<Self> {
-        let [etcd, server] = cluster.target.real()?.process_ids()?;
-        let (running, mut driver) = (side.start(cluster).await?, Driver::open(cluster.address()).await?);
-        // The controllers open their connections on demand.
+/// Starts both sides, and lets them open their connections, which the controllers do on demand.
+async fn warmed(sides: [Side; 2], clusters: [&Cluster; 2], flows: &[Flow]) -> BenchResult<Pair> {
+    let mut pair = Pair::start(sides, clusters).await?;
+    for Contender { driver, processes: [_, server, _], .. } in &mut pair.0 {
         driver.at_once(&flows[..flows.len().min(2 * WORKERS)]).await?;
-        until_idle(server).await?;
-        Ok(Self { processes: [running.id()?, server, etcd], running, driver })
+        until_idle(*server).await?;
     }
+    Ok(pair)
+}
 
-    fn cpu(&self) -> BenchResult<Vec<f64>> {
-        self.processes.into_iter().map(cpu_seconds).collect()
+/// Lets each side promote all `flows`, `at_once` at a time. A single small burst varies by a fifth.
+async fn promote(pair: &mut Pair, flows: &[Flow], at_once: usize, slice: Duration) -> BenchResult<[Achieved; 2]> {
+    let processes = pair.0.each_ref().map(|side| side.processes);
+    let cpu = |side: usize| processes[side].into_iter().map(cpu_seconds).collect::<BenchResult<Vec<_>>>();
+    let (before, mut times) = ([cpu(0)?, cpu(1)?], [Duration::ZERO; 2]);
+    for burst in flows.chunks(at_once) {
+        let taken = alternate(slice, pair.0.each_mut().map(|it| (it.processes, it.driver.at_once(burst)))).await?;
+        times = [0, 1].map(|side| times[side] + taken[side]);
     }
+    let (after, count) = ([cpu(0)?, cpu(1)?], flows.len() as f64);
+    Ok([0, 1].map(|side| Achieved {
+        rate: count / times[side].as_secs_f64(),
+        cpu: [0, 1, 2].map(|process| (after[side][process] - before[side][process]) * 1e3 / count),
+    }))
 }
 
 /// Times the flows of one project, in turn with and without changes in another.
@@ -133,7 +111,10 @@ async fn beside_noise(options: &Options, cluster: &Cluster, figures: &mut Figure
             }
             until_idle(controllers.id).await
         };
-        let timed = async { driver.in_turn(flows).await.inspect(|_| done.set(true)) };
+        let timed = async {
+            sleep(LEAD).await;
+            driver.in_turn(flows).await.inspect(|_| done.set(true))
+        };
         noisy.extend(tokio::try_join!(timed, changes)?.0);
     }
     let [quiet, noisy] = [quiet, noisy].map(|times| percentile(&times, 99));
