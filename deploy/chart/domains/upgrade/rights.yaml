@@ -9,7 +9,7 @@ roles:
   editor:
   - {resources: [upgraderuns], verbs: [create, update, patch, delete]}
   approver:
-  - {resources: [upgraderuns], verbs: [patch, delete]}
+  - {resources: [upgraderuns], verbs: [patch]}
   - {resources: [upgraderuns/approve], verbs: [update]}
   # A plan defines its own gates, so editors may not write one.
   admin:
@@ -36,17 +36,6 @@ policies:
       when: >-
         variables.changedAnnotations.exists(key, key == 'platform.syntasso.io/trigger-time'
         || request.operation == 'UPDATE' && key.startsWith('platform.syntasso.io/'))
-
-  # The next run finds a group that is done empty, and so skips the rest of its soak (U90).
-  upgrade-cancellations:
-    resources: [upgraderuns]
-    operations: [UPDATE, DELETE]
-    rules:
-    - action: deleting a run in progress, or changing its owners,
-      needs: approve
-      when: >-
-        variables.old.?status.?state.orValue('') == 'InProgress' && !variables.old.?status.?supersededBy.hasValue()
-        && (object == null || variables.changesOwners)
 
   upgrade-status:
     resources: [upgradeplans/status, upgraderuns/status]

@@ -60,10 +60,11 @@ impl Deciding<'_> {
         self.waiting().and_then(Hold::of).into_iter().chain(standing).filter(move |hold| !is_released(hold))
     }
 
-    /// Returns the member with the highest sequence ever used, if it waits for approval.
+    /// Returns the member with the highest sequence ever used, if it waits for approval. One that is being deleted can
+    /// be neither approved nor rejected.
     fn waiting(&self) -> Option<&Member> {
         let newest = self.newest().filter(|newest| newest.sequence() >= self.highest_sequence)?;
-        (!newest.viewed.is_terminal() && !newest.gate_is_open()).then_some(newest)
+        (!newest.viewed.is_terminal() && !newest.gate_is_open() && !newest.is_deleting()).then_some(newest)
     }
 
     /// Returns the hold of the highest promotion that was started or is live with an open gate.

@@ -7,7 +7,7 @@ use super::fixture::{AUTO, Fixture, GATED, MANAGED, PROJECT, noon, promotion};
 use crate::promotion::{Action, Phase, WritePhase};
 
 /// Deletes a promotion that a foreign finalizer keeps in place.
-fn delete_slowly(fixture: &Fixture, promotion: &str) {
+pub(super) fn delete_slowly(fixture: &Fixture, promotion: &str) {
     fixture.edit::<VectorPromotion>(PROJECT, promotion, json!({"metadata": {"finalizers": ["bakery.example/keep"]}}));
     fixture.delete::<VectorPromotion>(PROJECT, promotion);
 }

@@ -3,6 +3,7 @@
 use futures::executor::block_on;
 use konfidence_types::annotation;
 
+use super::choosing::delete_slowly;
 use super::fixture::{AUTO, Fixture, PROJECT, promotion};
 use crate::store::Key;
 
@@ -34,6 +35,20 @@ fn p52_an_unapproved_promotion_does_not_end_a_hold() {
             assert_eq!(settled(&fixture), "menu:2", "one release ends both: {overrules} {is_rejected}");
         }
     }
+}
+
+#[test]
+fn p52_an_unapproved_hold_ends_when_its_deletion_begins() {
+    let fixture = Fixture::promoted("menu:1");
+    promotion(AUTO, 2)
+        .of("menu:0")
+        .gated()
+        .annotated(annotation::OVERRULES, r#"{"vector":"menu:2","by":"eve"}"#)
+        .into(&fixture);
+    fixture.publish("menu:2");
+    assert_eq!(settled(&fixture), "menu:1");
+    delete_slowly(&fixture, "menu-to-dev-2");
+    assert_eq!(settled(&fixture), "menu:2");
 }
 
 #[test]
