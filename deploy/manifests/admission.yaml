@@ -563,47 +563,6 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: "konfidence-upgrade-cancellations"
-  labels:
-    app.kubernetes.io/name: konfidence
-    app.kubernetes.io/instance: "konfidence"
-spec:
-  failurePolicy: Fail
-  matchConstraints:
-    matchPolicy: Equivalent
-    objectSelector: {}
-    namespaceSelector: {}
-    resourceRules:
-    - apiGroups: ["platform.syntasso.io"]
-      apiVersions: ["*"]
-      resources: ["upgraderuns"]
-      operations: ["UPDATE","DELETE"]
-      scope: "*"
-  matchConditions:
-  - name: by-a-user
-    expression: >-
-      !(request.userInfo.username in ['system:serviceaccount:konfidence-system:konfidence-controllers',
-      'system:serviceaccount:kube-system:generic-garbage-collector',
-      'system:serviceaccount:kube-system:namespace-controller', 'system:kube-controller-manager'])
-      && !request.userInfo.?groups.orValue([]).exists(group, group in ["system:masters","konfidence:break-glass"])
-  variables:
-  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
-    name: old
-  - expression: 'object == null ? dyn({}) : dyn(object)'
-    name: new
-  - expression: request.operation == 'UPDATE' && variables.old.metadata.?ownerReferences
-      != variables.new.metadata.?ownerReferences
-    name: changesOwners
-  validations:
-  - expression: '!(variables.old.?status.?state.orValue('''') == ''InProgress'' && !variables.old.?status.?supersededBy.hasValue()
-      && (object == null || variables.changesOwners)) || authorizer.group(''platform.syntasso.io'').resource(''upgraderuns'').subresource(''approve'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''update'').allowed()'
-    message: deleting a run in progress, or changing its owners, needs the right update
-      on upgraderuns/approve
-    reason: Forbidden
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
   name: "konfidence-upgrade-runs"
   labels:
     app.kubernetes.io/name: konfidence
@@ -837,17 +796,6 @@ metadata:
     app.kubernetes.io/instance: "konfidence"
 spec:
   policyName: konfidence-templates
-  validationActions: [Deny]
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: "konfidence-upgrade-cancellations"
-  labels:
-    app.kubernetes.io/name: konfidence
-    app.kubernetes.io/instance: "konfidence"
-spec:
-  policyName: konfidence-upgrade-cancellations
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1

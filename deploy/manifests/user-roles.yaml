@@ -145,7 +145,7 @@ metadata:
     app.kubernetes.io/instance: "konfidence"
     konfidence.cloud/aggregate-to-approver: "konfidence"
 rules:
-- {"apiGroups":["platform.syntasso.io"],"resources":["upgraderuns"],"verbs":["patch","delete"]}
+- {"apiGroups":["platform.syntasso.io"],"resources":["upgraderuns"],"verbs":["patch"]}
 - {"apiGroups":["platform.syntasso.io"],"resources":["upgraderuns/approve"],"verbs":["update"]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

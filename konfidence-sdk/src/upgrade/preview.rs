@@ -82,8 +82,8 @@ impl Reconciler<Upgrades> {
         view.load_bindings(&read, &BindingScope::Promise(valid.promise().into())).await?;
 
         let now = self.clock().now();
-        let (snapshot, ignored) = Snapshot::take(&valid, &view.fleet, None);
-        let scheduled = valid.triggers.as_ref().map(|_| Snapshot::take(&valid, &view.fleet, Some(&view.rivals)).1);
+        let (snapshot, ignored) = Snapshot::take(&valid, &view.fleet, None, now);
+        let scheduled = valid.triggers.as_ref().map(|_| Snapshot::take(&valid, &view.fleet, Some(&view.rivals), now).1);
         let only_scheduled = scheduled.into_iter().flatten().filter(|(reason, _)| !ignored.contains_key(reason));
         Ok(Preview {
             promise: valid.promise().into(),

@@ -160,6 +160,29 @@ fn u90_u110_the_gates_are_soak_then_approval_then_window() {
 }
 
 #[test]
+fn u112_a_new_run_soaks_what_was_just_upgraded() {
+    let (shop, run) = rolling(json!([{"waitAfter": "90m", "approval": "Before"}, {}]), "a1 b1");
+    run.set("/spec/approvals", json!([{"group": "a", "approver": "anna"}]));
+    shop.hourly();
+    shop.clock.set(at("12:45"));
+    shop.finish("a1");
+    run.delete();
+    assert_eq!(shop.begin("again").state(), "InProgress/Soaking");
+    for (time, started) in [("13:00", "a1"), ("14:00", "a1"), ("15:00", "a1 b1")] {
+        shop.pass_at(time);
+        assert_eq!(shop.started(), started, "{time}");
+    }
+}
+
+#[test]
+fn u112_a_time_far_ahead_does_not_soak_for_ever() {
+    let shop = bakery(json!([{"waitAfter": "1h"}, {}]), "a1 b1");
+    shop.oven("a1").versions("v1", "v2").annotate("acted", "2026-05-01T00:00:00Z/v2").succeeds().since("23:00");
+    shop.begin("r");
+    assert_eq!(shop.started(), "a1 b1");
+}
+
+#[test]
 fn u90_health_is_watched_during_the_soak() {
     for (health, state, started) in [
         ("True", "InProgress/InFlight", "a1 b1"),

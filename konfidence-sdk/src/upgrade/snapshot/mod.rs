@@ -5,14 +5,18 @@ pub(super) mod shards;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use konfidence_types::kratix::{LATEST, NOT_SET, ResourceBinding};
+use jiff::Timestamp;
+use konfidence_types::kratix::{LATEST, NOT_SET, ResourceBinding, UPGRADE_SUCCEEDED};
 use konfidence_types::upgrade::{ResourceRef, RolloutGroup};
 use kube::core::ResourceExt;
 use serde::{Deserialize, Serialize};
 
+use super::after;
+use super::evaluate::transition_time;
 use super::fleet::{Fleet, acted};
 use super::plan::{GroupRules, ValidPlan};
 use super::run::Stored;
+use crate::clock::MAX_CLOCK_SKEW;
 
 /// The newest format of a frozen plan that this version understands (U109).
 const FORMAT: u64 = 1;
@@ -104,7 +108,12 @@ pub(super) type IgnoredBindings = BTreeMap<Ignored, Vec<ResourceRef>>;
 
 impl Snapshot {
     /// Assigns the bindings to the groups (U24). `rivals` is given for a scheduled run, and `None` for a manual one.
-    pub(super) fn take(plan: &ValidPlan, fleet: &Fleet, rivals: Option<&[Arc<ValidPlan>]>) -> (Self, IgnoredBindings) {
+    pub(super) fn take(
+        plan: &ValidPlan,
+        fleet: &Fleet,
+        rivals: Option<&[Arc<ValidPlan>]>,
+        now: Timestamp,
+    ) -> (Self, IgnoredBindings) {
         let mut groups: Vec<_> =
             plan.groups.iter().cloned().map(|rules| Group { rules, entries: Vec::new() }).collect();
         let mut ignored = IgnoredBindings::new();
@@ -115,7 +124,9 @@ impl Snapshot {
             };
             let (obstacle, mut is_taken) = (obstacle(plan, binding, rivals), false);
             for group in &mut groups {
-                let is_wanted = obstacle.is_none() || is_verified(&group.rules, binding, plan.to());
+                let is_wanted = obstacle.is_none()
+                    || is_verified(&group.rules, binding, plan.to())
+                    || is_soaking(&group.rules, binding, plan.to(), now);
                 if is_wanted && group.rules.selects(binding.labels(), is_taken) {
                     is_taken = true;
                     group.entries.push(Entry {
@@ -164,4 +175,13 @@ fn is_verified(rules: &GroupRules, binding: &ResourceBinding, to: &str) -> bool 
         && binding.applied_version() == to
         && [to, LATEST].contains(&&*binding.spec.version)
         && rules.spec.verify_at_target.unwrap_or_else(|| acted(binding, to).is_some())
+}
+
+/// Returns whether a run has moved the binding to the target less than the group's `waitAfter` ago (U112). Without such
+/// entries the group would be empty, and a new run would skip the rest of its soak.
+fn is_soaking(rules: &GroupRules, binding: &ResourceBinding, to: &str, now: Timestamp) -> bool {
+    let (Some(wait), Some(started)) = (rules.wait_after, acted(binding, to)) else { return false };
+    let times = binding.condition(UPGRADE_SUCCEEDED).map(transition_time).into_iter().chain([started]);
+    let finished = times.filter(|time| *time <= after(now, MAX_CLOCK_SKEW)).max();
+    binding.applied_version() == to && binding.spec.version == to && finished.is_some_and(|at| now < after(at, wait))
 }

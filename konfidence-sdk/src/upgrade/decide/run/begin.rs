@@ -90,7 +90,7 @@ impl RunDraft<'_, '_> {
         }
         self.deciding.confirm(UpgradeCheck::Plan)?;
         self.deciding.confirm(UpgradeCheck::Bindings(BindingScope::Promise(plan.promise().into())))?;
-        let (snapshot, ignored) = Snapshot::take(plan, &view.fleet, run.trigger().map(|_| &*view.rivals));
+        let (snapshot, ignored) = Snapshot::take(plan, &view.fleet, run.trigger().map(|_| &*view.rivals), self.now);
         let Some((hash, wanted)) = shards::encode(&snapshot, run, &view.settings.namespace) else {
             let message = format!("The snapshot needs more than {} ConfigMaps; split the plan", shards::MAX_SHARDS);
             self.wait(WaitReason::SnapshotTooLarge, message);
