@@ -24,8 +24,9 @@ use tracing::{debug, warn};
 /// Maximum number of queued events. Beyond it the longest backlog loses its oldest: events never block a decision.
 const CAPACITY: usize = 1024;
 
-/// Maximum number of namespaces whose events are posted at a time.
-const POSTERS: usize = 4;
+/// Maximum number of namespaces whose events are posted at a time. It has to keep up with 64 workers, each of which emits
+/// an event for every five writes.
+const POSTERS: usize = 16;
 
 /// Maximum length of a note in bytes; the API server rejects longer ones.
 const NOTE: usize = 1024;
