@@ -30,8 +30,11 @@ pub(super) fn status_error(object: ObjectRef, status: Status) -> StoreError {
     let message = status.message.clone();
     let by_webhook = message.starts_with("admission webhook ");
     match (status.code, status.reason.as_str()) {
-        // A webhook chooses its code freely. Taken for a conflict, its denial would be repeated without a back-off.
-        (404 | 409 | 410, _) if by_webhook => StoreError::Forbidden { object, message },
+        // A webhook chooses code, reason and causes freely. Taken for a conflict, its denial would be repeated without a
+        // back-off; and it says nothing about the server.
+        (400 | 413 | 422, _) if by_webhook => StoreError::Invalid { object, message, fields: fields(&status) },
+        (403 | 404 | 409 | 410, _) if by_webhook => StoreError::Forbidden { object, message },
+        _ if by_webhook => unavailable(object, status, false),
         (_, "AlreadyExists") => StoreError::AlreadyExists { object },
         (409, _) | (_, "Conflict") => StoreError::Conflict { object },
         (410, _) | (_, "Expired" | "Gone") => StoreError::Expired { object },
@@ -39,17 +42,13 @@ pub(super) fn status_error(object: ObjectRef, status: Status) -> StoreError {
         (403, _) => StoreError::Forbidden { object, message },
         (422, _) if names_only_the_uid(&status) => StoreError::Conflict { object },
         (400 | 413 | 422, _) => StoreError::Invalid { object, message, fields: fields(&status) },
-        (code, _) => {
-            // The code of one tenant's webhook says nothing about the server.
-            let outage = matches!(code, 0 | 401 | 429 | 502 | 503) && !by_webhook;
-            StoreError::Unavailable {
-                object,
-                message,
-                outage,
-                source: Some(Box::new(kube::Error::Api(status.boxed()))),
-            }
-        }
+        (code, _) => unavailable(object, status, matches!(code, 0 | 401 | 429 | 502 | 503)),
     }
+}
+
+fn unavailable(object: ObjectRef, status: Status, outage: bool) -> StoreError {
+    let message = status.message.clone();
+    StoreError::Unavailable { object, message, outage, source: Some(Box::new(kube::Error::Api(status.boxed()))) }
 }
 
 /// Classifies a 404. Only a status that names the object means that it is gone. Otherwise a deleted CRD would look like
@@ -132,9 +131,14 @@ mod tests {
 
     #[test]
     fn p58_a_denial_by_a_webhook_is_not_a_conflict() {
-        for code in [404, 409, 410] {
-            let denial = Status::failure("admission webhook \"freeze.example\" denied the request: not today", "");
-            assert!(status_error(promotion(), denial.with_code(code)).is_refusal(), "{code}");
+        for code in [400, 403, 404, 409, 410, 422, 500] {
+            for reason in ["", "Conflict", "AlreadyExists", "Expired"] {
+                let mut denial = about(code, reason, "vectorpromotions", "menu-1", &["metadata.uid"]);
+                denial.message = "admission webhook \"freeze.example\" denied the request: not today".into();
+                let error = status_error(promotion(), denial);
+                assert_eq!(error.is_refusal(), code < 500, "{code} {reason}");
+                assert!(error.to_string().contains("not today"), "{code} {reason}: {error}");
+            }
         }
     }
 
