@@ -20,7 +20,7 @@ use konfidence_sdk::upgrade::{UpgradeSettings, Upgrades};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
-use tracing::{error, info};
+use tracing::info;
 use tracing_subscriber::EnvFilter;
 
 use crate::http;
@@ -161,13 +161,8 @@ impl Arguments {
             process = process.with_election(election.with_lease_seconds(self.lease_seconds));
         }
         // Health endpoints stay up while the process drains.
-        let ended = CancellationToken::new();
-        let served = tokio::spawn(http::serve(listener, process.health().clone(), metrics, ended.clone()));
+        let _endpoints = http::serve(listener, process.health().clone(), metrics);
         process.run(&stop).await;
-        ended.cancel();
-        if !matches!(served.await, Ok(Ok(()))) {
-            error!("the HTTP endpoint failed");
-        }
         info!("ended");
         Ok(())
     }

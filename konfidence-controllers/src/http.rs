@@ -1,15 +1,25 @@
 //! The HTTP endpoints `/healthz`, `/readyz` and `/metrics`.
 
+use std::collections::VecDeque;
+
 use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::serve::Listener;
 use http::{StatusCode, header};
+use hyper::server::conn::http1;
+use hyper_util::rt::TokioIo;
+use hyper_util::service::TowerToHyperService;
 use konfidence_kube::health::Health;
 use tokio::net::TcpListener;
-use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::metrics::Metrics;
+
+/// Maximum number of open connections. Beyond it the oldest is closed, so that idle ones neither use up the file
+/// descriptors nor keep a probe out.
+const MAX_CONNECTIONS: usize = 128;
 
 /// Returns the router of the endpoints.
 fn router(health: Health, metrics: Metrics) -> Router {
@@ -33,20 +43,21 @@ fn exposed(metrics: &Metrics, health: &Health) -> Response {
     }
 }
 
-/// Serves the endpoints until `stop`.
-///
-/// # Errors
-/// Those of the socket.
-pub(crate) async fn serve(
-    listener: TcpListener,
-    health: Health,
-    metrics: Metrics,
-    stop: CancellationToken,
-) -> std::io::Result<()> {
-    let served = axum::serve(listener, router(health, metrics)).with_graceful_shutdown(async move {
-        stop.cancelled().await;
-    });
-    served.await
+/// Serves the endpoints until the handle is dropped, which closes all connections: a client must not delay the exit.
+pub(crate) fn serve(mut listener: TcpListener, health: Health, metrics: Metrics) -> AbortOnDropHandle<()> {
+    let service = TowerToHyperService::new(router(health, metrics));
+    AbortOnDropHandle::new(tokio::spawn(async move {
+        let mut open = VecDeque::<AbortOnDropHandle<_>>::new();
+        loop {
+            let (socket, _) = Listener::accept(&mut listener).await;
+            open.retain(|connection| !connection.is_finished());
+            if open.len() == MAX_CONNECTIONS {
+                open.pop_front();
+            }
+            let connection = http1::Builder::new().serve_connection(TokioIo::new(socket), service.clone());
+            open.push_back(AbortOnDropHandle::new(tokio::spawn(connection)));
+        }
+    }))
 }
 
 #[cfg(test)]

@@ -96,6 +96,17 @@ async fn the_binary_promotes_reports_and_releases_its_lease() {
     until("its success is posted", async || posted().await.iter().any(is_success)).await;
     assert!(holder(cluster.store.client()).await.is_some());
 
+    // Clients that never finish their requests keep neither the probes out nor the process from ending.
+    let mut stalled = Vec::new();
+    for _ in 0..200 {
+        let mut socket = TcpStream::connect(&address).await.unwrap();
+        socket.write_all(b"GET /healthz HTTP/1.1\r\n").await.unwrap();
+        stalled.push(socket);
+    }
+    assert_eq!(ask(&address, "/healthz").await.0, 200);
+    let closed = tokio::time::timeout(Duration::from_mins(1), stalled[0].read(&mut [0])).await;
+    assert!(matches!(closed, Ok(Ok(0) | Err(_))), "{closed:?}");
+
     let pid = child.id().unwrap().to_string();
     assert!(Command::new("kill").args(["-TERM", &pid]).status().await.unwrap().success());
     let ended = tokio::time::timeout(Duration::from_mins(2), child.wait()).await.unwrap().unwrap();
