@@ -123,10 +123,12 @@ pub async fn apply<D: Domain>(
             applied.end = End::OutOfTime;
             return applied;
         }
+        let begun = ports.clock.now();
         let result = perform_step(ports, &step, &mut book, memory).await;
+        let took = ports.clock.real_time(ports.clock.now().duration_since(begun).try_into().unwrap_or_default());
         let then = result.as_ref().err().map_or(Then::Accept, |failure| step.on_failure.of(failure));
         let versions = if result.is_err() { book.clone() } else { VersionBook::default() };
-        let done = Report { step, result, then, at: now, versions };
+        let done = Report { step, result, then, at: now, took, versions };
         report(memory, &done);
         match (&done.result, then) {
             (Ok(written), _) => {

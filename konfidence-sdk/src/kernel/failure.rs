@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 
 use super::domain::Domain;
@@ -148,6 +150,8 @@ pub struct Report<D: Domain> {
     pub then: Then,
     /// The time of the decision.
     pub at: Timestamp,
+    /// The real time that the step took.
+    pub took: Duration,
     /// After a failure: the versions that the earlier steps returned.
     pub versions: VersionBook,
 }

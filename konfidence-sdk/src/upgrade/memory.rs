@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_types::kratix::ResourceBinding;
@@ -29,6 +30,8 @@ const MAX_DELAY: SignedDuration = SignedDuration::from_hours(1);
 const START_DELAY: SignedDuration = SignedDuration::from_mins(5);
 /// The least such delay, after failures that may have been a short outage of the server (U101).
 const MIN_START_DELAY: SignedDuration = SignedDuration::from_secs(30);
+/// Duration from which a start that succeeds counts as slow (U101).
+const SLOW_START: Duration = Duration::from_secs(1);
 /// Number of conflicts after which a binding is read live (U48).
 const CONTENDED: u32 = 2;
 /// Number of conflicts that count as a refusal (U48).
@@ -62,6 +65,8 @@ pub(super) struct RunMemory {
     /// The namespaces whose starts get no certain answer, and since when. They cost time and slots, and so come last
     /// (U101).
     pub(super) unanswered: BTreeMap<String, Timestamp>,
+    /// The namespaces whose last start was slow. Starts are sent one by one, so these come last too (U101).
+    pub(super) slow: BTreeSet<String>,
     /// By namespace, since a webhook that hangs for one binding hangs for its neighbours too.
     pub(super) failed_fences: BTreeMap<String, FailedFence>,
 }
@@ -270,6 +275,11 @@ impl RunMemory {
     /// Records a start that succeeded. A second one of the same binding delays the third as a refusal does (U32).
     fn note_start(&mut self, resource: &ResourceRef, report: &Report<Upgrades>, now: Timestamp) {
         self.unanswered.remove(&resource.namespace);
+        if report.took >= SLOW_START {
+            self.slow.insert(resource.namespace.clone());
+        } else {
+            self.slow.remove(&resource.namespace);
+        }
         let binding = report.result.as_ref().ok().and_then(crate::kernel::Written::object::<ResourceBinding>);
         let moved = binding.filter(|_| matches!(report.step.action, UpgradeAction::Start(..)));
         if moved.is_none_or(|binding| self.moved.insert(binding.id().into())) {

@@ -199,6 +199,16 @@ fn u101_failing_tenants_share_the_slots_with_the_others() {
 }
 
 #[test]
+fn u101_a_slow_namespace_lets_the_others_go_first() {
+    let (shop, _) = previewed(json!([{}]), &(many("north/a", 40) + " a4"));
+    for _ in 0..40 {
+        shop.before("patch binding north", |it| it.clock.advance(jiff::SignedDuration::from_secs(9)));
+    }
+    (0..2).for_each(|_| _ = shop.try_pass());
+    assert_eq!(shop.started(), "a000 a001 a002 a003 a4");
+}
+
+#[test]
 fn u85_a_refused_write_backs_off_and_stops_one_run() {
     let shop = bakery(json!([{}]), "a1");
     shop.fail("create map p-", Fault::Forbidden);

@@ -123,7 +123,14 @@ impl Plans {
             if let Err(failure) = perform_step(&ports, step, &mut book, &mut Memory::default()).now_or_never()? {
                 let then = step.on_failure.of(&failure);
                 if then != Then::Accept {
-                    let report = Report { step: step.clone(), result: Err(failure), then, at, versions: book };
+                    let report = Report {
+                        step: step.clone(),
+                        result: Err(failure),
+                        then,
+                        at,
+                        took: std::time::Duration::ZERO,
+                        versions: book,
+                    };
                     return is_refused.then(|| (None, Next::Redecide(Arc::new(report))));
                 }
             }

@@ -64,6 +64,7 @@ fn p36_skewed_controllers_record_a_failed_fence_once() {
     let stage = fixture.stage("dev");
     let fence = Write::patch(&Key::of(&*stage), Version::of(&*stage), json!({}));
     known.failures.push(Report {
+        took: std::time::Duration::ZERO,
         step: step(Action::Fence, ObjectRef::of(&*fixture.promotion("menu-to-dev-1")), fence),
         result: Err(Failure::Uncertain { message: "no answer".to_owned(), outage: true, retry_at: None }),
         then: Then::DecideAgain,

@@ -126,7 +126,7 @@ impl RunDraft<'_, '_> {
         let unfenced = self.unstarted.iter().filter(|entry| self.failing_fence(entry).is_some());
         let unfenced: BTreeSet<_> = unfenced.map(|entry| &entry.resource.namespace).collect();
         let rank = |(resource, _): &Candidate<'t>| {
-            (!listed.contains(resource), failed(*resource).map(|it| it.at), self.is_unanswered(resource))
+            (!listed.contains(resource), failed(*resource).map(|it| it.at), self.holds_up(resource))
         };
         let (mut candidates, mut retries) = (Vec::new(), BTreeSet::new());
         for tenant in waiting.chunk_by(|one, other| one.0.namespace == other.0.namespace) {
@@ -153,8 +153,9 @@ impl RunDraft<'_, '_> {
         (candidates.into_iter().map(|(_, candidate)| candidate).collect(), retries.first().copied())
     }
 
-    fn is_unanswered(&self, resource: &ResourceRef) -> bool {
-        self.memory.unanswered.contains_key(&resource.namespace)
+    /// Returns whether starts in the resource's namespace keep those after them waiting.
+    fn holds_up(&self, resource: &ResourceRef) -> bool {
+        self.memory.unanswered.contains_key(&resource.namespace) || self.memory.slow.contains(&resource.namespace)
     }
 
     /// Returns the entry's last refusal.
@@ -184,7 +185,7 @@ impl RunDraft<'_, '_> {
         // A binding that failed may hang again, as may its neighbours, and must not keep the others from being sent.
         let mut ordered = chosen.to_vec();
         let has_failed = |resource| self.memory.entries.get(resource).is_some_and(|it| it.failed.is_some());
-        ordered.sort_by_key(|(resource, _)| (has_failed(*resource), self.is_unanswered(resource)));
+        ordered.sort_by_key(|(resource, _)| (has_failed(*resource), self.holds_up(resource)));
         for (number, (resource, start)) in ordered.into_iter().enumerate() {
             let step = steps::start(self.run, resource, start, &rollout.snapshot.plan.to, now).not_after(latest);
             self.permitted.push(if number == 0 { step.continuing() } else { step });
