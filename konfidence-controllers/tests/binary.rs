@@ -232,8 +232,7 @@ async fn p62_a_name_that_cannot_be_read_uses_up_no_sequence() {
     let cluster = Cluster::new().await;
     cluster.flow().await;
     cluster.assemble("menu:1").await;
-    let is_denied =
-        |call: &cluster::Call| call.resource == "vectorpromotions" && ["get", "watch"].contains(&&*call.verb);
+    let is_denied = |call: &cluster::Call| call.resource == "vectorpromotions" && ["get", "watch"].contains(&call.verb);
     // Without a delay, a stream of writes would stop the virtual clock.
     let slow = |call: &cluster::Call| call.writes().then_some(cluster::Fault::Slow(Duration::from_secs(1)));
     cluster.inject(move |call| if is_denied(call) { Some(cluster::Fault::NoRole) } else { slow(call) });
