@@ -149,6 +149,12 @@ impl ValidPlan {
     pub(super) fn selects(&self, labels: &BTreeMap<String, String>) -> bool {
         self.groups.iter().any(|group| group.selects(labels, false))
     }
+
+    /// Returns whether group `index` selects `labels`; with `matchAll`, only if no earlier group does.
+    pub(super) fn assigns(&self, index: usize, labels: &BTreeMap<String, String>) -> bool {
+        let (group, mut earlier) = (&self.groups[index], self.groups[..index].iter());
+        group.selects(labels, group.selector.selects_all() && earlier.any(|earlier| earlier.selects(labels, false)))
+    }
 }
 
 fn pattern(item: &str) -> Result<Regex, String> {

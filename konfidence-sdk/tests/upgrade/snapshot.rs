@@ -190,6 +190,30 @@ fn u107_a_schedule_leaves_a_rollback_alone() {
 }
 
 #[test]
+fn u113_a_group_that_was_rolled_back_holds_the_later_ones() {
+    for (canaries, applied, started) in [("a1", "v1", ""), ("a1", "v2", ""), ("a1 a2", "v1", "a2 b1")] {
+        let (shop, run) = rolling(json!([{}, {}]), &format!("{canaries} b1"));
+        run.delete();
+        shop.finish(canaries);
+        shop.oven("a1").versions(applied, "v1");
+        shop.hourly();
+        shop.pass_at("13:00");
+        assert_eq!(shop.started(), started, "{canaries} at {applied}");
+        let is_reported = shop.events("BindingsIgnored").concat().contains("1 after a group that was rolled back");
+        assert_eq!(is_reported, started.is_empty());
+    }
+}
+
+#[test]
+fn u112_match_all_soaks_no_binding_of_an_earlier_group() {
+    let rest = json!({"selectors": {"matchAll": true}, "waitAfter": "1h"});
+    let (shop, run) = rolling(json!([{}, rest]), "a1 b1");
+    shop.finish("a1");
+    run.delete();
+    assert_eq!(shop.entries(&shop.preview("again")), ["", "b1"]);
+}
+
+#[test]
 fn u63_schedules_leave_contested_bindings_alone() {
     for (difference, is_contested) in [
         (json!({}), true),

@@ -2,7 +2,7 @@
 
 pub(super) mod shards;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::after;
 use super::evaluate::transition_time;
-use super::fleet::{Fleet, acted};
+use super::fleet::{Binding, Fleet, acted};
 use super::plan::{GroupRules, ValidPlan};
 use super::run::Stored;
 use crate::clock::MAX_CLOCK_SKEW;
@@ -84,6 +84,7 @@ pub(super) enum Ignored {
     OtherVersion,
     MovingElsewhere,
     RolledBack,
+    AfterRollback,
     Contested,
 }
 
@@ -99,6 +100,7 @@ impl Ignored {
             Self::OtherVersion => "not at a version of from",
             Self::MovingElsewhere => "moving to another version",
             Self::RolledBack => "rolled back",
+            Self::AfterRollback => "after a group that was rolled back",
             Self::Contested => "contested by another plan",
         }
     }
@@ -123,10 +125,10 @@ impl Snapshot {
                 continue;
             };
             let (obstacle, mut is_taken) = (obstacle(plan, binding, rivals), false);
-            for group in &mut groups {
+            for (index, group) in groups.iter_mut().enumerate() {
                 let is_wanted = obstacle.is_none()
                     || is_verified(&group.rules, binding, plan.to())
-                    || is_soaking(&group.rules, binding, plan.to(), now);
+                    || (is_soaking(&group.rules, binding, plan.to(), now) && plan.assigns(index, binding.labels()));
                 if is_wanted && group.rules.selects(binding.labels(), is_taken) {
                     is_taken = true;
                     group.entries.push(Entry {
@@ -138,6 +140,16 @@ impl Snapshot {
             }
             if let Some(obstacle) = obstacle.filter(|_| !is_taken) {
                 ignored.entry(obstacle).or_default().push(seen.resource());
+            }
+        }
+        let is_undone = |index: &usize| groups[*index].entries.is_empty() && is_rolled_back(plan, fleet, *index);
+        if let Some(undone) = (0..groups.len()).find(is_undone) {
+            let (earlier, later) = groups.split_at_mut(undone);
+            let held = later.iter_mut().flat_map(|group| group.entries.drain(..)).map(|entry| entry.resource);
+            for resource in held.collect::<BTreeSet<_>>() {
+                if earlier.iter().all(|group| group.entry(&resource).is_none()) {
+                    ignored.entry(Ignored::AfterRollback).or_default().push(resource);
+                }
             }
         }
         let frozen = FrozenPlan {
@@ -169,11 +181,24 @@ fn obstacle(plan: &ValidPlan, binding: &ResourceBinding, rivals: Option<&[Arc<Va
     })
 }
 
+/// Returns whether a binding of group `index` was set back, and none stays at the target (U113). The group then speaks
+/// against the version, and must not be passed as an empty one is.
+fn is_rolled_back(plan: &ValidPlan, fleet: &Fleet, index: usize) -> bool {
+    let (to, bindings) = (plan.to(), fleet.of_promise(plan.promise()).filter_map(Binding::readable));
+    let (staying, others): (Vec<_>, Vec<_>) =
+        bindings.filter(|binding| plan.assigns(index, binding.labels())).partition(|binding| stays_at(binding, to));
+    staying.is_empty()
+        && others.iter().any(|binding| acted(binding, to).is_some() && plan.leaves(&binding.spec.version))
+}
+
+fn stays_at(binding: &ResourceBinding, to: &str) -> bool {
+    binding.applied_version() == to && [to, LATEST].contains(&&*binding.spec.version)
+}
+
 /// Returns whether a binding that is already at the target has to prove its health in this group (U94).
 fn is_verified(rules: &GroupRules, binding: &ResourceBinding, to: &str) -> bool {
     rules.health_timeout.is_some()
-        && binding.applied_version() == to
-        && [to, LATEST].contains(&&*binding.spec.version)
+        && stays_at(binding, to)
         && rules.spec.verify_at_target.unwrap_or_else(|| acted(binding, to).is_some())
 }
 

@@ -165,7 +165,7 @@ impl RunDraft<'_, '_> {
                 Ignored::Unversioned => {
                     self.notes.warn(UpgradeReason::UnversionedBindingsIgnored, summary(resources.len()));
                 }
-                Ignored::Unreadable | Ignored::RolledBack | Ignored::Contested => {
+                Ignored::Unreadable | Ignored::RolledBack | Ignored::AfterRollback | Ignored::Contested => {
                     counts.push(format!("{} {}", resources.len(), why.text()));
                     others.extend(resources);
                 }
