@@ -111,12 +111,11 @@ pub struct Memory {
 impl Memory {
     /// Recovers from the stored `Ready` which write of `plan` is refused. When it is due again is not stored.
     pub(super) fn from_ready(snapshot: &Snapshot, plan: &Plan<Promotions>) -> Option<Self> {
-        let ready = stored_ready(snapshot.config.found()?)?;
-        let reported = ready.message.strip_suffix(RETRY_HINT).unwrap_or(&ready.message);
+        let config = snapshot.config.found()?;
         // `Ready` cannot report that its own write is refused.
         plan.steps.iter().filter(|step| step.action.kind != Action::ReportReady).find_map(|step| {
             let id = snapshot.write_id(step);
-            let message = reported.strip_prefix(&describe(step, ""))?.to_owned();
+            let message = reported_message(config, step)?.to_owned();
             Some(Self {
                 refused: [(id, RefusedWrite { message, times: 1, until: Timestamp::MAX })].into(),
                 failing: None,
@@ -199,4 +198,10 @@ pub(super) fn stored_ready(config: &VectorPromotionConfig) -> Option<&Condition>
     let ready = condition(&config.status.as_ref()?.conditions, condition_type::READY)?;
     let is_refusal = ready.reason == ReadyReason::WriteRefused.as_str();
     (is_refusal && ready.observed_generation == config.metadata.generation).then_some(ready)
+}
+
+/// Returns the server's message if the stored `Ready` reports that `step` is refused.
+pub(super) fn reported_message<'c>(config: &'c VectorPromotionConfig, step: &Step) -> Option<&'c str> {
+    let message = &stored_ready(config)?.message;
+    message.strip_suffix(RETRY_HINT).unwrap_or(message).strip_prefix(&describe(step, ""))
 }

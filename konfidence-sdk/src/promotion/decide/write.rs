@@ -10,7 +10,7 @@ use crate::event::{Event, Severity};
 use crate::kernel::{Expected, Then};
 #[cfg(test)]
 use crate::promotion::ablation;
-use crate::promotion::memory::describe;
+use crate::promotion::memory::{describe, reported_message};
 use crate::promotion::objects::record::{Record, RecordedHold};
 use crate::promotion::objects::state::{Phase, needs_approval};
 use crate::promotion::steps::{Action, Step, Write, step};
@@ -35,7 +35,11 @@ impl Deciding<'_> {
         if !self.memory.refused.is_empty() {
             let id = self.snapshot.write_id(&step);
             if let Some(refused) = self.memory.refused.get(&id) {
-                self.refusal.get_or_insert_with(|| describe(&step, &refused.message));
+                // Only a new refusal replaces the stored message. Two controllers that got different ones would
+                // otherwise overwrite each other's for ever.
+                let is_new = self.facts.failures.iter().any(|failed| failed.step.action == step.action);
+                let reported = self.config().filter(|_| !is_new).and_then(|config| reported_message(config, &step));
+                self.refusal.get_or_insert_with(|| describe(&step, reported.unwrap_or(&refused.message)));
                 keeps_failing = true;
                 if self.now < refused.until {
                     self.plan.wake_at(refused.until);

@@ -2,9 +2,9 @@
 
 use jiff::SignedDuration;
 use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig, annotation};
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::fixture::{AUTO, Fixture, GATED, known, named, noon, promotion};
+use super::fixture::{AUTO, Fixture, GATED, PROJECT, known, named, noon, promotion};
 use crate::condition::{FOREIGN_MESSAGE, Moves, foreign, merge};
 use crate::promotion::memory::RefusedWrite;
 use crate::promotion::{Action, Phase};
@@ -53,6 +53,22 @@ fn p58_a_refused_creation_is_reported_delayed_and_recovers() {
     fixture.settle(AUTO);
     assert_eq!(fixture.vector("dev"), "menu:2");
     assert_eq!(fixture.ready(AUTO).1, "TargetResolved");
+}
+
+#[test]
+fn p58_s6_only_a_new_refusal_replaces_the_stored_message() {
+    let fixture = Fixture::initialised();
+    refuse::<VectorPromotion>(&fixture, Verb::Create, 2);
+    fixture.publish("menu:1");
+    fixture.settle(AUTO);
+    // As a second controller would, to which the server gave other figures of a quota.
+    let conditions = json!(fixture.stored_config(AUTO).status)["conditions"].to_string();
+    let conditions: Value = serde_json::from_str(&conditions.replace("injected fault", "9 of 9 used")).unwrap();
+    fixture.edit_status::<VectorPromotionConfig>(PROJECT, AUTO, json!({"conditions": conditions}));
+    fixture.assert_quiet(AUTO);
+    fixture.wait(60);
+    fixture.settle(AUTO);
+    assert!(fixture.ready(AUTO).2.contains("injected fault"));
 }
 
 #[test]
