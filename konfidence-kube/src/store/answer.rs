@@ -31,7 +31,7 @@ pub(super) fn status_error(object: ObjectRef, status: Status) -> StoreError {
     let by_webhook = message.starts_with("admission webhook ");
     match (status.code, status.reason.as_str()) {
         // A webhook chooses code, reason and causes freely. Taken for a conflict, its denial would be repeated without a
-        // back-off; and it says nothing about the server.
+        // back-off. Its denial is never an outage of the server.
         (400 | 413 | 422, _) if by_webhook => StoreError::Invalid { object, message, fields: fields(&status) },
         (403 | 404 | 409 | 410, _) if by_webhook => StoreError::Forbidden { object, message },
         _ if by_webhook => unavailable(object, status, false),

@@ -1,7 +1,6 @@
 //! Failures of steps, and their effect on the plan.
 
 use std::fmt;
-
 use std::time::Duration;
 
 use jiff::Timestamp;

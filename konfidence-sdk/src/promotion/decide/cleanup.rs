@@ -6,8 +6,8 @@
 //! | newest terminal, newest succeeded | kept, counted | deleted | kept (cap 0: deleted) | TTL |
 //! | other | the N highest, those two counted | deleted | deleted when it runs out | TTL |
 //!
-//! A candidate that was superseded without its approval counts only against other such candidates: a user who may not
-//! approve can create any number of them, and must not push out what was deployed, approved or rejected.
+//! A candidate that was superseded without its approval counts towards the cap of other such candidates only. A user
+//! who may not approve can create any number of them, and must not cause the deletion of other promotions that way.
 //!
 //! Nothing above the config's stored sequence is deleted, because its sequence would be reused (R14).
 

@@ -228,7 +228,8 @@ impl Inbox {
         else {
             return Candidates::default();
         };
-        // A later version is forged or from another etcd, or the view is stale, and then R13 holds creations back.
+        // A stamp above the source's version may be forged or from another etcd, and the cursor never falls. If it is
+        // the view that is stale, R13 prevents a creation.
         reader.taken = reader.taken.max(newest_member.filter(|stamped| Some(*stamped) <= present));
         let Some(own) = sources.get(source) else { return Candidates::default() };
         let some_lost = own.lost > reader.taken;

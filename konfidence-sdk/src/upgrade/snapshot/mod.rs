@@ -142,15 +142,8 @@ impl Snapshot {
                 ignored.entry(obstacle).or_default().push(seen.resource());
             }
         }
-        let is_undone = |index: &usize| groups[*index].entries.is_empty() && is_rolled_back(plan, fleet, *index);
-        if let Some(undone) = (0..groups.len()).find(is_undone) {
-            let (earlier, later) = groups.split_at_mut(undone);
-            let held = later.iter_mut().flat_map(|group| group.entries.drain(..)).map(|entry| entry.resource);
-            for resource in held.collect::<BTreeSet<_>>() {
-                if earlier.iter().all(|group| group.entry(&resource).is_none()) {
-                    ignored.entry(Ignored::AfterRollback).or_default().push(resource);
-                }
-            }
+        for resource in empty_after_rollback(plan, fleet, &mut groups) {
+            ignored.entry(Ignored::AfterRollback).or_default().push(resource);
         }
         let frozen = FrozenPlan {
             format: FORMAT,
@@ -181,8 +174,17 @@ fn obstacle(plan: &ValidPlan, binding: &ResourceBinding, rivals: Option<&[Arc<Va
     })
 }
 
-/// Returns whether a binding of group `index` was set back, and none stays at the target (U113). The group then speaks
-/// against the version, and must not be passed as an empty one is.
+/// Empties the groups after the first that was rolled back, and returns the resources that are then in no group (U113).
+/// A run passes an empty group at once, so the rollback of a canary would otherwise release the later groups.
+fn empty_after_rollback(plan: &ValidPlan, fleet: &Fleet, groups: &mut [Group]) -> BTreeSet<ResourceRef> {
+    let first =
+        (0..groups.len()).find(|index| groups[*index].entries.is_empty() && is_rolled_back(plan, fleet, *index));
+    let (earlier, later) = groups.split_at_mut(first.unwrap_or(groups.len()));
+    let removed = later.iter_mut().flat_map(|group| group.entries.drain(..)).map(|entry| entry.resource);
+    removed.filter(|resource| earlier.iter().all(|group| group.entry(resource).is_none())).collect()
+}
+
+/// Returns whether a binding of group `index` was set back, and none stays at the target.
 fn is_rolled_back(plan: &ValidPlan, fleet: &Fleet, index: usize) -> bool {
     let (to, bindings) = (plan.to(), fleet.of_promise(plan.promise()).filter_map(Binding::readable));
     let (staying, others): (Vec<_>, Vec<_>) =

@@ -147,13 +147,13 @@ impl RunDraft<'_, '_> {
                 candidates.extend(tenant.iter().copied().min_by_key(rank).map(|probe| (0, probe)));
             }
         }
-        // Otherwise each failing namespace would fill all slots for two minutes, one after the other.
+        // After a failure namespaces take turns. Otherwise each failing one would fill all slots for two minutes.
         let takes_turns = !self.memory.unanswered.is_empty();
         candidates.sort_by_cached_key(|(turn, candidate)| (rank(candidate), takes_turns.then_some(*turn)));
         (candidates.into_iter().map(|(_, candidate)| candidate).collect(), retries.first().copied())
     }
 
-    /// Returns whether starts in the resource's namespace keep those after them waiting.
+    /// Returns whether starts in the resource's namespace are slow or get no certain answer.
     fn holds_up(&self, resource: &ResourceRef) -> bool {
         self.memory.unanswered.contains_key(&resource.namespace) || self.memory.slow.contains(&resource.namespace)
     }
