@@ -6,7 +6,7 @@
 //! ablate!(NoFloor => return false);
 //! ```
 //!
-//! The simulator's tests run every ablation; `docs/rule-ablation.md` lists the results.
+//! The simulator's tests run every ablation; `cargo xtask ablation` writes a report with their traces.
 
 #[cfg(not(test))]
 macro_rules! ablate {

@@ -5,7 +5,7 @@
 //! | `cargo xtask crds [--check]` | writes `deploy/crds/` from the types; with `--check` fails if they are stale |
 //! | `cargo xtask rbac [--check]` | writes `deploy/chart/permissions/` from the domains' tables; with `--check` fails if they are stale |
 //! | `cargo xtask manifests [--check]` | writes `deploy/manifests/` from the chart; with `--check` fails if they are stale |
-//! | `cargo xtask ablation [--check]` | writes `docs/rule-ablation.md`, which shows what each rule prevents; with `--check` fails if it is stale |
+//! | `cargo xtask ablation [--check]` | finds the steps that show what each rule prevents, and writes `target/rule-ablation.md`; with `--check` only replays them |
 //! | `cargo xtask api [--check]` | writes `docs/api/` from rustdoc; with `--check` fails if the public API has changed |
 //! | `cargo xtask book [--check]` | writes `docs/kinds/`, checks the pages and builds `target/book`; with `--check` fails if `docs/kinds/` is stale |
 //! | `cargo xtask mutants` | mutates the decisions and lists the mutants that no test notices |
@@ -81,9 +81,9 @@ enum Task {
         #[arg(long)]
         check: bool,
     },
-    /// Find the steps that show what each new rule prevents, and write docs/rule-ablation.md
+    /// Find the steps that show what each new rule prevents, and write target/rule-ablation.md
     Ablation {
-        /// Write nothing; fail if the page is stale
+        /// Write nothing; fail if the stored steps no longer show it
         #[arg(long)]
         check: bool,
         /// Build with optimizations, for a search that takes many worlds

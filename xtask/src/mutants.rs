@@ -1,6 +1,6 @@
 //! Mutation testing of the decisions: a test has to notice the change of any comparison, branch or value.
 //!
-//! `docs/mutation-testing.md` lists the mutants that no test notices, and why that is right.
+//! `docs/verification.md` describes the method.
 
 use std::path::Path;
 use std::process::Command;
@@ -31,6 +31,6 @@ pub(crate) fn run(root: &Path, files: &[String]) -> TaskResult {
     if status.success() {
         return Ok(());
     }
-    let remedy = "compare mutants.out/missed.txt with docs/mutation-testing.md, or `cargo install cargo-mutants`";
+    let remedy = "add a test for each line of mutants.out/missed.txt, or `cargo install cargo-mutants`";
     Err(TaskError::new(format!("mutants were not noticed, or cargo-mutants did not run: {remedy}")))
 }

@@ -1,7 +1,7 @@
 //! Reduction of histories: removal of settled moments.
 //!
 //! An old moment is *settled* if no plan decided from it, with any views of the other kinds, has an effect that is not
-//! reachable without it. `docs/state-space-exploration.md` argues this for each write that a plan can begin with.
+//! reachable without it. The README of this package argues this for each write that a plan can begin with.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;

@@ -53,11 +53,10 @@ pub(super) fn omitted(files: &Files) -> Vec<String> {
             names.extend(captures(&variant, list));
         }
     }
-    let described =
-        find(r"^docs/(operating|install|\w+/reference)\.md$", r"`(?:konfidence_)?(\w+?)(?:_total|_seconds)?`");
+    let described = find(r"^docs/(monitoring|\w+/reference)\.md$", r"`(?:konfidence_)?(\w+?)(?:_total|_seconds)?`");
     names.retain(|name| !described.contains(name) && !UNWRITTEN.contains(name));
     names
         .iter()
-        .map(|name| format!("describe `{name}` in docs/operating.md or in the reference of its domain"))
+        .map(|name| format!("describe `{name}` in docs/monitoring.md or in the reference of its domain"))
         .collect()
 }

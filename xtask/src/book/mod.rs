@@ -105,7 +105,7 @@ mod tests {
         let files = [
             ("docs/SUMMARY.md", "[a](a.md#the-oven) [b](../src/a.rs) `[c](code)` [d](a.md#no) [e](../../src/a.rs)"),
             ("docs/a.md", "# The `oven`\n```rust\nbake();\n```\n```rust,ignore\nburn();\n```\n```sh\n# no\n```"),
-            ("docs/operating.md", "`Hot`, Cold, `konfidence_loaves_total`"),
+            ("docs/monitoring.md", "`Hot`, Cold, `konfidence_loaves_total`"),
             ("src/a.rs", "fn main() {\n    bake();\n    // burn();\n}"),
             ("konfidence-types/src/a.rs", "    OvenReason {\n        Hot,\n        Cold,\n    }"),
             ("konfidence-controllers/src/metrics.rs", r#"it.register("loaves"); it.register("rolls");"#),
@@ -119,7 +119,7 @@ mod tests {
         };
         names(links::broken(&files), &["a.md#no", "../../src/a.rs"]);
         names(links::broken_in_html(&files), &["a.html#y"]);
-        names(links::unlisted(&files), &["docs/operating.md"]);
+        names(links::unlisted(&files), &["docs/monitoring.md"]);
         names(content::uncompiled(&files), &["burn"]);
         names(content::omitted(&files), &["Cold", "Smoke", "rolls"]);
     }

@@ -21,15 +21,12 @@ use crate::sim::{FaultProfile, Plug, Scenario, ServerBug, SimStep, World};
 
 type Step<P> = SimStep<<P as Plug>::Action>;
 
-const PAGE: &str = "../docs/rule-ablation.md";
 const REMEDY: &str = "run `cargo xtask ablation`";
 
 /// A domain with ablations.
 trait Ablated: Plug {
-    /// The beginning of its part of the page.
+    /// The beginning of its part of the report.
     const HEAD: &str;
-    /// The cases whose traces the page shows.
-    const EXAMPLES: &[&str];
     /// The names of the kinds in scripts.
     const KINDS: &[&str];
     const ACTIONS: &[Self::Action];
@@ -124,20 +121,14 @@ fn replay_all<P: Ablated>() {
     assert_eq!(scripts.len(), P::cases().len(), "each case has a script of its own; {REMEDY}");
 }
 
-#[test]
-fn the_page_is_up_to_date() {
-    assert!(fs::read_to_string(file(PAGE)).unwrap() == report::render(false), "{PAGE} is stale; {REMEDY}");
-}
-
-/// Searches for the scripts that are missing or no longer work, then writes the page and the full report.
+/// Searches for the scripts that are missing or no longer work, then writes the report.
 #[test]
 #[ignore = "writes files; `cargo xtask ablation` runs it"]
 fn update() {
     let missing = [update_scripts::<Flows>(), update_scripts::<Fleet>()].concat();
     assert!(missing.is_empty(), "no world shows {missing:?}: change the scenario, or write the steps by hand");
-    fs::write(file(PAGE), report::render(false)).unwrap();
     fs::create_dir_all(file("../target")).unwrap();
-    fs::write(file("../target/rule-ablation.md"), report::render(true)).unwrap();
+    fs::write(file("../target/rule-ablation.md"), report::render()).unwrap();
 }
 
 /// Returns the cases for which no script was found.

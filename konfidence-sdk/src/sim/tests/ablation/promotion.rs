@@ -23,7 +23,6 @@ impl Ablated for Flows {
 
 R1 to R14 are the rules of the protocol, T1 to T19 its known traces, S1 to S6 the statements of safety and liveness; P
 with a number is any other statement of the specification.";
-    const EXAMPLES: &[&str] = &["SupersedesNothing S1", "NoFence S2", "NoR11a P13"];
     const KINDS: &[&str] = &["Promotion", "Config", "Stage", "Landscape", "Template", "Namespace"];
     const ACTIONS: &[UserAction] = UserAction::ALL;
     const AT_REST: &[&str] = &["S6", "P50"];

@@ -14,9 +14,8 @@ impl Ablated for Fleet {
     const HEAD: &str = "\
 ## Upgrades
 
-The codes are those of [the specification](spec/upgrade.md). One step may be a sprint of many requests. `trial 1+0+0/3`
+The codes are those of [the specification](../docs/spec/upgrade.md). One step may be a sprint of many requests. `trial 1+0+0/3`
 is a group's succeeded, failed and skipped entries, and its total.";
-    const EXAMPLES: &[&str] = &["UnlistsWithoutFence I5", "NoTurn I4"];
     const KINDS: &[&str] = &["Binding", "Run", "Plan", "ConfigMap", "Revision", "Idle"];
     const ACTIONS: &[FleetAction] = FleetAction::ALL;
     const AT_REST: &[&str] = &["I6", "I10", "I12"];
