@@ -2,6 +2,7 @@ image:
   # A placeholder: no image is published. Build and push one as docs/image.md describes.
   repository: registry.example/konfidence
   # Default: the chart's appVersion. A digest (sha256:...) takes precedence.
+  # Quote a tag that YAML would change as a number, such as "0123456" or "1.0".
   tag: ""
   digest: ""
   pullPolicy: IfNotPresent
@@ -42,13 +43,22 @@ rights:
 #       approver: [{kind: Group, name: head-bakers}]
 projects: {}
 
+# Labels for every object and for the pods. Selectors do not use them, so an upgrade can change them.
+commonLabels: {}
+
 # One replica leads each domain; the others are standbys with warm caches.
 replicas: 2
 logLevel: info
 extraArgs: []
+# Entries for `env`, `envFrom` and `volumeMounts` of the container, and for `volumes` of the pod.
+extraEnv: []
+extraEnvFrom: []
+extraVolumeMounts: []
+extraVolumes: []
 # No memory limit, since the caches grow with the number of objects: see docs/performance.md.
 resources:
   requests: {cpu: 50m, memory: 128Mi}
+podLabels: {}
 podAnnotations: {}
 podSecurityContext:
   runAsNonRoot: true

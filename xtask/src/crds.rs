@@ -1,7 +1,17 @@
 //! Custom resource definitions, as files to install.
 
-use crate::generated::{Files, yaml};
+use std::path::Path;
+
+use crate::generated::{Files, bring_up_to_date, yaml};
 use crate::{TaskError, TaskResult};
+
+/// The chart has a copy, not a link: Helm reads nothing outside a chart, and agents that pack a checkout drop links.
+const FOLDERS: [&str; 2] = ["deploy/crds", "deploy/chart/definitions"];
+
+/// Writes the definitions, or with `check` fails if they are stale.
+pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
+    FOLDERS.iter().try_for_each(|folder| bring_up_to_date(&root.join(folder), "crds", &files, check))
+}
 
 /// Generates one file for each kind, named after its definition.
 pub(crate) fn files() -> TaskResult<Files> {

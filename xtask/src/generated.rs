@@ -87,8 +87,7 @@ mod tests {
 
     #[test]
     fn generated_files_of_the_repository_are_up_to_date() {
-        let deploy = crate::root().join("deploy");
-        bring_up_to_date(&deploy.join("crds"), "crds", &crate::crds::files, true).expect("crds");
+        crate::crds::run(&crate::root(), true).expect("crds");
         crate::rbac::run(&crate::root(), true).expect("rbac");
         crate::manifests::run(&crate::root(), true).expect("manifests");
     }

@@ -2,7 +2,7 @@
 //!
 //! | command | does |
 //! |---|---|
-//! | `cargo xtask crds [--check]` | writes `deploy/crds/` from the types; with `--check` fails if they are stale |
+//! | `cargo xtask crds [--check]` | writes `deploy/crds/` and the chart's copy from the types; with `--check` fails if they are stale |
 //! | `cargo xtask rbac [--check]` | writes `deploy/chart/permissions/` from the domains' tables; with `--check` fails if they are stale |
 //! | `cargo xtask manifests [--check]` | writes `deploy/manifests/` from the chart; with `--check` fails if they are stale |
 //! | `cargo xtask ablation [--check]` | finds the steps that show what each rule prevents, and writes `target/rule-ablation.md`; with `--check` only replays them |
@@ -159,7 +159,7 @@ fn main() -> ExitCode {
     }
     let root = root();
     let done = match Arguments::parse().task {
-        Task::Crds { check } => generated::bring_up_to_date(&root.join("deploy/crds"), "crds", &crds::files, check),
+        Task::Crds { check } => crds::run(&root, check),
         Task::Manifests { check } => manifests::run(&root, check),
         Task::Rbac { check } => rbac::run(&root, check),
         Task::Ablation { check, release } => ablation::run(&root, check, release),

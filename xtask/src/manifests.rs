@@ -1,18 +1,19 @@
 //! Plain manifests: the chart, rendered with the values of `deploy/chart/ci/manifests-values.yaml`.
 
+use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::process::Command;
 
 use crate::generated::{Files, bring_up_to_date, header};
-use crate::{TaskError, TaskResult, program};
+use crate::{TaskError, TaskResult, crds, program};
 
 const NAMESPACE: &str = "konfidence-system";
 
 /// Templates that can be applied only where another product is installed, and their folders.
 const OPTIONAL: [(&str, &str); 2] = [("local-roles.yaml", "kratix"), ("monitoring.yaml", "monitoring")];
 
-/// Writes `deploy/manifests`, or with `check` fails if it is stale.
+/// Writes `deploy/manifests` and `deploy/kustomization.yaml`, or with `check` fails if they are stale.
 pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
     let mut helm = Command::new("helm");
     helm.current_dir(root.join("deploy/chart")).args(["template", "konfidence", ".", "--namespace", NAMESPACE]);
@@ -41,5 +42,24 @@ pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
         let optional = Files::from_iter(files.remove_entry(name));
         bring_up_to_date(&folder.join(below), "manifests", &|| Ok(optional.clone()), check)?;
     }
-    bring_up_to_date(&folder, "manifests", &|| Ok(files.clone()), check)
+    bring_up_to_date(&folder, "manifests", &|| Ok(files.clone()), check)?;
+    write_kustomization(root, &files, check)
+}
+
+/// Lists the definitions and `manifests` for kustomize. The list lies outside their folders, since `kubectl apply -f`
+/// would take it for a manifest.
+fn write_kustomization(root: &Path, manifests: &Files, check: bool) -> TaskResult {
+    let mut text = header("manifests");
+    text.push_str("apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\nresources:\n");
+    for (folder, files) in [("crds", &crds::files()?), ("manifests", manifests)] {
+        text.extend(files.keys().map(|name| format!("- {folder}/{name}\n")));
+    }
+    let path = root.join("deploy/kustomization.yaml");
+    if !check {
+        return fs::write(&path, text).map_err(|error| TaskError::new(format!("{}: {error}", path.display())));
+    }
+    if fs::read_to_string(&path).is_ok_and(|present| present == text) {
+        return Ok(());
+    }
+    Err(TaskError::new(format!("{} is stale; run `cargo xtask manifests`", path.display())))
 }

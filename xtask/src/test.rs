@@ -4,7 +4,7 @@ use std::path::Path;
 use std::thread;
 
 use crate::program::{self, succeed};
-use crate::{TaskError, TaskResult, api, book, crds, generated, layering, manifests, rbac, statements};
+use crate::{TaskError, TaskResult, api, book, crds, layering, manifests, rbac, statements};
 
 /// Runs all checks and tests. The demo and the examples are run by tests of their packages.
 pub(crate) fn run(root: &Path) -> TaskResult {
@@ -12,7 +12,7 @@ pub(crate) fn run(root: &Path) -> TaskResult {
     layering::check(root)?;
     statements::check(root)?;
     book::build(root, true)?;
-    generated::bring_up_to_date(&root.join("deploy/crds"), "crds", &crds::files, true)?;
+    crds::run(root, true)?;
     rbac::run(root, true)?;
     manifests::run(root, true)?;
     cargo(&["fmt", "--all", "--check"])?;

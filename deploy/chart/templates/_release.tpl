@@ -41,6 +41,34 @@ app.kubernetes.io/name: konfidence
 app.kubernetes.io/instance: {{ quote .Release.Name }}
 {{- end }}
 
+{{/* A scalar as text. Helm reads numbers in a values file as floats, and would print 4711815 as 4.711815e+06. */}}
+{{- define "konfidence.text" }}
+{{- if kindIs "string" . }}{{ . }}{{ else if not (kindIs "invalid" .) }}{{ toJson . }}{{ end }}
+{{- end }}
+
+{{/* Maps of labels or annotations as one, a line for each entry. Takes a list; a later map overrides an earlier one. */}}
+{{- define "konfidence.texts" }}
+{{- $texts := dict }}
+{{- range . }}
+  {{- range $key, $value := . }}
+    {{- if not (kindIs "invalid" $value) }}{{ $_ := set $texts $key (include "konfidence.text" $value) }}{{ end }}
+  {{- end }}
+{{- end }}
+{{- with $texts }}{{ toYaml . }}{{ end }}
+{{- end }}
+
+{{/* Labels from the values, as `konfidence.texts`. They may not replace those by which pods and roles are selected. */}}
+{{- define "konfidence.userLabels" }}
+{{- range . }}
+  {{- range $key, $_ := . }}
+    {{- if regexMatch "^(app\\.kubernetes\\.io/(name|instance|component)$|konfidence\\.cloud/aggregate-to-)" $key }}
+      {{- fail (printf "the chart selects by the label %s and sets it itself: remove it from commonLabels and podLabels" $key) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- include "konfidence.texts" . }}
+{{- end }}
+
 {{/* Metadata that ends with its labels. Takes (list $ name namespace); the namespace may be empty. */}}
 {{- define "konfidence.metadata" -}}
 metadata:
@@ -50,6 +78,7 @@ metadata:
   {{- end }}
   labels:
     {{- include "konfidence.labels" (first .) | nindent 4 }}
+    {{- with include "konfidence.userLabels" (list (first .).Values.commonLabels) }}{{ nindent 4 . }}{{ end }}
 {{- end }}
 
 {{/* A role and its binding. Takes (list $ name namespace rules accounts); without a namespace they are cluster-wide. */}}

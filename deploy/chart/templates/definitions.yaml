@@ -8,9 +8,13 @@
 {{- range $path, $_ := $.Files.Glob (printf "definitions/*.%s.yaml" $group) }}
 {{- $keep := dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Delete=false,Prune=false" }}
 ---
-{{ merge ($.Files.Get $path | fromYaml) (dict "metadata" (dict "annotations" $keep)) | toYaml }}
+{{- $definition := merge ($.Files.Get $path | fromYaml) (dict "metadata" (dict "annotations" $keep)) }}
+{{- with include "konfidence.userLabels" (list $.Values.commonLabels) | fromYaml }}
+{{- $definition = merge $definition (dict "metadata" (dict "labels" .)) }}
+{{- end }}
+{{ toYaml $definition }}
 {{- else }}
-{{- fail (printf "no definitions of %s: the chart's folder definitions has to be a link to deploy/crds, or a copy of it" $group) }}
+{{- fail (printf "no definitions of %s: the chart's folder definitions has to be a copy of deploy/crds" $group) }}
 {{- end }}
 {{- end }}
 {{- end }}

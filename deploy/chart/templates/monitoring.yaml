@@ -2,8 +2,9 @@
 {{- $tables := list (set (.Files.Get "process/monitoring.yaml" | fromYaml) "name" "process") }}
 {{- range $name, $domain := $release.domains }}{{ $tables = append $tables (set $domain "name" $name) }}{{ end }}
 {{- $scope := printf "namespace=%q" .Release.Namespace }}
-{{- $metadata := include "konfidence.metadata" (list $ .Release.Name .Release.Namespace) }}
-{{- with .Values.monitoring.labels }}{{ $metadata = print $metadata (toYaml . | nindent 4) }}{{ end }}
+{{- $metadata := include "konfidence.metadata" (list $ .Release.Name .Release.Namespace) | fromYaml }}
+{{- $labels := include "konfidence.texts" (list $metadata.metadata.labels .Values.monitoring.labels) }}
+{{- $metadata = printf "metadata:\n  name: %q\n  namespace: %q\n  labels:%s" .Release.Name .Release.Namespace (nindent 4 $labels) }}
 
 {{- if .Values.monitoring.podMonitor }}
 ---

@@ -15,14 +15,15 @@ spec:
     metadata:
       labels:
         {{- $labels | nindent 8 }}
-      {{- with $.Values.podAnnotations }}
-      annotations: {{ toJson . }}
+        {{- with include "konfidence.userLabels" (list $.Values.commonLabels $.Values.podLabels) }}{{ nindent 8 . }}{{ end }}
+      {{- with include "konfidence.texts" (list $.Values.podAnnotations) }}
+      annotations:{{ nindent 8 . }}
       {{- end }}
     spec:
       serviceAccountName: {{ $name }}
       enableServiceLinks: false
       securityContext: {{ toJson $.Values.podSecurityContext }}
-      {{- range $field, $value := set (pick $.Values "priorityClassName" "nodeSelector" "tolerations" "affinity") "imagePullSecrets" $image.pullSecrets }}
+      {{- range $field, $value := merge (dict "imagePullSecrets" $image.pullSecrets "volumes" $.Values.extraVolumes) (pick $.Values "priorityClassName" "nodeSelector" "tolerations" "affinity") }}
       {{- if $value }}
       {{ $field }}: {{ toJson $value }}
       {{- end }}
@@ -36,7 +37,7 @@ spec:
             {{- $labels | nindent 12 }}
       containers:
       - name: controllers
-        image: "{{ $image.repository }}{{ with $image.digest }}@{{ . }}{{ else }}:{{ $image.tag | default $.Chart.AppVersion }}{{ end }}"
+        image: "{{ $image.repository }}{{ with $image.digest }}@{{ . }}{{ else }}:{{ include "konfidence.text" $image.tag | default $.Chart.AppVersion }}{{ end }}"
         imagePullPolicy: {{ $image.pullPolicy }}
         args:
         - --leader-elect=true
@@ -53,6 +54,19 @@ spec:
           valueFrom: {fieldRef: {apiVersion: v1, fieldPath: metadata.namespace}}
         - name: RUST_LOG
           value: {{ quote $.Values.logLevel }}
+        {{- range $.Values.extraEnv }}
+        {{- /* Server-side apply refuses a name that occurs twice. */}}
+        {{- if has .name (list "POD_NAME" "POD_NAMESPACE" "RUST_LOG") }}
+          {{- fail (printf "extraEnv: the chart sets %s itself: remove it; logLevel sets RUST_LOG" .name) }}
+        {{- end }}
+        - {{ hasKey . "value" | ternary (set (deepCopy .) "value" (include "konfidence.text" .value)) . | toJson }}
+        {{- end }}
+        {{- with $.Values.extraEnvFrom }}
+        envFrom: {{ toJson . }}
+        {{- end }}
+        {{- with $.Values.extraVolumeMounts }}
+        volumeMounts: {{ toJson . }}
+        {{- end }}
         ports:
         - {name: http, containerPort: 8080}
         livenessProbe:

@@ -63,6 +63,13 @@ impl Shell {
     }
 }
 
+/// Returns the block of `docs/install.md` that contains `text`.
+pub(crate) fn documented(text: &str) -> String {
+    let page = fs::read_to_string("../docs/install.md").unwrap();
+    let block = page.split("```").skip(1).step_by(2).find(|block| block.contains(text)).unwrap();
+    block.split_once('\n').unwrap().1.to_owned()
+}
+
 pub(crate) struct Cluster {
     server: Server,
     pub(crate) shell: Shell,

@@ -16,12 +16,15 @@ fn the_chart_is_clean_and_refuses_wrong_values() {
         ("namespaces={bakery}", "set domains.landscape.enabled=false"),
         ("domains.baking.enabled=true", "no such domain"),
         ("domains.promotion.enabled=false,domains.landscape.enabled=false", "no domain is enabled"),
+        (r"podLabels.app\.kubernetes\.io/name=oven", "remove it from commonLabels and podLabels"),
+        ("extraEnv[0].name=RUST_LOG", "logLevel sets RUST_LOG"),
         ("rights.breakGlassGroup=bakers", "breakGlassGroup"),
         ("rights.breakGlassGroups={system:authenticated}", "name a narrower group"),
         ("rights.breakGlassGroups={system:serviceaccounts:mill,system:serviceaccounts}", "serviceaccounts exempts"),
     ] {
         shell.fails(&format!("helm template deploy/chart --set '{values}'"), message);
     }
+    assert_eq!(shell.run("find deploy -type l"), "", "agents that pack a checkout drop links");
     let named = shell.attempt("ls deploy/chart/domains | grep -rwif - deploy/chart/templates");
     assert_eq!(named, Err(String::new()), "the templates name no domain");
 }

@@ -5,6 +5,8 @@
 
 mod cluster;
 mod install;
+mod kustomize;
 mod monitoring;
 mod rights;
+mod values;
 mod workloads;

@@ -11,7 +11,7 @@ use kube::api::{ApiResource, DeleteParams, DynamicObject, GroupVersionKind, Patc
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::{Cluster, TIMEOUT};
+use crate::cluster::{Cluster, TIMEOUT, documented};
 use crate::monitoring::assert_queries_match;
 
 #[tokio::test]
@@ -26,12 +26,11 @@ async fn an_adopted_installation_enforces_the_rights() {
     let pod = cluster.pod("konfidence-system", "konfidence-controllers").await;
     cluster.await_probes(&pod).await;
     cluster.declare("bakery").await;
-    shell.run(
-        "helm -n konfidence-system install konfidence deploy/chart --take-ownership --force-conflicts \
-            --values konfidence-controllers/tests/chart/values.yaml",
-    );
-    let deployments = shell.run("kubectl -n konfidence-system get deploy -o jsonpath={..image}");
-    assert_eq!(deployments, "registry.example/konfidence:adopted");
+    shell.run(&documented("--take-ownership").replace("values.yaml", "konfidence-controllers/tests/chart/values.yaml"));
+    // The number of replicas is a field that kubectl had set, and that the adoption did not change.
+    shell.run("helm -n konfidence-system upgrade konfidence deploy/chart --reset-then-reuse-values --set replicas=3");
+    let deployments = shell.run("kubectl -n konfidence-system get deploy -o jsonpath={..image},{..spec.replicas}");
+    assert_eq!(deployments, "registry.example/konfidence:adopted,3");
     operations(&cluster).await;
     let metrics = shell.run(&pod.get("/metrics"));
     assert!(metrics.contains(r#"konfidence_leader{domain="promotion"} 1"#), "{metrics}");
