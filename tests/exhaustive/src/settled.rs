@@ -1,7 +1,37 @@
 //! Reduction of histories: removal of settled moments.
 //!
 //! An old moment is *settled* if no plan decided from it, with any views of the other kinds, has an effect that is not
-//! reachable without it. The README of this package argues this for each write that a plan can begin with.
+//! reachable without it. The first write of such a plan is one of these:
+//!
+//! * **Of a promotion that the moment shows live**: each that may come first has another version by now, or is deleted:
+//!   the write fails, and the plan ends.
+//! * **A creation**: the name is taken for good, or controllers may create no more; or the present leads to the same
+//!   creation (below).
+//! * **The number in the config's status**: where nothing is ever deleted, it could have been written when the moment
+//!   was new: writes of two kinds commute, and a live read in between shows a number no higher than that of a promotion
+//!   that it shows as well. Where promotions are deleted, only when the config has that number already.
+//! * **A fence**: its promotion has changed: no retirement can follow. It makes a write to the Stage fail, and the
+//!   controller of that write could have crashed instead.
+//! * **A deletion**: where something is cleaned up (`cap`), nothing is dropped.
+//!
+//! *Which may come first*: a plan continues what is in progress, then supersedes what is overtaken, then marks a
+//! promotion as waiting for approval, and then supersedes the lower ones, lowest first, before it starts the next. So
+//! an old moment that shows 1 ready and 2 ready is settled when 1 has changed. A Stage's record would be another reason
+//! to supersede; that it is above a live promotion does not happen where sequences are given in the order of creation,
+//! and is checked at every write to a Stage (P26). Where promotions are made by hand or removed, any may come first.
+//!
+//! *The same creation*: where only one config creates promotions and none is deleted, numbers have no gap. A name that
+//! is free then means that the moment shows the same promotions as the present, some in an earlier phase. Had the
+//! newest of them the source's vector, it pins that vector while it is live, and once it has ended it is the same in
+//! both. So the vector is one that no promotion has; no failure and no correction is counted for it, and what is made
+//! depends on config and source alone. The present makes it beside the Stage that its newest success wrote, which is in
+//! the history; unless something is in progress, which a plan continues before it creates: then the moment is kept.
+//! Where users create promotions by hand, a moment is kept as long as a name that it leads to is free.
+//!
+//! Where promotions can still be deleted a name may become free again. Then of two moments that create the same the
+//! newer one is enough: for each owner that a config may have both show the same, or in both the newest promotion of
+//! that owner is live and has the only vector that there is, so that nothing is created; and both show the same names.
+//! (Numbers that are not stored yet keep a moment, as above.)
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
