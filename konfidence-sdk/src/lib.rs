@@ -2,8 +2,8 @@
 //!
 //! Konfidence moves immutable application versions ("vectors") through stages: it sees that a source has something
 //! new, creates a promotion, waits for its gates, and executes promotions one at a time in the right order. This crate
-//! holds the rules and nothing else: no network, no thread, no wall clock. It reads and writes through the port
-//! [`store::ObjectStore`] and gets the time from the port [`clock::Clock`].
+//! holds the rules and has no network code. They read and write through the port [`store::ObjectStore`] and get the time
+//! from the port [`clock::Clock`], which is the system clock unless you give another. [`project`] has a first example.
 //!
 //! ```text
 //!   promotion/ landscape/ upgrade/ domains: none imports another
@@ -29,6 +29,7 @@ pub mod indexes;
 pub mod kernel;
 pub mod landscape;
 pub mod naming;
+pub mod project;
 pub mod promotion;
 #[cfg(any(test, feature = "sim"))]
 pub mod sim;

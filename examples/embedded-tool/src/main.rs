@@ -2,37 +2,31 @@
 //!
 //! It needs no cluster and depends on no network crate, as `cargo tree -p embedded-tool` shows.
 
-mod bakery;
+use konfidence_sdk::types::{SourceRef, TargetRef};
+use konfidence_sdk::{kernel::Runner, project::Project, promotion::Promotions, store::Key, store::MemoryStore};
 
-use std::error::Error;
+fn main() -> Result<(), Box<dyn std::error::Error>> {
+    futures::executor::block_on(async {
+        let builder = Project::builder("bakery")
+            .template("menu", "registry.example/bakery//menu", ["registry.example/bakery//bread:2.1.0"])
+            .landscape("eu", ["dev"])
+            .config_with_approval("menu-to-dev", SourceRef::template("menu"), TargetRef::stage("eu", "dev"));
+        let bakery = builder.create(MemoryStore::new()).await?;
+        let promotions = Promotions::over(bakery.store().clone());
+        let mut runner = Runner::new(&promotions, bakery.store().clone());
 
-use konfidence_sdk::kernel::Runner;
-use konfidence_sdk::promotion::Promotions;
-use konfidence_sdk::store::Key;
+        bakery.publish("menu", "registry.example/bakery//menu:1.4.0").await?;
+        runner.run_until_idle().await?; // Creates a promotion, which waits for approval.
+        println!("{}", promotions.explain(&Key::new("bakery", "menu-to-dev")).await?);
 
-fn main() -> Result<(), Box<dyn Error>> {
-    futures::executor::block_on(promote())
-}
-
-async fn promote() -> Result<(), Box<dyn Error>> {
-    let store = bakery::store()?; // any store that implements `ObjectStore` and `ObjectWatch`
-    let promotions = Promotions::over(store.clone());
-    let mut runner = Runner::new(&promotions, store.clone()); // watches, affected keys, queue
-    runner.run_until_idle().await?;
-
-    // Two vectors between two passes: each becomes a promotion that waits for approval.
-    bakery::publish(&store, "registry.example/bakery//menu:1.4.0").await?;
-    bakery::publish(&store, "registry.example/bakery//menu:1.5.0").await?;
-    runner.run_until_idle().await?;
-    println!("{}", promotions.explain(&Key::new("bakery", "menu-to-dev")).await?);
-
-    promotions.approve(&Key::new("bakery", "menu-to-dev-1"), "anna").await?;
-    runner.run_until_idle().await?;
-    assert_eq!(bakery::deployed(&store).await?, "registry.example/bakery//menu:1.4.0");
-    Ok(())
+        promotions.approve(&Key::new("bakery", "menu-to-dev-1"), "anna").await?;
+        runner.run_until_idle().await?; // Writes the Stage.
+        assert_eq!(bakery.vector("eu", "dev").await?.as_deref(), Some("registry.example/bakery//menu:1.4.0"));
+        Ok(())
+    })
 }
 
 #[test]
-fn p8_the_first_vector_of_a_burst_can_be_approved() {
+fn the_approved_vector_reaches_the_stage() {
     main().unwrap();
 }

@@ -1,0 +1,64 @@
+//! Projects from the builder, on the store in memory.
+
+use futures::executor::block_on;
+use konfidence_types::{SourceRef, TargetRef};
+use serde_json::json;
+
+use super::{Project, ProjectBuilder};
+use crate::kernel::Runner;
+use crate::naming::managed_namespace;
+use crate::promotion::Promotions;
+use crate::store::{Key, MemoryStore, Namespace};
+
+fn bakery() -> ProjectBuilder {
+    Project::builder("bakery")
+        .template("menu", "bakery//menu", ["bakery//bread:1"])
+        .landscape("eu", ["dev"])
+        .config_with_approval("menu-to-dev", SourceRef::template("menu"), TargetRef::stage("eu", "dev"))
+}
+
+#[test]
+fn p8_the_first_vector_of_a_burst_can_be_approved() {
+    block_on(async {
+        let store = MemoryStore::new();
+        let bakery = bakery().create(store.clone()).await.unwrap();
+        let promotions = Promotions::over(store.clone());
+        let mut runner = Runner::new(&promotions, store);
+        runner.run_until_idle().await.unwrap();
+
+        bakery.publish("menu", "bakery//menu:1").await.unwrap();
+        bakery.publish("menu", "bakery//menu:2").await.unwrap();
+        runner.run_until_idle().await.unwrap();
+        assert_eq!(bakery.vector("eu", "dev").await.unwrap(), None);
+
+        promotions.approve(&Key::new("bakery", "menu-to-dev-1"), "anna").await.unwrap();
+        runner.run_until_idle().await.unwrap();
+        assert_eq!(bakery.vector("eu", "dev").await.unwrap().as_deref(), Some("bakery//menu:1"));
+    });
+}
+
+#[test]
+fn an_error_names_the_object_that_is_missing_or_exists() {
+    block_on(async {
+        let store = MemoryStore::new();
+        let project = bakery().create(store.clone()).await.unwrap();
+        let errors = [
+            (project.publish("wine", "bakery//wine:1").await.err(), "bakery/wine does not exist"),
+            (project.vector("eu", "prod").await.err(), "/prod does not exist"),
+            (project.vector("us", "dev").await.err(), "Landscape bakery/us is not declared"),
+            (bakery().create(store).await.err(), "bakery/menu already exists"),
+        ];
+        for (error, expected) in errors {
+            let message = error.unwrap().to_string();
+            assert!(message.contains(expected), "{message}");
+        }
+    });
+}
+
+#[test]
+fn a_foreign_namespace_gets_no_stages() {
+    let (store, taken) = (MemoryStore::new(), managed_namespace("bakery", "eu"));
+    store.insert_raw::<Namespace>(json!({"metadata": {"name": taken}})).unwrap();
+    let message = block_on(bakery().create(store)).err().unwrap().to_string();
+    assert!(message.starts_with("Landscape bakery/eu got no namespace: ") && message.contains(&taken), "{message}");
+}
