@@ -10,6 +10,28 @@ use jiff::{SignedDuration, Timestamp};
 /// Maximum trusted difference between the clocks of two writers.
 pub(crate) const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);
 
+/// Returns a stored time, unless it is more than five minutes ahead of `now`.
+///
+/// The clocks of two writers may differ a little. A later time comes from a broken clock, a manual edit or a backup,
+/// and could delay a retry or a deadline for years. Each rule chooses what it counts as instead.
+///
+/// ```
+/// use konfidence_sdk::clock::{after, trusted};
+/// use konfidence_sdk::{SignedDuration, Timestamp};
+///
+/// let now = Timestamp::UNIX_EPOCH;
+/// assert!(trusted(after(now, SignedDuration::from_secs(300)), now).is_some());
+/// assert!(trusted(after(now, SignedDuration::from_secs(301)), now).is_none());
+/// ```
+pub fn trusted(stored: Timestamp, now: Timestamp) -> Option<Timestamp> {
+    (stored.duration_since(now) <= MAX_CLOCK_SKEW).then_some(stored)
+}
+
+/// Returns the instant that is `wait` after `time`, or the end of representable time.
+pub fn after(time: Timestamp, wait: SignedDuration) -> Timestamp {
+    time.checked_add(wait).unwrap_or(Timestamp::MAX)
+}
+
 /// Source of the current time.
 ///
 /// A fixed [`Timestamp`] is a clock too, which is what most tests want:

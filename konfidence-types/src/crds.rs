@@ -1,10 +1,8 @@
 //! Custom resource definitions of all kinds.
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use kube::CustomResourceExt;
 
-use crate::upgrade::{UpgradePlan, UpgradeRun};
-use crate::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
+use crate::catalogue::{self, Kind};
 
 /// Returns the definitions as they are installed, ordered by name.
 ///
@@ -14,13 +12,7 @@ use crate::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemp
 /// assert!(names.is_sorted());
 /// ```
 pub fn all() -> Vec<CustomResourceDefinition> {
-    vec![
-        Landscape::crd(),
-        Stage::crd(),
-        UpgradePlan::crd(),
-        UpgradeRun::crd(),
-        VectorPromotionConfig::crd(),
-        VectorPromotion::crd(),
-        VectorTemplate::crd(),
-    ]
+    let mut all: Vec<_> = catalogue::all().iter().filter_map(Kind::definition).collect();
+    all.sort_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
+    all
 }

@@ -13,7 +13,8 @@
 //! These kinds are of group `konfidence.cloud`, version `v1alpha1`, and namespaced. Schemas, CEL rules, columns and
 //! selectable fields are derived from the structs; [`crds::all`] returns them for installation. The kinds are a
 //! superset of the public Konfidence CRDs: objects stored under those can be read and keep their meaning.
-//! The kinds of fleet upgrades are in [`upgrade`], and those of Kratix that they act on in [`kratix`].
+//! The kinds of fleet upgrades are in [`upgrade`], and those of Kratix that they act on in [`kratix`]. The
+//! [`catalogue`] lists them all.
 //!
 //! States and reasons are stored as open strings, because a newer version may add some. The enums beside them
 //! ([`PromotionState`], [`SucceededReason`], …) list the values that this version writes, and nothing else spells them.
@@ -51,6 +52,7 @@ mod vector_template;
 mod vocabulary;
 
 pub mod annotation;
+pub mod catalogue;
 pub mod crds;
 pub mod kratix;
 pub mod label;

@@ -104,6 +104,8 @@ pub enum CacheScope {
 pub struct KindUse<K: Object, D: Domain> {
     /// The keys that a changed object affects.
     pub affects: Affects<K, D>,
+    /// The fields that decisions read, as JSON pointers. See [`reading`](Self::reading).
+    pub reads: &'static [&'static str],
     /// Top-level fields that no decision reads: a change of nothing else shortens no back-off.
     pub unread: &'static [&'static str],
     /// Prefixes of the labels and annotations that decisions read: a change of others shortens no back-off.
@@ -137,6 +139,7 @@ impl<K: Object, D: Domain> KindUse<K, D> {
     pub fn watched(affects: Affects<K, D>) -> Self {
         Self {
             affects,
+            reads: &["/spec", "/status"],
             unread: &[],
             metadata_prefixes: &["konfidence.cloud/"],
             sees: None,
@@ -226,6 +229,15 @@ impl<K: Object, D: Domain> KindUse<K, D> {
     #[must_use]
     pub fn only_in(self, namespace: fn(&D) -> &str) -> Self {
         Self { only_in: Some(namespace), ..self }
+    }
+
+    /// Names the fields that decisions read, as JSON pointers, in place of all of `/spec` and `/status`.
+    ///
+    /// None of them may look absent because it does not parse. [`check_reading`](super::check_reading) fails if `K` is a
+    /// [tolerant](crate::store::narrowed) type that could drop one; read [`Strict<K>`](crate::store::Strict) then.
+    #[must_use]
+    pub fn reading(self, reads: &'static [&'static str]) -> Self {
+        Self { reads, ..self }
     }
 
     /// Names top-level fields that no decision reads.

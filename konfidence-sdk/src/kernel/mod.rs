@@ -12,7 +12,8 @@
 //! ```
 //!
 //! A [`Domain`] names its types and writes `load`, `decide` and `verify`; the rest is here, once. No file of this module
-//! knows a domain.
+//! knows a domain. Its rules can use [`Notes`] to draft conditions and events, [`RefusedWrites`] to delay a write that the
+//! server refuses, [`BackOff`] for other growing delays, and [`trusted`](crate::clock::trusted) for stored times.
 //!
 //! # Rules
 //!
@@ -30,15 +31,19 @@
 
 mod access;
 mod apply;
+mod back_off;
 mod domain;
 mod event;
 mod explain;
 mod failure;
 pub mod gate;
 mod kinds;
+mod notes;
 mod operation;
 mod read;
+mod reading;
 mod reconcile;
+mod refused;
 mod runner;
 pub mod schedule;
 mod step;
@@ -50,6 +55,7 @@ mod tests;
 
 pub use access::{ApiVerb, Permission, permissions};
 pub use apply::{Applied, End, Ports, apply, perform_step};
+pub use back_off::BackOff;
 pub use domain::{
     CheckResult, Decision, Domain, DomainKey, Facts, LiveChecks, NoCheck, NoEffect, Plan, StoreOver, domain_store,
 };
@@ -57,10 +63,13 @@ pub(crate) use explain::dry_run;
 pub use explain::{Explain, Fact, FactState, explain};
 pub use failure::{Failure, OnFailure, Report, Then};
 pub use kinds::{Affects, CacheScope, Changed, Keys, KindTable, KindUse, KindVisitor, keys};
+pub use notes::{NoteStyle, Notes};
 pub use operation::{Amended, Edited, Judged, amend, operate};
 pub(crate) use operation::{OperationError, edit, ensure_stored, found};
 pub use read::{Reader, Seen};
+pub use reading::check_reading;
 pub use reconcile::{Budget, Interrupted, NoObserver, Observer, Outcome, Reconciler, reconcile};
+pub use refused::{RefusedWrite, RefusedWrites, WriteId};
 pub use runner::{Runner, WatchOver};
 pub use step::{Answered, Step, Task};
 pub(crate) use stored::not_stored;

@@ -170,6 +170,7 @@ impl Domain for Landscapes {
         let landscape =
             KindUse::<_, Self>::watched(|read, landscape| Box::pin(affected::by_landscape(read, landscape)));
         let indexes = [LANDSCAPES_BY_NAMESPACE, LANDSCAPES_BY_WANTED_NAMESPACE];
+        let landscape = landscape.reading(&["/spec/namespace", "/status/namespace"]);
         kinds.kind::<Landscape>(landscape.indexed(indexes).verbs([Get, Patch]).writing_status());
         let namespace =
             KindUse::<_, Self>::watched(|read, namespace| Box::pin(affected::by_namespace(read, namespace)));

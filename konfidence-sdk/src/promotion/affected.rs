@@ -29,6 +29,7 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
         Err(_) => keys([config.key.clone()]),
     });
     let indexes = [CONFIGS_BY_LANDSCAPE, CONFIGS_BY_SOURCE_STAGE, CONFIGS_BY_SOURCE_TEMPLATE, CONFIGS_BY_TARGET];
+    let config = config.reading(&["/spec", "/status/sequence"]);
     let config = config.indexed(indexes).trimmed(trim_owners).verbs([Get]).writing_status();
     kinds.kind(config.seen_by(|promotions, config, is_deleted| match &config.object {
         _ if is_deleted => promotions.inbox.config_is_gone(&config.key, uid(config)),
@@ -45,16 +46,24 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
         keys(config.map(|config| Key::new(promotion.key.namespace(), config)))
     });
     let indexes = [PROMOTIONS_BY_CONFIG, PROMOTIONS_BY_LANDSCAPE, PROMOTIONS_BY_PROMOTED_STAGE, PROMOTIONS_BY_TARGET];
+    let promotion = promotion.reading(&[
+        "/spec",
+        "/status/conditions",
+        "/status/promotedStageRef/name",
+        "/status/promotedStageRef/namespace",
+    ]);
     kinds.kind(promotion.indexed(indexes).verbs([Create, Patch, Delete]).writing_status());
     let stage = KindUse::<Stage, _>::watched(|read, stage| Box::pin(by_stage(read, &stage.key))).verbs([Get, Patch]);
     // Another controller updates a Stage's status frequently, and no decision reads it.
-    kinds.kind(stage.ignoring(&["status"]).seen_by(|promotions, stage, is_deleted| match &stage.object {
+    let stage = stage.reading(&["/spec/vector"]).ignoring(&["status"]);
+    kinds.kind(stage.seen_by(|promotions, stage, is_deleted| match &stage.object {
         _ if is_deleted => promotions.inbox.source_is_gone(&SourceKey::Stage(stage.key.clone())),
         Ok(stage) => promotions.inbox.saw_stage(stage),
         Err(_) => {}
     }));
     let landscape = KindUse::<Landscape, _>::watched(|read, landscape| Box::pin(by_landscape(read, &landscape.key)));
-    let landscape = landscape.indexed([LANDSCAPES_BY_NAMESPACE]).verbs([Get]);
+    let landscape =
+        landscape.reading(&["/spec/namespace", "/status/namespace"]).indexed([LANDSCAPES_BY_NAMESPACE]).verbs([Get]);
     kinds.kind(landscape.seen_by(|promotions, landscape, is_deleted| match &landscape.object {
         _ if is_deleted => promotions.inbox.landscape_is_gone(&landscape.key, uid(landscape)),
         Ok(landscape) => promotions.inbox.saw_landscape(landscape),
@@ -64,6 +73,7 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
     let namespace = KindUse::<Namespace, _>::watched(|read, namespace| Box::pin(by_namespace(read, &namespace.key)));
     kinds.kind(namespace.verbs([Get]));
     let template = KindUse::<VectorTemplate, _>::watched(|read, template| Box::pin(by_template(read, &template.key)));
+    let template = template.reading(&["/status/latestVector"]);
     // Free-form JSON, which takes up to a hundred times its size when it is parsed.
     let template = template.trimmed(|template| template.spec.vector_config = None);
     kinds.kind(template.verbs([Get]).seen_by(|promotions, template, is_deleted| match &template.object {

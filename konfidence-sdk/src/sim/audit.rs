@@ -6,10 +6,7 @@
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{ConfigMap, Namespace};
-use konfidence_types::kratix::{PromiseRevision, ResourceBinding};
-use konfidence_types::upgrade::{UpgradePlan, UpgradeRun};
-use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
+use konfidence_types::{VectorPromotionConfig, catalogue};
 use serde_json::Value;
 
 use super::landscape::LandscapeChecker;
@@ -56,21 +53,9 @@ impl Audit {
         author: Author,
         now: Timestamp,
     ) -> Result<(), Violation> {
-        let (store, kind) = (&self.store, object["kind"].as_str().unwrap_or_default());
-        let collection = match kind {
-            "ConfigMap" => store.collection::<ConfigMap>(),
-            "Landscape" => store.collection::<Landscape>(),
-            "Namespace" => store.collection::<Namespace>(),
-            "PromiseRevision" => store.collection::<PromiseRevision>(),
-            "ResourceBinding" => store.collection::<ResourceBinding>(),
-            "Stage" => store.collection::<Stage>(),
-            "UpgradePlan" => store.collection::<UpgradePlan>(),
-            "UpgradeRun" => store.collection::<UpgradeRun>(),
-            "VectorPromotion" => store.collection::<VectorPromotion>(),
-            "VectorPromotionConfig" => store.collection::<VectorPromotionConfig>(),
-            "VectorTemplate" => store.collection::<VectorTemplate>(),
-            _ => return Ok(()),
-        };
+        let [api_version, kind] = ["apiVersion", "kind"].map(|field| object[field].as_str().unwrap_or_default());
+        let Some(known) = catalogue::find(api_version, kind) else { return Ok(()) };
+        let collection = self.store.collection_of(known);
         let Some(event) = &collection.replay(object, is_deleted) else { return Ok(()) };
         let pass = Pass { key: 0, since: 0, cached_since: 0, controller: 0, sent_at: LATER };
         let write = Observed { author, pass: (author == Author::Controller).then_some(&pass), kind, event, now };

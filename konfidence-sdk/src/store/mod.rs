@@ -39,6 +39,7 @@ mod recording;
 mod request;
 #[cfg(any(test, feature = "test-util"))]
 mod stale;
+mod strict;
 mod watch;
 mod write;
 
@@ -52,6 +53,7 @@ pub use forward::{Of, StoreExt};
 pub use index::{Index, Query};
 pub use key::{Key, Object, ObjectRef, Version};
 pub use memory::MemoryStore;
+pub(crate) use narrow::is_always_parsed;
 pub use narrow::{fields_with_read_owners, narrowed};
 #[cfg(any(test, feature = "test-util"))]
 pub use recording::RecordingStore;
@@ -59,6 +61,7 @@ pub use recording::RecordingStore;
 pub use request::{Request, Verb};
 #[cfg(any(test, feature = "test-util"))]
 pub use stale::StaleStore;
+pub use strict::Strict;
 pub use watch::{ObjectWatch, WatchEvent, WatchStream};
 pub use write::{Patch, Precondition};
 

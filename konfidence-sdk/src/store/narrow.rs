@@ -1,66 +1,106 @@
-//! Tolerant parsing: the fields that decisions need, when the rest of an object does not parse (P59).
+//! Tolerant parsing: the required fields of a type, when the rest of an object does not parse (P59).
 //!
 //! The kinds have fields of several domains. A value that a newer version of one domain writes must not stop another.
 //! An object that does not parse as a whole is therefore parsed again with the required fields and all others that
 //! parse. No data is lost, because writes are patches.
+//!
+//! Tolerance belongs to a Rust type, not to a kind, and only the types below have it. Each domain says in its table of
+//! kinds what it reads. One that needs more than the required fields reads [`Strict`](super::Strict) or a type of its
+//! own, so a new domain changes nothing here.
 
-use std::borrow::Cow;
+use std::any::TypeId;
 
 use konfidence_types::kratix::{PromiseRevision, ResourceBinding};
-use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
-use kube::core::Resource;
+use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate, catalogue};
 use serde_json::{Map, Value, json};
 
 use super::Object;
 
-/// Extracts the fields that decisions read. `None`: they have another shape.
-type Part = fn(&Value) -> Option<Value>;
-
-/// Returns the extractor of a kind. Kinds without one are parsed as a whole.
-fn decided_on<K: Object>() -> Option<Part> {
-    let kinds: [(_, Part); 7] = [
-        // Their types keep unknown fields, in which a store may have skipped a part that is nested too deeply.
-        (name_of::<ResourceBinding>(), |object| Some(object.clone())),
-        (name_of::<PromiseRevision>(), |object| Some(object.clone())),
-        (name_of::<VectorPromotion>(), |object| {
-            let mut status = fields(object, "status", &["conditions"])?;
-            // A reference that does not parse must not count as absent: that Stage may have been written (R9).
-            if let Some(stage) = object.pointer("/status/promotedStageRef").filter(|stage| !stage.is_null()) {
-                status["promotedStageRef"] =
-                    json!({"kind": "Stage", "name": stage["name"], "namespace": stage["namespace"]});
-            }
-            Some(with_parts(object, object["spec"].clone(), status))
-        }),
-        (name_of::<VectorPromotionConfig>(), |object| {
-            Some(with_parts(object, object["spec"].clone(), fields(object, "status", &["sequence"])?))
-        }),
-        (name_of::<Landscape>(), |object| {
-            let (spec, status) = (fields(object, "spec", &["namespace"])?, fields(object, "status", &["namespace"])?);
-            Some(with_parts(object, spec, status))
-        }),
-        (name_of::<VectorTemplate>(), |object| {
-            let spec = json!({"uploadTarget": "", "components": []});
-            Some(with_parts(object, spec, fields(object, "status", &["latestVector"])?))
-        }),
-        (name_of::<Stage>(), |object| Some(with_parts(object, fields(object, "spec", &["vector"])?, Value::Null))),
-    ];
-    kinds.into_iter().find_map(|(name, part)| (name == name_of::<K>()).then_some(part))
+/// How a type is parsed if an object does not parse as a whole.
+struct Tolerance {
+    /// The fields that have to parse, as JSON pointers.
+    required: &'static [&'static str],
+    /// Extracts them. `None`: they have another shape.
+    extract: fn(&Value) -> Option<Value>,
 }
 
-fn name_of<K: Resource<DynamicType = ()>>() -> (Cow<'static, str>, Cow<'static, str>) {
-    (K::group(&()), K::kind(&()))
+/// Returns the tolerance of `K`. Types without one are parsed as a whole.
+fn tolerance<K: Object>() -> Option<Tolerance> {
+    let is = |other| TypeId::of::<K>() == other;
+    Some(if is(TypeId::of::<ResourceBinding>()) || is(TypeId::of::<PromiseRevision>()) {
+        // These types keep unknown fields, in which a store may have skipped a part that is nested too deeply.
+        Tolerance { required: &["/spec", "/status"], extract: |object| Some(object.clone()) }
+    } else if is(TypeId::of::<VectorPromotion>()) {
+        Tolerance {
+            required: &[
+                "/spec",
+                "/status/conditions",
+                "/status/promotedStageRef/name",
+                "/status/promotedStageRef/namespace",
+            ],
+            extract: |object| {
+                let mut status = fields(object, "status", &["conditions"])?;
+                // A reference that does not parse must not count as absent: that Stage may have been written (R9).
+                if let Some(stage) = object.pointer("/status/promotedStageRef").filter(|stage| !stage.is_null()) {
+                    status["promotedStageRef"] =
+                        json!({"kind": "Stage", "name": stage["name"], "namespace": stage["namespace"]});
+                }
+                Some(with_parts(object, object["spec"].clone(), status))
+            },
+        }
+    } else if is(TypeId::of::<VectorPromotionConfig>()) {
+        Tolerance {
+            required: &["/spec", "/status/sequence"],
+            extract: |object| {
+                Some(with_parts(object, object["spec"].clone(), fields(object, "status", &["sequence"])?))
+            },
+        }
+    } else if is(TypeId::of::<Landscape>()) {
+        Tolerance {
+            required: &["/spec/namespace", "/status/namespace"],
+            extract: |object| {
+                let spec = fields(object, "spec", &["namespace"])?;
+                Some(with_parts(object, spec, fields(object, "status", &["namespace"])?))
+            },
+        }
+    } else if is(TypeId::of::<VectorTemplate>()) {
+        Tolerance {
+            required: &["/status/latestVector"],
+            extract: |object| {
+                let spec = json!({"uploadTarget": "", "components": []});
+                Some(with_parts(object, spec, fields(object, "status", &["latestVector"])?))
+            },
+        }
+    } else if is(TypeId::of::<Stage>()) {
+        Tolerance {
+            required: &["/spec/vector"],
+            extract: |object| Some(with_parts(object, fields(object, "spec", &["vector"])?, Value::Null)),
+        }
+    } else {
+        return None;
+    })
+}
+
+/// Returns whether an object is unreadable as `K` whenever the field at `pointer` does not parse.
+pub(crate) fn is_always_parsed<K: Object>(pointer: &str) -> bool {
+    let covers =
+        |required: &&str| pointer.strip_prefix(required).is_some_and(|it| it.is_empty() || it.starts_with('/'));
+    tolerance::<K>().is_none_or(|tolerance| tolerance.required.iter().any(covers))
 }
 
 /// Returns the keys in `metadata.managedFields` that decisions look for (P57). A store may leave `managedFields` out of an
 /// object that has none of them.
 pub fn fields_with_read_owners<K: Object>() -> &'static [&'static str] {
-    if name_of::<K>() == name_of::<VectorPromotionConfig>() { &["f:requireApproval", "f:suspend"] } else { &[] }
+    catalogue::of::<K>().map_or(&[], |kind| kind.read_owners)
 }
 
-/// Parses the fields that decisions read, and all others that parse. `None`: a field that decisions read does not
-/// parse.
+/// Parses the fields that `K` requires, and all others that parse. `None`: a required field does not parse, or `K` is
+/// not tolerant.
+///
+/// The tolerant types are `Stage`, `Landscape`, `VectorTemplate`, `VectorPromotion` and `VectorPromotionConfig`. They
+/// require the fields that promotions and landscapes are decided on.
 pub fn narrowed<K: Object>(raw: &Value) -> Option<K> {
-    let mut narrow = decided_on::<K>()?(raw)?;
+    let mut narrow = (tolerance::<K>()?.extract)(raw)?;
     let mut read = K::deserialize(&narrow).ok()?;
     for section in ["spec", "status"] {
         for (field, value) in raw.get(section).and_then(Value::as_object).into_iter().flatten() {

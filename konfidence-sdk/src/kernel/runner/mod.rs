@@ -21,13 +21,12 @@ use std::task::Poll;
 use jiff::{SignedDuration, Timestamp};
 
 use self::feed::Feed;
+use super::back_off::BackOff;
 use super::domain::Domain;
 use super::reconcile::{Interrupted, Reconciler};
 
-/// Delay after the first failure of a key; it doubles with each further one.
-const MIN_BACK_OFF: SignedDuration = SignedDuration::from_secs(1);
-/// Maximum delay after a failure.
-const MAX_BACK_OFF: SignedDuration = SignedDuration::from_mins(2);
+/// Delay after the failures of a key.
+const BACK_OFF: BackOff = BackOff::new(SignedDuration::from_secs(1), SignedDuration::from_mins(2));
 
 /// Proof that `T` can watch every kind of a domain's store. [`domain_store!`](super::domain_store) implements it.
 pub trait WatchOver<T> {
@@ -45,7 +44,7 @@ pub struct Runner<'a, D: Domain> {
     feeds: Vec<Box<dyn Feed<D>>>,
     queue: BTreeSet<(Timestamp, D::Key)>,
     due: BTreeMap<D::Key, Timestamp>,
-    back_offs: BTreeMap<D::Key, SignedDuration>,
+    failures: BTreeMap<D::Key, u32>,
 }
 
 impl<'a, D: Domain> Runner<'a, D> {
@@ -55,7 +54,7 @@ impl<'a, D: Domain> Runner<'a, D> {
         D::Store: WatchOver<T>,
     {
         let feeds = feed::all(reconciler.domain(), &D::Store::watches(Arc::new(store)));
-        Self { reconciler, feeds, queue: BTreeSet::new(), due: BTreeMap::new(), back_offs: BTreeMap::new() }
+        Self { reconciler, feeds, queue: BTreeSet::new(), due: BTreeMap::new(), failures: BTreeMap::new() }
     }
 
     /// Reconciles until the watches have no change ready and no key is due. The first call lists all objects.
@@ -80,11 +79,10 @@ impl<'a, D: Domain> Runner<'a, D> {
             self.queue.remove(&next);
             let key = next.1;
             self.due.remove(&key);
-            let previous = self.back_offs.remove(&key);
+            let failures = self.failures.remove(&key).unwrap_or(0).saturating_add(1);
             if !result.as_ref().is_ok_and(|outcome| !outcome.retry) {
-                let delay = previous.map_or(MIN_BACK_OFF, |delay| MAX_BACK_OFF.min(delay * 2));
-                self.back_offs.insert(key.clone(), delay);
-                self.enqueue(key.clone(), self.reconciler.clock().now().saturating_add(delay).unwrap_or(now));
+                self.failures.insert(key.clone(), failures);
+                self.enqueue(key.clone(), BACK_OFF.until(failures, self.reconciler.clock().now()));
             }
             if let Some(wake_up) = result?.wake_up {
                 self.enqueue(key, wake_up);

@@ -12,9 +12,8 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::Namespace;
-use konfidence_types::upgrade::{UpgradePlan, UpgradeRun};
-use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
-use kube::core::ClusterResourceScope;
+use konfidence_types::catalogue::{self, Kind};
+use kube::core::{ApiResource, ClusterResourceScope};
 use serde_json::Value;
 
 use super::engine::{Collection, Document, Engine, EngineError, Listing, Options, ResourceType, Scope};
@@ -76,14 +75,10 @@ impl MemoryStore {
         let store = Self { engine, collections: Arc::default() };
         // A reference to an owner of an unknown kind keeps its dependant alive for good, so the kinds that own each
         // other are known from the start.
-        store.collection::<VectorTemplate>();
-        store.collection::<VectorPromotionConfig>();
-        store.collection::<VectorPromotion>();
-        store.collection::<Landscape>();
-        store.collection::<Stage>();
+        for kind in catalogue::ours() {
+            store.collection_of(kind);
+        }
         store.collection::<Namespace>();
-        store.collection::<UpgradePlan>();
-        store.collection::<UpgradeRun>();
         store
     }
 
@@ -100,9 +95,15 @@ impl MemoryStore {
         if let Some(collection) = self.collections.read().unwrap_or_else(PoisonError::into_inner).get(&kind) {
             return collection.clone();
         }
-        let collection = self.engine.collection(resource_type::<K>());
+        let is_namespaced = TypeId::of::<K::Scope>() != TypeId::of::<ClusterResourceScope>();
+        let collection = self.engine.collection(resource_type(ApiResource::erase::<K>(&()), is_namespaced));
         let mut collections = self.collections.write().unwrap_or_else(PoisonError::into_inner);
         collections.entry(kind).or_insert(collection).clone()
+    }
+
+    /// Returns the objects of a kind of the catalogue as JSON.
+    pub(crate) fn collection_of(&self, kind: &Kind) -> Collection {
+        self.engine.collection(resource_type(kind.resource.clone(), kind.is_namespaced))
     }
 
     /// Inserts an object as it is, with its status, whether or not it parses as `K`. `apiVersion` and `kind` are filled
@@ -207,16 +208,15 @@ impl<K: Object> ObjectStore<K> for MemoryStore {
     }
 }
 
-/// Describes `K` to the engine. Custom resources count generations; core kinds do not.
-fn resource_type<K: Object>() -> ResourceType {
-    let group = K::group(&());
+/// Describes a kind to the engine. Custom resources count generations; core kinds do not.
+fn resource_type(resource: ApiResource, namespaced: bool) -> ResourceType {
     ResourceType {
-        counts_generations: !group.is_empty(),
-        group: group.into_owned().into(),
-        version: K::version(&()).into_owned().into(),
-        kind: K::kind(&()).into_owned().into(),
-        plural: K::plural(&()).into_owned().into(),
-        namespaced: TypeId::of::<K::Scope>() != TypeId::of::<ClusterResourceScope>(),
+        counts_generations: !resource.group.is_empty(),
+        group: resource.group.into(),
+        version: resource.version.into(),
+        kind: resource.kind.into(),
+        plural: resource.plural.into(),
+        namespaced,
         status_subresource: true,
     }
 }
