@@ -44,6 +44,7 @@ impl History {
     }
 
     /// Starts the history after `revision`.
+    #[cfg(any(test, feature = "engine"))]
     pub(super) fn begin(&mut self, revision: u64) {
         self.dropped = revision;
     }

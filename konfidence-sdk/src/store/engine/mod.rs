@@ -12,7 +12,8 @@
 //! made that state. The history of the last writes is held, so that any state of a collection can be had as it stood at
 //! any held revision, and a watch from there misses nothing.
 //!
-//! **Nothing is persisted** unless the engine has a [`Journal`]: see [`Engine::restore`].
+//! **Nothing is persisted** unless the engine has a `Journal`: see `Engine::restore`. Only the feature `engine` builds
+//! these, so the SDK starts no thread without it.
 //!
 //! **The server's part** is done here for every kind: uid, creationTimestamp, resourceVersion, generation, what is
 //! immutable, the status apart from the rest, finalizers, and the collection of objects whose owners are gone. What
@@ -56,8 +57,11 @@ mod error;
 mod garbage;
 mod history;
 mod index;
+#[cfg(any(test, feature = "engine"))]
 mod journal;
 mod metadata;
+#[cfg(not(any(test, feature = "engine")))]
+mod no_journal;
 mod resource;
 mod state;
 mod watch;
@@ -71,6 +75,7 @@ pub use document::{Document, MAX_DEPTH, nesting};
 pub use entropy::{Entropy, seeded};
 pub use error::EngineError;
 pub use history::{ChangeType, HistoryEntry};
+#[cfg(any(test, feature = "engine"))]
 pub use journal::{Journal, JournalEntry, RestoreError, Saved, Whole};
 pub use resource::{Collector, Propagation, ResourceType, Scope};
 pub use watch::Watch;
@@ -80,6 +85,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use jiff::Timestamp;
 
+#[cfg(any(test, feature = "engine"))]
 use self::journal::JournalThread;
 use self::state::State;
 use crate::clock::Clock;
@@ -111,6 +117,7 @@ struct Shared {
     clock: Arc<dyn Clock>,
     collector: Collector,
     state: Arc<Mutex<State>>,
+    #[cfg(any(test, feature = "engine"))]
     journal: Option<JournalThread>,
 }
 
@@ -120,7 +127,13 @@ impl Engine {
         let Options { clock, entropy, history, collector } = options;
         let state = State::new(entropy, history);
         let state = Arc::new(Mutex::new(state));
-        Self(Arc::new(Shared { clock, collector, state, journal: None }))
+        Self(Arc::new(Shared {
+            clock,
+            collector,
+            state,
+            #[cfg(any(test, feature = "engine"))]
+            journal: None,
+        }))
     }
 
     /// Returns the objects of a resource, which is identified by group and plural. `resource` replaces an earlier
@@ -199,6 +212,7 @@ impl Engine {
 
     fn waking<T>(&self, write: impl FnOnce(&mut State) -> T) -> T {
         let (written, woken) = self.with_state(|state| (write(state), std::mem::take(&mut state.woken)));
+        #[cfg(any(test, feature = "engine"))]
         if let Some(journal) = &self.0.journal {
             journal.notify();
         }

@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::entropy::{self, Entropy};
 use super::history::{ChangeType, History, HistoryEntry};
 use super::index::IndexEntries;
+#[cfg(any(test, feature = "engine"))]
 use super::journal::{JournalEntry, Unpublished};
 use super::{Document, EngineError, ResourceType, metadata};
 
@@ -50,6 +51,7 @@ pub(super) struct State {
     /// The newest revision that readers see; older than the last write until the journal has committed it.
     pub(super) published: u64,
     /// Uncommitted writes; `None` without a journal.
+    #[cfg(any(test, feature = "engine"))]
     pub(super) unpublished: Option<Unpublished>,
     pub(super) entropy: Entropy,
     pub(super) contents: Vec<Contents>,
@@ -77,6 +79,7 @@ impl State {
             // A server never answers 0: in requests it means "any version".
             revision: 1,
             published: 1,
+            #[cfg(any(test, feature = "engine"))]
             unpublished: None,
             entropy,
             contents: Vec::new(),
@@ -132,6 +135,7 @@ impl State {
     }
 
     /// Inserts a restored object, without a write or an event.
+    #[cfg(any(test, feature = "engine"))]
     pub(super) fn adopt(&mut self, place: &Place, object: &Arc<Document>) {
         let names = self.contents[place.resource].objects.entry(place.namespace.clone()).or_default();
         names.insert(place.name.clone(), Arc::clone(object));
@@ -220,13 +224,14 @@ impl State {
         self.held += event.object.size();
         contents.history.push(Arc::clone(&event));
         self.order.push_back(place.resource);
+        #[cfg(any(test, feature = "engine"))]
         if let Some(unpublished) = &mut self.unpublished {
             let resource = Arc::clone(&contents.resource);
             unpublished.push(JournalEntry { resource, event, number: place.resource });
-        } else {
-            self.published = self.revision;
-            self.woken.extend(std::mem::take(&mut contents.waiting).into_values());
+            return self.trim();
         }
+        self.published = self.revision;
+        self.woken.extend(std::mem::take(&mut contents.waiting).into_values());
         self.trim();
     }
 
@@ -275,6 +280,7 @@ impl State {
 
     /// # Errors
     /// [`EngineError::Unavailable`] when the journal fails.
+    #[cfg(any(test, feature = "engine"))]
     pub(super) fn check_journal(&self) -> Result<(), EngineError> {
         self.unpublished.as_ref().map_or(Ok(()), Unpublished::check)
     }

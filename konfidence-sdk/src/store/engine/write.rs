@@ -42,6 +42,7 @@ impl Collection {
     /// what a new object may have, [`EngineError::Unavailable`] when the journal fails.
     pub fn create(&self, object: Value, scope: Scope) -> Result<WriteResult, EngineError> {
         self.engine.write(|state, now| {
+            #[cfg(any(test, feature = "engine"))]
             state.check_journal()?;
             state.create(self.number, object, scope, now)
         })
@@ -88,6 +89,7 @@ impl Collection {
     ) -> Result<WriteResult, E> {
         let place = self.place(namespace, name);
         self.engine.write(|state, _| {
+            #[cfg(any(test, feature = "engine"))]
             state.check_journal()?;
             state.update(&place, precondition, scope, change)
         })
@@ -108,6 +110,7 @@ impl Collection {
     ) -> Result<WriteResult, EngineError> {
         let place = self.place(namespace, name);
         self.engine.write(|state, now| {
+            #[cfg(any(test, feature = "engine"))]
             state.check_journal()?;
             check(state.at(&place).ok_or(EngineError::NotFound)?, precondition)?;
             state.delete(&place, propagation, now).ok_or(EngineError::NotFound)
