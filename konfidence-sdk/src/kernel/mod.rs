@@ -32,6 +32,7 @@
 mod access;
 mod apply;
 mod back_off;
+mod classified;
 mod domain;
 mod event;
 mod explain;
@@ -56,6 +57,7 @@ mod tests;
 pub use access::{ApiVerb, Permission, permissions};
 pub use apply::{Applied, End, Ports, apply, perform_step};
 pub use back_off::BackOff;
+pub use classified::{Classified, RefusalClass};
 pub use domain::{
     CheckResult, Decision, Domain, DomainKey, Facts, LiveChecks, NoCheck, NoEffect, Plan, StoreOver, domain_store,
 };

@@ -17,7 +17,7 @@ pub struct FieldError {
 }
 
 /// Why a read or a write did not happen, or may not have happened.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, strum::IntoStaticStr)]
 #[non_exhaustive]
 pub enum StoreError {
     /// The object to write does not exist.

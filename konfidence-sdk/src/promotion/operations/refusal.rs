@@ -7,13 +7,13 @@ use std::fmt;
 use jiff::Timestamp;
 use konfidence_types::{Approval, PromotionState, VectorPromotion, VectorPromotionConfig};
 
-use crate::kernel::OperationError;
+use crate::kernel::{Classified, OperationError, RefusalClass};
 use crate::promotion::objects::state::{Phase, conditions_of};
 use crate::promotion::snapshot::missing::Missing;
 use crate::store::{Key, ObjectRef, StoreError};
 
 /// Error of a user operation.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, strum::IntoStaticStr)]
 #[non_exhaustive]
 pub enum Refusal {
     /// The promotion does not exist.
@@ -211,6 +211,25 @@ fn after(state: PromotionState) -> &'static str {
 
 fn granted(approval: Option<&Approval>) -> String {
     approval.map_or_else(String::new, |approval| format!(" by {} at {}", approval.approved_by, approval.approved_at.0))
+}
+
+impl Classified for Refusal {
+    fn class(&self) -> RefusalClass {
+        match self {
+            Self::Store(error) => error.class(),
+            Self::PromotionNotFound { .. } | Self::ConfigNotFound { .. } => RefusalClass::NotFound,
+            Self::Anonymous { .. } | Self::NoVector { .. } | Self::ControlCharacter { .. } => RefusalClass::BadRequest,
+            _ => RefusalClass::Refused,
+        }
+    }
+
+    fn code(&self) -> &'static str {
+        self.store_error().map_or_else(|| self.into(), Classified::code)
+    }
+
+    fn store_error(&self) -> Option<&StoreError> {
+        if let Self::Store(error) = self { Some(error) } else { None }
+    }
 }
 
 impl OperationError for Refusal {

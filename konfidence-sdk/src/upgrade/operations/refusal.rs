@@ -2,13 +2,13 @@
 
 use konfidence_types::upgrade::{ResourceRef, RunState, UpgradePlan, UpgradeRun};
 
-use crate::kernel::OperationError;
+use crate::kernel::{Classified, OperationError, RefusalClass};
 use crate::store::{Key, ObjectRef, StoreError};
 use crate::text::list;
 use crate::upgrade::InvalidPlan;
 
 /// Error of an operation on a plan or a run. Nothing was written, except with `NotStored` and an uncertain `Store`.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, strum::IntoStaticStr)]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the fields are the objects that the message names")]
 pub enum UpgradeRefusal {
@@ -57,6 +57,24 @@ pub enum UpgradeRefusal {
     /// An error of the store. A conflict means that the object changed during every attempt, or was replaced.
     #[error(transparent)]
     Store(#[from] StoreError),
+}
+
+impl Classified for UpgradeRefusal {
+    fn class(&self) -> RefusalClass {
+        match self {
+            Self::Store(error) => error.class(),
+            Self::PlanNotFound { .. } | Self::RunNotFound { .. } => RefusalClass::NotFound,
+            _ => RefusalClass::Refused,
+        }
+    }
+
+    fn code(&self) -> &'static str {
+        self.store_error().map_or_else(|| self.into(), Classified::code)
+    }
+
+    fn store_error(&self) -> Option<&StoreError> {
+        if let Self::Store(error) = self { Some(error) } else { None }
+    }
 }
 
 impl OperationError for UpgradeRefusal {
