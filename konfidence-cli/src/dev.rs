@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 use konfidence_apiserver::HostPattern;
+use konfidence_controllers::domains::{self, Entry, Flags};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::clock::ClockArgs;
@@ -53,8 +54,15 @@ pub(crate) struct Dev {
     #[arg(long)]
     simulate_kratix: bool,
 
+    /// Run the controllers of these domains only; the kinds of all domains are served [default: all]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = domains::parser())]
+    domains: Option<Vec<Entry>>,
+
     #[command(flatten)]
     clock: ClockArgs,
+
+    #[command(flatten)]
+    flags: Flags,
 }
 
 impl Dev {
@@ -69,6 +77,8 @@ impl Dev {
             data_dir: self.data_dir.as_deref(),
             clock: self.clock.clock(),
             simulate_kratix: self.simulate_kratix,
+            domains: self.domains.as_deref(),
+            flags: self.flags.clone(),
         };
         // Nothing is served before all manifests are valid.
         let manifests = tokio::select! {

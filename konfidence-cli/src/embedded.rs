@@ -1,5 +1,6 @@
 //! Embedded server: the Kubernetes API, in memory or over a data directory, with all controllers in this process.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::future::Future;
 use std::hash::{BuildHasher, Hasher, RandomState};
@@ -10,17 +11,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::Namespace;
 use konfidence_apiserver::{ApiServer, Builder, HostPattern, persist};
+use konfidence_controllers::domains::{self, Context, Entry, Flags};
 use konfidence_kube::health::Health;
 use konfidence_kube::process::Process;
 use konfidence_sdk::clock::{Clock, ScaledClock, SystemClock};
-use konfidence_sdk::landscape::Landscapes;
-use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::sim::kratix::{self, Kratix};
 use konfidence_sdk::store::engine::{Options, seeded};
-use konfidence_sdk::upgrade::Upgrades;
 use kube::api::{ObjectMeta, PostParams};
 use kube::{Api, Client};
 use tokio::net::TcpListener;
@@ -35,9 +33,6 @@ const POLL: Duration = Duration::from_millis(5);
 
 /// Timeout for the controllers to finish reconciles in progress; the next run completes the rest.
 const GRACE: Duration = Duration::from_secs(3);
-
-/// Minimum real time for the starts of one decision (U99). At a speed of 3600 their 30 s would be over in 8 ms.
-const MIN_START_WITHIN: SignedDuration = SignedDuration::from_secs(10);
 
 /// Whether parts of this process are being stopped.
 static STOPPING: AtomicBool = AtomicBool::new(false);
@@ -64,6 +59,10 @@ pub(crate) struct Setup<'a> {
     pub(crate) clock: Option<Arc<ScaledClock>>,
     /// Whether the kinds of Kratix are served, with a simulated Kratix.
     pub(crate) simulate_kratix: bool,
+    /// The domains to run. `None`: all.
+    pub(crate) domains: Option<&'a [Entry]>,
+    /// The flags of the domains.
+    pub(crate) flags: Flags,
 }
 
 impl Setup<'_> {
@@ -73,18 +72,20 @@ impl Setup<'_> {
         if self.simulate_kratix { server.crds(kratix::definitions()) } else { server }
     }
 
-    /// Returns the controllers, after creating the namespace that they need.
+    /// Returns the controllers, after creating the namespaces that they need.
     async fn controllers(&self, client: Client, clock: Arc<dyn Clock>) -> Result<Process, Failure> {
-        let mut upgrades = Upgrades::default();
-        let settings = &mut upgrades.settings;
-        settings.start_within = settings.start_within.max(clock.clock_time(MIN_START_WITHIN));
+        let mut context = Context::default();
+        context.clock = clock.clone();
+        let parts = self.flags.assemble(self.domains.unwrap_or(domains::ALL).iter().copied(), &context);
         let namespaces = Api::<Namespace>::all(client.clone());
-        if namespaces.get_opt(&settings.namespace).await?.is_none() {
-            let metadata = ObjectMeta { name: Some(settings.namespace.clone()), ..ObjectMeta::default() };
-            namespaces.create(&PostParams::default(), &Namespace { metadata, ..Namespace::default() }).await?;
+        let needed: BTreeSet<_> = parts.permissions().into_iter().filter_map(|it| it.namespace).collect();
+        for name in needed {
+            if namespaces.get_opt(&name).await?.is_none() {
+                let metadata = ObjectMeta { name: Some(name), ..ObjectMeta::default() };
+                namespaces.create(&PostParams::default(), &Namespace { metadata, ..Namespace::default() }).await?;
+            }
         }
-        let process = Process::new(client).with_clock(clock);
-        let process = process.with(Promotions::default()).with(Landscapes::default()).with(upgrades);
+        let process = parts.join(Process::new(client).with_clock(clock));
         Ok(if self.simulate_kratix { process.with(Kratix::default()) } else { process })
     }
 }

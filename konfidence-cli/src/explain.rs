@@ -1,19 +1,16 @@
 //! `konfidence explain`: the state of an object, and what it waits for.
 
 use clap::Args;
-use konfidence_kube::store::KubeStore;
-use konfidence_sdk::kernel::{self, Fact, StoreOver};
-use konfidence_sdk::landscape::Landscapes;
-use konfidence_sdk::promotion::Promotions;
-use konfidence_sdk::store::{Key, Object, ObjectStore, StoreError};
-use konfidence_types::{Stage, VectorTemplate};
+use konfidence_controllers::domains::{self, Context, Flags, Parts};
+use konfidence_sdk::kernel::Fact;
+use konfidence_types::catalogue;
 
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, say_lines};
 use crate::kind::Kind;
 use crate::name;
-use crate::upgrade::{SettingsArgs, Subject};
+use crate::upgrade::SettingsArgs;
 
 /// Show what a config, a promotion, a landscape, or an upgrade plan or run waits for, and what happens next
 #[derive(Args)]
@@ -31,6 +28,9 @@ pub(crate) struct Explain {
 
     #[command(flatten)]
     settings: SettingsArgs,
+
+    #[command(flatten)]
+    flags: Flags,
 }
 
 impl Explain {
@@ -40,24 +40,21 @@ impl Explain {
         let (kind, name) = subject.split_once('/').map_or((None, subject), |(kind, name)| (Some(kind), name));
         name::object(name).map_err(|why| Failure::Usage(format!("{name:?} cannot be explained: {why}")))?;
         let cluster = self.cluster.connect().await?;
+        let mut context = Context::default();
+        context.clock = cluster.clock.clone();
+        context.snapshot_namespace = self.settings.snapshot_namespace;
+        let parts = self.flags.assemble(domains::ALL.iter().copied(), &context);
         let (noun, explanation) = match kind.map(Kind::parse) {
-            Some(Ok(Kind::Configs)) => ("config", unit::<Promotions, _>(&cluster, name).await?),
-            Some(Ok(Kind::Landscapes)) => ("landscape", unit::<Landscapes, _>(&cluster, name).await?),
-            Some(Ok(Kind::Promotions)) => ("promotion", promotion(&cluster, name).await?),
-            Some(Ok(Kind::Stages)) => ("stage", affected::<Stage>(&cluster, name).await?),
-            Some(Ok(Kind::Templates)) => ("template", affected::<VectorTemplate>(&cluster, name).await?),
-            Some(Ok(Kind::Plans | Kind::Runs)) => {
-                return Subject::parse(subject)
-                    .map_err(Failure::Usage)?
-                    .explain(&cluster, &self.settings, self.output)
-                    .await;
+            Some(Ok(kind)) if parts.explains(kind.entry()) => {
+                (kind.entry().noun.as_str(), explain(&parts, &cluster, kind, name).await?)
             }
-            Some(Err(_)) => {
-                let remedy = "the kinds are config, promotion, landscape, stage, template, plan and run";
+            Some(_) => {
+                let nouns: Vec<_> = catalogue::ours().filter(|it| parts.explains(it)).map(|it| &*it.noun).collect();
+                let remedy = format!("the kinds are {}", nouns.join(", "));
                 return Err(Failure::Usage(format!("{subject:?} cannot be explained: {remedy}")));
             }
-            None => match unit::<Promotions, _>(&cluster, name).await? {
-                None => ("config or promotion", promotion(&cluster, name).await?),
+            None => match explain(&parts, &cluster, Kind::Configs, name).await? {
+                None => ("config or promotion", explain(&parts, &cluster, Kind::Promotions, name).await?),
                 config => ("config", config),
             },
         };
@@ -71,24 +68,8 @@ impl Explain {
     }
 }
 
-/// Explains an object that is a unit of serialization of the domain `D`, if it exists.
-async fn unit<D, K: Object>(cluster: &Cluster, name: &str) -> Result<Option<Fact>, StoreError>
-where
-    D: kernel::Explain<Key = Key<K>, Store: StoreOver<KubeStore>> + Default,
-{
-    let key = Key::new(&cluster.namespace, name);
-    if cluster.store.get(&key).await?.is_none() {
-        return Ok(None);
-    }
-    kernel::explain(&D::default(), &*D::Store::over(cluster.store.clone()), &cluster.clock, &key).await.map(Some)
-}
-
-async fn promotion(cluster: &Cluster, name: &str) -> Result<Option<Fact>, StoreError> {
-    cluster.promotions().explain_promotion(&Key::new(&cluster.namespace, name)).await
-}
-
-/// Explains the configs that use an object, if it exists.
-async fn affected<K: Object>(cluster: &Cluster, name: &str) -> Result<Option<Fact>, StoreError> {
-    let Some(object) = cluster.store.get(&Key::<K>::new(&cluster.namespace, name)).await? else { return Ok(None) };
-    cluster.promotions().explain_affected(&*object).await.map(Some)
+/// Explains an object, if it exists.
+async fn explain(parts: &Parts, cluster: &Cluster, kind: Kind, name: &str) -> Result<Option<Fact>, Failure> {
+    let explained = parts.explanation(&cluster.store, &cluster.clock, kind.entry(), (&cluster.namespace, name)).await;
+    explained.map_err(|error| Failure::of(&*error))
 }

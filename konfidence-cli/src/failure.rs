@@ -1,5 +1,6 @@
 //! Failures of commands, and their exit codes.
 
+use konfidence_sdk::kernel::{Classified, RefusalClass};
 use konfidence_sdk::promotion::Refusal;
 use konfidence_sdk::store::StoreError;
 use konfidence_sdk::upgrade::UpgradeRefusal;
@@ -36,6 +37,23 @@ impl Failure {
         Self::Other(error.to_string())
     }
 
+    /// Converts the refusal of any domain, or an error of the store.
+    pub(crate) fn of(refusal: &dyn Classified) -> Self {
+        let message = match refusal.store_error() {
+            // The store's own message promises a retry, which only controllers make.
+            Some(StoreError::Unavailable { object, message, .. }) => {
+                format!("no certain response about {object}: {message}; check the object before you try again")
+            }
+            _ => refusal.to_string(),
+        };
+        match refusal.class() {
+            RefusalClass::BadRequest => Self::Usage(message),
+            RefusalClass::NotFound => Self::NotFound(message),
+            RefusalClass::Forbidden | RefusalClass::Refused => Self::Refused(message),
+            _ => Self::Other(message),
+        }
+    }
+
     /// Returns the exit code that `konfidence --help` lists.
     pub(crate) fn code(&self) -> u8 {
         match self {
@@ -53,39 +71,19 @@ impl Failure {
 
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
-        match error {
-            StoreError::NotFound { .. } | StoreError::NotServed { .. } => Self::NotFound(error.to_string()),
-            StoreError::Unavailable { object, message, .. } => Self::Other(format!(
-                "no certain response about {object}: {message}; check the object before you try again"
-            )),
-            _ if error.is_refusal() => Self::Refused(error.to_string()),
-            _ => Self::Other(error.to_string()),
-        }
+        Self::of(&error)
     }
 }
 
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
-        match refusal {
-            Refusal::Store(error) => error.into(),
-            Refusal::PromotionNotFound { .. } | Refusal::ConfigNotFound { .. } => Self::NotFound(refusal.to_string()),
-            Refusal::Anonymous { .. } | Refusal::NoVector { .. } | Refusal::ControlCharacter { .. } => {
-                Self::Usage(refusal.to_string())
-            }
-            _ => Self::Refused(refusal.to_string()),
-        }
+        Self::of(&refusal)
     }
 }
 
 impl From<UpgradeRefusal> for Failure {
     fn from(refusal: UpgradeRefusal) -> Self {
-        match refusal {
-            UpgradeRefusal::Store(error) => error.into(),
-            UpgradeRefusal::PlanNotFound { .. } | UpgradeRefusal::RunNotFound { .. } => {
-                Self::NotFound(refusal.to_string())
-            }
-            _ => Self::Refused(refusal.to_string()),
-        }
+        Self::of(&refusal)
     }
 }
 

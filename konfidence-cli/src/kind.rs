@@ -2,69 +2,69 @@
 
 use std::ffi::OsStr;
 
-use clap::builder::{EnumValueParser, PossibleValue, TypedValueParser};
-use clap::{Arg, Command, ValueEnum};
-use konfidence_types::upgrade::{UpgradePlan, UpgradeRun};
-use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::{Arg, Command};
+use konfidence_types::catalogue;
 use kube::core::{ApiResource, DynamicObject};
 use kube::{Resource, ResourceExt};
 
 use crate::name;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Kind {
-    #[value(aliases = ["promotion", "vp", "vectorpromotion", "vectorpromotions"])]
-    Promotions,
-    #[value(aliases = ["config", "vpc", "vectorpromotionconfig", "vectorpromotionconfigs"])]
-    Configs,
-    #[value(aliases = ["stage", "kst"])]
-    Stages,
-    #[value(aliases = ["template", "vt", "vectortemplate", "vectortemplates"])]
-    Templates,
-    #[value(aliases = ["landscape", "kls"])]
-    Landscapes,
-    #[value(aliases = ["plan", "upgradeplan", "upgradeplans"])]
-    Plans,
-    #[value(aliases = ["run", "upgraderun", "upgraderuns"])]
-    Runs,
+/// One of our kinds in the catalogue, by its name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Kind(&'static str);
+
+/// The kinds that commands treat specially. Other kinds need no constant.
+#[expect(non_upper_case_globals, reason = "they are matched like the variants of an enum")]
+impl Kind {
+    pub(crate) const Promotions: Self = Self("VectorPromotion");
+    pub(crate) const Configs: Self = Self("VectorPromotionConfig");
+    pub(crate) const Stages: Self = Self("Stage");
+    pub(crate) const Plans: Self = Self("UpgradePlan");
+    pub(crate) const Runs: Self = Self("UpgradeRun");
 }
 
 impl Kind {
+    fn all() -> impl Iterator<Item = Self> {
+        catalogue::ours().map(|entry| Self(&entry.resource.kind))
+    }
+
     /// Parses a name of a kind, alone or with version and group: `vp`, `vectorpromotions.konfidence.cloud`,
     /// `vectorpromotions.v1alpha1.konfidence.cloud`.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        Self::from_str(without_group(&text.to_lowercase()), false)
+        let text = text.to_lowercase();
+        let (name, suffix) = text.split_once('.').map_or((&*text, None), |(name, suffix)| (name, Some(suffix)));
+        let fits = |kind: &Self| {
+            let ApiResource { group, version, .. } = &kind.entry().resource;
+            kind.entry().names().iter().any(|known| known == name)
+                && suffix.is_none_or(|suffix| suffix == group || suffix == format!("{version}.{group}"))
+        };
+        Self::all().find(fits).ok_or_else(|| format!("there is no kind {text:?}"))
     }
 
-    fn resource(self) -> ApiResource {
-        match self {
-            Self::Promotions => ApiResource::erase::<VectorPromotion>(&()),
-            Self::Configs => ApiResource::erase::<VectorPromotionConfig>(&()),
-            Self::Stages => ApiResource::erase::<Stage>(&()),
-            Self::Templates => ApiResource::erase::<VectorTemplate>(&()),
-            Self::Landscapes => ApiResource::erase::<Landscape>(&()),
-            Self::Plans => ApiResource::erase::<UpgradePlan>(&()),
-            Self::Runs => ApiResource::erase::<UpgradeRun>(&()),
-        }
+    /// Returns its entry in the catalogue.
+    #[expect(clippy::expect_used, reason = "values come from the catalogue, and the constants name released kinds")]
+    pub(crate) fn entry(self) -> &'static catalogue::Kind {
+        catalogue::ours().find(|entry| entry.resource.kind == self.0).expect("the kind is in the catalogue")
     }
 
     pub(crate) fn is_namespaced(self) -> bool {
-        !matches!(self, Self::Plans | Self::Runs)
+        self.entry().is_namespaced
     }
 
     /// Returns the URL path of the objects in a namespace, or in all.
     pub(crate) fn path(self, namespace: Option<&str>) -> String {
-        DynamicObject::url_path(&self.resource(), namespace.filter(|_| self.is_namespaced()))
+        DynamicObject::url_path(&self.entry().resource, namespace.filter(|_| self.is_namespaced()))
     }
 
     /// Returns the name that this program prints, a plural.
-    pub(crate) fn plural(self) -> String {
-        self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
+    pub(crate) fn plural(self) -> &'static str {
+        &self.entry().plural_noun
     }
 
     /// Returns the name of an object with its kind, as kubectl's `-o name` prints it.
     pub(crate) fn full_name(self, name: &str) -> String {
-        full_name(&self.resource(), name)
+        full_name(&self.entry().resource, name)
     }
 }
 
@@ -75,13 +75,6 @@ fn full_name(resource: &ApiResource, name: &str) -> String {
 /// Returns the name of an object with its kind.
 pub(crate) fn full_name_of<K: Resource<DynamicType = ()>>(object: &K) -> String {
     full_name(&ApiResource::erase::<K>(&()), &object.name_any())
-}
-
-fn without_group(text: &str) -> &str {
-    let Some((kind, suffix)) = text.split_once('.') else { return text };
-    let resource = Kind::from_str(kind, false).map(Kind::resource);
-    let fits = resource.is_ok_and(|it| suffix == it.group || suffix == format!("{}.{}", it.version, it.group));
-    if fits { kind } else { text }
 }
 
 /// Argument of `get`: a kind, or one object as `KIND/NAME`.
@@ -101,15 +94,17 @@ impl TypedValueParser for WhatParser {
     fn parse_ref(&self, command: &Command, argument: Option<&Arg>, value: &OsStr) -> Result<What, clap::Error> {
         let text = value.to_string_lossy();
         let (kind, name) = text.split_once('/').map_or((&*text, None), |(kind, name)| (kind, Some(name)));
-        let kind = without_group(&kind.to_lowercase()).to_owned();
-        let kind = EnumValueParser::<Kind>::new().parse_ref(command, argument, OsStr::new(&kind))?;
+        // Clap's own parser words the error, with a suggestion.
+        let known = Kind::parse(kind).map_or(kind, |kind| kind.plural());
+        let plurals = PossibleValuesParser::new(Kind::all().map(Kind::plural));
+        let kind = plurals.try_map(|plural| Kind::parse(&plural)).parse_ref(command, argument, OsStr::new(known))?;
         let parser = |name: &str| name::object(name);
         let name = name.map(|name| parser.parse_ref(command, argument, OsStr::new(name))).transpose()?;
         Ok(What { kind, name })
     }
 
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
-        Some(Box::new(Kind::value_variants().iter().filter_map(ValueEnum::to_possible_value)))
+        Some(Box::new(Kind::all().map(|kind| PossibleValue::new(kind.plural()))))
     }
 }
 
@@ -132,9 +127,9 @@ mod tests {
         for text in ["", ".konfidence.cloud", "vp.", "vp.apps", "vp.v1.konfidence.cloud", "konfidence.cloud"] {
             assert!(Kind::parse(text).is_err(), "{text}");
         }
-        for kind in Kind::value_variants() {
+        for kind in Kind::all() {
             let full = kind.full_name("a");
-            assert_eq!(full.split_once('/').map(|(of, name)| (Kind::parse(of), name)), Some((Ok(*kind), "a")));
+            assert_eq!(full.split_once('/').map(|(of, name)| (Kind::parse(of), name)), Some((Ok(kind), "a")));
         }
     }
 }

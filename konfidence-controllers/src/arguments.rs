@@ -13,21 +13,20 @@ use konfidence_kube::election::Election;
 use konfidence_kube::process::{Process, Tuning};
 use konfidence_sdk::BoxFuture;
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::landscape::{Landscapes, Settings};
-use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::text::OneLine;
-use konfidence_sdk::upgrade::{UpgradeSettings, Upgrades};
+use konfidence_sdk::upgrade::UpgradeSettings;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 use tracing_subscriber::EnvFilter;
 
+use crate::domains::{self, Context, Entry, Flags};
 use crate::http;
 use crate::metrics::Metrics;
 use crate::text::OneLineFields;
 
-/// The domains that the binaries can run.
+/// The domains that have a binary of their own. The [registry](domains) has all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 #[non_exhaustive]
 pub enum DomainName {
@@ -37,6 +36,12 @@ pub enum DomainName {
     Landscape,
     /// Upgrades the resources of Kratix Promises.
     Upgrade,
+}
+
+impl DomainName {
+    fn entry(self) -> Option<Entry> {
+        domains::named(self.to_possible_value()?.get_name())
+    }
 }
 
 /// Options that every controller binary has. The cluster is found as kubectl finds it: `$KUBECONFIG`, or the service
@@ -88,8 +93,8 @@ fn namespace_name(name: &str) -> Result<String, &'static str> {
 #[derive(Debug, thiserror::Error)]
 enum StartError {
     /// A domain would take a part of the cluster for the whole (P62).
-    #[error("landscapes and upgrades have to see all namespaces; use --namespaces with --domains=promotion alone")]
-    Confined,
+    #[error("the controllers of {0} have to see all namespaces; use --namespaces with --domains=promotion alone")]
+    Confined(String),
     /// No cluster is configured, or its configuration is invalid.
     #[error("{0}; set KUBECONFIG, or run in a pod with a service account")]
     NoCluster(#[from] AccessError),
@@ -113,25 +118,31 @@ impl Arguments {
     }
 
     /// Runs as [`run`](Self::run) does, with another clock than the system's.
-    // Not an `async fn`, which would compile all controllers again in each binary.
     pub fn run_with_clock(self, domains: Vec<DomainName>, clock: Arc<dyn Clock>) -> BoxFuture<'static, ExitCode> {
+        self.run_domains(domains.into_iter().filter_map(DomainName::entry).collect(), Flags::default(), clock)
+    }
+
+    /// Runs any domains of the registry with their `flags`, as [`run_with_clock`](Self::run_with_clock) does.
+    // Not an `async fn`, which would compile all controllers again in each binary.
+    pub fn run_domains(self, domains: Vec<Entry>, flags: Flags, clock: Arc<dyn Clock>) -> BoxFuture<'static, ExitCode> {
         log();
         Box::pin(async move {
-            let Err(error) = self.try_run(domains, clock).await else { return ExitCode::SUCCESS };
+            let Err(error) = self.try_run(domains, flags, clock).await else { return ExitCode::SUCCESS };
             eprintln!("error: {}", OneLine(error));
             ExitCode::FAILURE
         })
     }
 
-    async fn try_run(self, domains: Vec<DomainName>, clock: Arc<dyn Clock>) -> Result<(), StartError> {
-        if !self.namespaces.is_empty() && domains.iter().any(|domain| *domain != DomainName::Promotion) {
-            return Err(StartError::Confined);
+    async fn try_run(self, domains: Vec<Entry>, flags: Flags, clock: Arc<dyn Clock>) -> Result<(), StartError> {
+        let global: Vec<_> = domains.iter().filter(|it| !it.accepts_namespaces).map(|it| it.name).collect();
+        if !self.namespaces.is_empty() && !global.is_empty() {
+            return Err(StartError::Confined(global.join(", ")));
         }
         let access = Access::find(&Choice::default())?;
         let listener = TcpListener::bind(self.listen).await;
         let listener = listener.map_err(|source| StartError::Listen { address: self.listen, source })?;
         if let Ok(address) = listener.local_addr() {
-            info!(%address, ?domains, "starting");
+            info!(%address, domains = ?domains.iter().map(|domain| domain.name).collect::<Vec<_>>(), "starting");
         }
         let stop = CancellationToken::new();
         stop_at_signal(&stop).map_err(StartError::Signals)?;
@@ -141,18 +152,15 @@ impl Arguments {
         let metrics = Metrics::default();
         let mut tuning = Tuning::default();
         tuning.concurrency = self.concurrency;
-        let mut process =
+        let context = Context {
+            clock: clock.clone(),
+            namespace: Some(namespace.clone()),
+            snapshot_namespace: self.snapshot_namespace,
+            metrics: metrics.clone(),
+        };
+        let process =
             Process::new(client).with_clock(clock).with_tuning(tuning).with_telemetry(Arc::new(metrics.clone()));
-        if domains.contains(&DomainName::Promotion) {
-            process = process.with(metrics.instrument(Promotions::default()));
-        }
-        if domains.contains(&DomainName::Landscape) {
-            process = process.with(Landscapes { settings: Settings { own_namespace: Some(namespace.clone()) } });
-        }
-        if domains.contains(&DomainName::Upgrade) {
-            let settings = UpgradeSettings { namespace: self.snapshot_namespace, ..UpgradeSettings::default() };
-            process = process.with(metrics.instrument_upgrades(Upgrades { settings }));
-        }
+        let mut process = flags.assemble(domains, &context).join(process);
         if !self.namespaces.is_empty() {
             process = process.with_namespaces(self.namespaces);
         }

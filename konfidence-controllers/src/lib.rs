@@ -1,14 +1,17 @@
-//! The parts of the controller binaries: flags, logs, health endpoints and metrics.
+//! The parts of the controller binaries: the registry of domains, flags, logs, health endpoints and metrics.
 //!
 //! ```text
 //!   bin/  promotion-controller, landscape-controller, upgrade-controller, konfidence-controllers
 //!     |
 //!   arguments, usage   flags and their errors          http     /healthz /readyz /metrics
 //!     |                                                metrics  telemetry as OpenMetrics
-//!   konfidence-kube    runs the chosen domains         text     escaping of logs
+//!   domains            the registry of domains         text     escaping of logs
+//!     |
+//!   konfidence-kube    runs the chosen domains
 //! ```
 
 pub mod arguments;
+pub mod domains;
 mod http;
 pub mod metrics;
 pub mod text;

@@ -6,7 +6,7 @@ mod promotion;
 mod upgrade;
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use konfidence_kube::health::Health;
@@ -25,7 +25,8 @@ use promotion::PromotionMetrics;
 use upgrade::UpgradeMetrics;
 
 /// Bucket bounds in seconds, up to a week of waiting for approval.
-const WAIT: [f64; 12] = [1.0, 2.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0, 14_400.0, 43_200.0, 86_400.0, 604_800.0];
+pub(crate) const WAIT: [f64; 12] =
+    [1.0, 2.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0, 14_400.0, 43_200.0, 86_400.0, 604_800.0];
 
 /// Bucket bounds in seconds, from an in-process reconcile to one that waits for an unreachable server.
 const RECONCILE: [f64; 10] = [0.001, 0.005, 0.02, 0.1, 0.5, 1.0, 5.0, 15.0, 30.0, 60.0];
@@ -54,7 +55,7 @@ struct CheckLabels {
 }
 
 #[derive(Clone)]
-struct Buckets(&'static [f64]);
+pub(crate) struct Buckets(pub(crate) &'static [f64]);
 
 impl MetricConstructor<Histogram> for Buckets {
     fn new_metric(&self) -> Histogram {
@@ -62,10 +63,21 @@ impl MetricConstructor<Histogram> for Buckets {
     }
 }
 
+/// The registry that the endpoint encodes. Clones share it.
+#[derive(Clone)]
+pub(crate) struct SharedRegistry(Arc<RwLock<Registry>>);
+
+impl SharedRegistry {
+    /// Lets a domain register its own metrics, whose names get the prefix `konfidence_`.
+    pub(crate) fn add<T>(&self, register: impl FnOnce(&mut Registry) -> T) -> T {
+        register(&mut self.0.write().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
 /// All metrics of a process. Clones share them.
 #[derive(Clone)]
 pub struct Metrics {
-    registry: Arc<Registry>,
+    pub(crate) registry: SharedRegistry,
     reconciles: Family<ReconcileLabels, Counter>,
     durations: Family<DomainLabel, Histogram, Buckets>,
     writes: Family<WriteLabels, Counter>,
@@ -88,9 +100,9 @@ impl Default for Metrics {
         registry.register("leader", "1 while this process leads the domain", leader.clone());
         let checks = Family::default();
         registry.register("check_failing", "1 while a check of /healthz or /readyz fails", checks.clone());
-        let promotion = PromotionMetrics::register(&mut registry);
-        let upgrade = UpgradeMetrics::register(&mut registry);
-        Self { registry: Arc::new(registry), reconciles, durations, writes, leader, checks, promotion, upgrade }
+        let registry = SharedRegistry(Arc::new(RwLock::new(registry)));
+        let (promotion, upgrade) = (registry.add(PromotionMetrics::register), registry.add(UpgradeMetrics::register));
+        Self { registry, reconciles, durations, writes, leader, checks, promotion, upgrade }
     }
 }
 
@@ -137,7 +149,8 @@ impl Metrics {
     /// Those of the encoder; writing to a `String` does not fail.
     pub fn text(&self) -> Result<String, fmt::Error> {
         let mut text = String::new();
-        prometheus_client::encoding::text::encode(&mut text, &self.registry)?;
+        let registry = self.registry.0.read().unwrap_or_else(PoisonError::into_inner);
+        prometheus_client::encoding::text::encode(&mut text, &registry)?;
         Ok(text)
     }
 }

@@ -4,11 +4,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use k8s_openapi::api::rbac::v1::PolicyRule;
+use konfidence_controllers::domains::{self, Context, Entry, Flags};
 use konfidence_kube::{election, process};
-use konfidence_sdk::kernel::{Domain, Permission, permissions};
-use konfidence_sdk::landscape::Landscapes;
-use konfidence_sdk::promotion::Promotions;
-use konfidence_sdk::upgrade::Upgrades;
+use konfidence_sdk::kernel::Permission;
 use serde::Serialize;
 
 use crate::TaskResult;
@@ -16,8 +14,8 @@ use crate::generated::{Files, bring_up_to_date, yaml};
 
 #[derive(Serialize)]
 struct Table {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    lease: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    leases: Vec<String>,
     /// Needed wherever the controllers work.
     rules: Vec<PolicyRule>,
     /// Needed in one namespace only.
@@ -30,15 +28,19 @@ pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
 }
 
 fn files() -> TaskResult<Files> {
-    let process =
-        Table { lease: None, rules: rules(process::permissions()), local: rules([election::permission()].into()) };
-    let tables = [("process", process), table::<Promotions>(), table::<Landscapes>(), table::<Upgrades>()];
-    tables.iter().map(|(name, table)| Ok((format!("{name}.yaml"), yaml("rbac", table)?))).collect()
+    let process = Table {
+        leases: Vec::new(),
+        rules: rules(process::permissions()),
+        local: rules([election::permission()].into()),
+    };
+    let tables = domains::ALL.iter().copied().map(table).chain([("process", process)]);
+    tables.map(|(name, table)| Ok((format!("{name}.yaml"), yaml("rbac", &table)?))).collect()
 }
 
-fn table<D: Domain + Default>() -> (&'static str, Table) {
-    let (local, others) = permissions(&D::default()).into_iter().partition(|it| it.namespace.is_some());
-    (D::NAME, Table { lease: Some(election::lease_name(D::NAME)), rules: rules(others), local: rules(local) })
+fn table(domain: Entry) -> (&'static str, Table) {
+    let parts = Flags::default().assemble([domain], &Context::default());
+    let (local, others) = parts.permissions().into_iter().partition(|it| it.namespace.is_some());
+    (domain.name, Table { leases: parts.leases(), rules: rules(others), local: rules(local) })
 }
 
 fn rules(permissions: BTreeSet<Permission>) -> Vec<PolicyRule> {

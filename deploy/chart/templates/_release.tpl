@@ -26,7 +26,7 @@ The release as JSON, joined from the values and the tables:
     {{- with $domain.namespaceFlag }}
       {{- $arguments = append $arguments (printf "%s=%s" . (required (printf "domains.%s.namespace is missing" $name) $domain.namespace)) }}
     {{- end }}
-    {{- $_ := set $processes $account (dict "component" $component "arguments" $arguments "leases" (append $process.leases $domain.lease)) }}
+    {{- $_ := set $processes $account (dict "component" $component "arguments" $arguments "leases" (concat $process.leases $domain.leases)) }}
     {{- $_ := set $domains $name (set $domain "account" $account) }}
   {{- end }}
 {{- end }}

@@ -67,7 +67,7 @@ pub(crate) struct SettingsArgs {
     /// Namespace in which the upgrade controller keeps the snapshots of runs
     #[arg(long, value_name = "NAME", global = true, value_parser = name::namespace)]
     #[arg(default_value_t = UpgradeSettings::default().namespace)]
-    snapshot_namespace: String,
+    pub(crate) snapshot_namespace: String,
 }
 
 impl SettingsArgs {

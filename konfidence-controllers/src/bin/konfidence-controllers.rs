@@ -1,10 +1,13 @@
 //! All controllers in one process: `konfidence-controllers --help`.
 
 use std::process::ExitCode;
+use std::sync::Arc;
 
-use clap::{Parser, ValueEnum};
-use konfidence_controllers::arguments::{Arguments, DomainName};
+use clap::Parser;
+use konfidence_controllers::arguments::Arguments;
+use konfidence_controllers::domains::{self, Entry, Flags};
 use konfidence_controllers::usage;
+use konfidence_sdk::clock::SystemClock;
 
 /// The image links musl, whose allocator has one lock for all threads.
 #[global_allocator]
@@ -15,15 +18,18 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[command(version)]
 struct Cli {
     /// The domains to run.
-    #[arg(long, env = "KONFIDENCE_DOMAINS", value_enum, value_delimiter = ',', default_values_t = DomainName::value_variants().to_vec())]
-    domains: Vec<DomainName>,
+    #[arg(long, env = "KONFIDENCE_DOMAINS", value_parser = domains::parser(), value_delimiter = ',', default_values_t = domains::defaults().collect::<Vec<_>>())]
+    domains: Vec<Entry>,
 
     #[command(flatten)]
     arguments: Arguments,
+
+    #[command(flatten)]
+    flags: Flags,
 }
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let cli = usage::parse::<Cli>();
-    cli.arguments.run(cli.domains).await
+    cli.arguments.run_domains(cli.domains, cli.flags, Arc::new(SystemClock)).await
 }

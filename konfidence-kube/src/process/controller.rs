@@ -80,6 +80,11 @@ impl<D: Domain> Controller<D> {
         }
     }
 
+    /// Returns the domain that it runs.
+    pub fn domain(&self) -> &D {
+        &self.domain
+    }
+
     /// Reports every step to `observer`, for the domain's own metrics.
     pub fn observed_by(self, observer: Arc<dyn Observer<D>>) -> Self {
         Self { observer, ..self }

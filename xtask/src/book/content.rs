@@ -43,7 +43,10 @@ pub(super) fn omitted(files: &Files) -> Vec<String> {
         product.flat_map(|(_, text)| captures(&pattern, text)).collect::<Vec<_>>()
     };
     let mut names = BTreeSet::new();
-    names.extend(find("^konfidence-controllers/src/metrics", r#"\.(?:register\w*|encode_descriptor)\(\s*"(\w+)""#));
+    names.extend(find(
+        "^konfidence-controllers/src/(metrics|domains)",
+        r#"\.(?:register\w*|encode_descriptor)\(\s*"(\w+)""#,
+    ));
     names.extend(find("^deploy/manifests/", r"alert: (\w+)"));
     names.extend(find("^konfidence-types/src/condition", r#"&str = "(\w+)""#));
     names.extend(find("^konfidence-(sdk|kube)/src/", r#"Severity::\w+,\s*"(\w+)""#));

@@ -1,0 +1,43 @@
+//! The registry of domains: what `--domains` can name, and what each name stands for.
+//!
+//! ```text
+//!   Entry (name, flags) ── Flags::assemble(Context) ──→ Parts ─┬─ controllers ──→ the binaries, konfidence dev
+//!                                                              ├─ explanations ─→ konfidence explain
+//!                                                              └─ permissions ──→ the roles of the chart
+//! ```
+//!
+//! A domain has one module here. It may consist of several [`Domain`](konfidence_sdk::kernel::Domain)s of the kernel,
+//! each with its own lease and queue.
+//!
+//! ```
+//! use konfidence_controllers::domains::{self, Context, Flags};
+//!
+//! let parts = Flags::default().assemble(domains::defaults(), &Context::default());
+//! assert_eq!(parts.leases(), ["konfidence-promotion", "konfidence-landscape", "konfidence-upgrade"]);
+//! ```
+
+mod entry;
+mod landscape;
+mod parts;
+mod promotion;
+mod upgrade;
+
+use entry::Assemble;
+pub use entry::{Context, Entry, Flags, parser};
+pub use parts::Parts;
+
+/// All domains. Their order is that of help texts, and of the facts in an explanation.
+pub const ALL: &[Entry] = &[promotion::ENTRY, landscape::ENTRY, upgrade::ENTRY];
+
+/// Returns the domains that `konfidence-controllers` runs without `--domains`.
+pub fn defaults() -> impl Iterator<Item = Entry> {
+    ALL.iter().copied().filter(|entry| entry.is_default)
+}
+
+/// Returns the domain of this name.
+pub fn named(name: &str) -> Option<Entry> {
+    ALL.iter().copied().find(|entry| entry.name == name)
+}
+
+#[cfg(test)]
+mod tests;
