@@ -106,7 +106,7 @@ fn ensure_spec_stored(sent: &Op, created: &Written) -> Result<(), StoreError> {
     let stored = serde_json::to_value(&created.spec).unwrap_or_default();
     match not_stored(&stored, sent.get("spec").unwrap_or(&Value::Null)) {
         None => Ok(()),
-        Some(field) => Err(altered(ObjectRef::of(&*created), &format!("spec.{field}"))),
+        Some(field) => Err(altered(ObjectRef::of(&*created), &format!("it exists and can run, but spec.{field}"))),
     }
 }
 
@@ -120,9 +120,9 @@ fn ensure_changed(_: &Op, written: &Written) -> Result<(), StoreError> {
     Err(altered(config.or(promotion).unwrap_or_default(), "status"))
 }
 
-fn altered(object: ObjectRef, field: &str) -> StoreError {
+fn altered(object: ObjectRef, what: &str) -> StoreError {
     let remedy = "install the CRDs of this release, or exempt it from mutating admission";
-    StoreError::Invalid { object, message: format!("{field} was not stored as sent: {remedy}"), fields: Vec::new() }
+    StoreError::Invalid { object, message: format!("{what} was not stored as sent: {remedy}"), fields: Vec::new() }
 }
 
 /// Returns a warning if a Stage stored another vector than the one sent (P58). This cannot fail the promotion, because

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use konfidence_sdk::promotion::Refusal;
-use konfidence_sdk::store::{Key, Listed, MemoryStore, Object, ObjectStore, Patch, Precondition, Query, StoreError};
-use konfidence_sdk::types::{SourceRef, TargetRef};
+use konfidence_sdk::store::{
+    Fault, FaultyStore, Key, Listed, MemoryStore, Object, ObjectStore, Patch, Precondition, Query, StoreError, Verb,
+};
+use konfidence_sdk::types::{SourceRef, TargetRef, VectorPromotion};
 use serde_json::{Value, json};
 
 use crate::fixture::{Fixture, config, noon, promotion_key};
@@ -104,6 +106,30 @@ async fn p57_every_operation_names_the_field_that_was_pruned() {
     fixture.client().promote(&flow, "menu:2", "anna").await.unwrap();
     let pruning = fixture.over(Mutating::pruning(&fixture, "/metadata/annotations"));
     assert_not_stored(pruning.release(&flow, "anna").await, "metadata.annotations");
+}
+
+#[tokio::test]
+async fn p57_a_pruned_promote_leaves_nothing_or_says_so() {
+    let (fixture, flow) = (Fixture::gated().await, config("dev-to-test"));
+    let pruning = || Mutating::pruning(&fixture, "/spec/requireApproval");
+    let refused = fixture.over(pruning()).promote(&flow, "menu:0", "anna").await.unwrap_err();
+    assert!(refused.to_string().contains("so the promotion was deleted again"), "{refused}");
+    assert_eq!(fixture.promotions().await, ["dev-to-test-1"]);
+
+    let without_the_right = FaultyStore::new(pruning(), 0);
+    without_the_right.fail_next::<VectorPromotion>(Verb::Delete, Fault::Forbidden);
+    let refused = fixture.over(without_the_right).promote(&flow, "menu:0", "anna").await.unwrap_err().to_string();
+    assert!(refused.contains("dev-to-test-2, but the promotion exists, and it holds its config"), "{refused}");
+    assert_eq!(fixture.promotions().await, ["dev-to-test-1", "dev-to-test-2"]);
+}
+
+#[tokio::test]
+async fn p57_a_pruned_approval_says_that_it_is_in_force() {
+    let fixture = Fixture::gated().await;
+    let pruning = fixture.over(Mutating::pruning(&fixture, "/status/approval"));
+    let refused = pruning.approve(&promotion_key("dev-to-test-1"), "anna").await.unwrap_err();
+    assert!(refused.to_string().contains("is stored and in force"), "{refused}");
+    assert_eq!(fixture.state("dev-to-test-1").await, "Ready");
 }
 
 #[tokio::test]

@@ -68,9 +68,6 @@ impl Deciding<'_> {
                 // Emitted only if the promotion is still live at the end of the pass (P47).
                 let held = self.created_event(&promotion).into_iter().collect();
                 let is_planned = self.push(Step { events, held, ..create });
-                if is_planned {
-                    self.make_room(&promotion);
-                }
                 self.note_if_refused(is_planned)
             }
             Creation::NameTaken { sequence } => {

@@ -14,6 +14,7 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
 use konfidence_types::{MAX_SEQUENCE, Stage, VectorPromotion, VectorPromotionConfig, annotation};
 
 use super::creation::Creation;
@@ -34,8 +35,8 @@ struct Candidate<'a> {
 }
 
 impl Deciding<'_> {
-    /// Returns the verdict on drift, without changing the plan.
-    pub(super) fn drift(&self, initialised: bool) -> Result<Creation, NeededChecks> {
+    /// Returns the verdict on drift, without adding a step to the plan.
+    pub(super) fn drift(&mut self, initialised: bool) -> Result<Creation, NeededChecks> {
         let Some(config) = self.config() else { return Ok(Creation::NoConfig) };
         if !initialised {
             return Ok(Creation::NotInitialised);
@@ -59,14 +60,17 @@ impl Deciding<'_> {
         };
         if requires_approval(config) {
             // Each vector that the source held is a candidate, in the order of the changes (P8).
-            for observed in &self.snapshot.inbox {
+            let snapshot = self.snapshot;
+            for observed in &snapshot.inbox {
                 let candidate = Candidate { config, target, source: observed };
-                match self.consider(&candidate)? {
-                    // Skipped for good once a later candidate is created (P58).
-                    Creation::Create { promotion, .. } if self.is_refused_again(&promotion) => {}
-                    verdict @ (Creation::Create { .. } | Creation::NameTaken { .. } | Creation::StaleView) => {
-                        return Ok(verdict);
-                    }
+                let verdict = self.consider(&candidate)?;
+                match &verdict {
+                    Creation::Create { promotion, .. } => match self.refused_until(promotion) {
+                        // It is tried again then, unless a later candidate has been created meanwhile (P58).
+                        Some(until) => self.plan.wake_at(until),
+                        None => return Ok(verdict),
+                    },
+                    Creation::NameTaken { .. } | Creation::StaleView => return Ok(verdict),
                     _ => {}
                 }
             }
@@ -74,12 +78,12 @@ impl Deciding<'_> {
         self.consider(&Candidate { config, target, source: &source })
     }
 
-    /// Returns whether the server has refused `promotion` at least twice, a minute apart, and it is not yet due again.
-    /// Later candidates may then pass it. A shorter outage loses no candidate.
-    fn is_refused_again(&self, promotion: &VectorPromotion) -> bool {
+    /// Returns when `promotion` is due again, if the server has refused it permanently. Until then later candidates
+    /// pass it. Transient failures let no candidate pass, so that an outage loses none.
+    fn refused_until(&self, promotion: &VectorPromotion) -> Option<Timestamp> {
         let create = step(Action::Create, ObjectRef::of(promotion), Write::create(promotion));
-        let refused = self.memory.refused.get(&self.snapshot.write_id(&create));
-        refused.is_some_and(|refused| refused.times > 1 && self.now < refused.until)
+        let refused = self.memory.refused.get(&self.snapshot.write_id(&create))?;
+        (refused.times > 0 && self.now < refused.until).then_some(refused.until)
     }
 
     fn consider(&self, candidate: &Candidate<'_>) -> Result<Creation, NeededChecks> {

@@ -5,7 +5,7 @@
 //! ```text
 //!   checks    R2 R12       confirm the config's identity and number base
 //!   execute   P34-P37      finish or resume what is in progress, or `retire` it
-//!   queue     R5 P26 P7    supersede obsolete and `restored` promotions; request approval
+//!   queue     R5 P26 P7    supersede obsolete, `restored` and surplus promotions; request approval
 //!   drift     P6-P8        decide on the next promotion, consulting `hold`, `pacing` and `staleness`
 //!   creation  P7 R10       create it, which ends the plan
 //!   choose    P24-P32      supersede lower promotions and start the next, or block it
@@ -129,6 +129,7 @@ impl<'a> Deciding<'a> {
         let executed = deciding.plan.steps.len();
         deciding.supersede_obsolete();
         deciding.supersede_restored();
+        deciding.limit_waiting();
         deciding.await_approval();
         deciding.creation = deciding.drift(deciding.base.is_none())?;
         if !deciding.create() {

@@ -3,10 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use konfidence_types::{
-    ApprovedReason, EventReason, SucceededReason, TargetRef, VectorPromotion, condition, condition_type,
-};
-use kube::core::ResourceExt;
+use konfidence_types::{ApprovedReason, EventReason, SucceededReason, TargetRef, condition, condition_type};
 use serde_json::{Value, json};
 
 use super::Deciding;
@@ -16,6 +13,7 @@ use crate::condition::{Moves, merge};
 use crate::event::Severity;
 use crate::promotion::objects::record::Record;
 use crate::promotion::objects::state::Phase;
+use crate::promotion::snapshot::controller_uid;
 use crate::promotion::steps::Action;
 
 #[cfg(test)]
@@ -150,20 +148,17 @@ impl Deciding<'_> {
         }
     }
 
-    /// Supersedes the lowest waiting members beyond the limit, before the creation that ends the plan (P56).
-    pub(super) fn make_room(&mut self, created: &VectorPromotion) {
-        if !created.spec.require_approval {
-            return;
-        }
-        let waiting = |member: &&Member| member.is_pending() && member.phase == Phase::Waiting;
-        let surplus = (self.members.iter().filter(waiting).count() + 1).saturating_sub(MAX_WAITING);
-        let successor = Successor { name: Some(created.name_any()), vector: created.spec.vector.clone() };
-        let lowest = self.members.iter().enumerate().filter(|(_, member)| waiting(member)).map(|(index, _)| index);
-        let lowest: Vec<_> = lowest.take(surplus).collect();
-        let create = self.plan.steps.pop();
-        for index in lowest {
+    /// Supersedes the lowest waiting members beyond the limit (P56), in the name of the newest one that the config
+    /// owns. This follows the creation that exceeded the limit: one that is refused must not cost a candidate.
+    pub(super) fn limit_waiting(&mut self) {
+        let is_waiting = |member: &Member| member.is_pending() && member.phase == Phase::Waiting;
+        let is_successor = |member: &Member| is_waiting(member) && controller_uid(&member.stored).is_some();
+        let Some(newest) = self.members.iter().rposition(is_successor) else { return };
+        let lower = (0..newest).rev().filter(|index| self.members.get(*index).is_some_and(is_waiting));
+        let surplus: Vec<_> = lower.skip(MAX_WAITING - 1).collect();
+        let Some(successor) = self.members.get(newest).map(Successor::of) else { return };
+        for index in surplus.into_iter().rev() {
             self.supersede(index, &successor);
         }
-        self.plan.steps.extend(create);
     }
 }

@@ -11,7 +11,7 @@ use kube::core::ResourceExt;
 use serde_json::json;
 
 use super::refusal::{Refusal, user_name};
-use crate::kernel::{Reconciler, ensure_stored, operate};
+use crate::kernel::{Reconciler, not_stored, operate};
 use crate::naming::promotion_name;
 use crate::promotion::Promotions;
 use crate::promotion::decide::exhausted::exhausted;
@@ -21,7 +21,7 @@ use crate::promotion::objects::overrule::Overrule;
 use crate::promotion::objects::state::Phase;
 use crate::promotion::snapshot::missing::Missing;
 use crate::promotion::snapshot::{Snapshot, controller_uid};
-use crate::store::{Key, ObjectRef, Query, StoreError};
+use crate::store::{Key, ObjectRef, Query, StoreError, Version};
 
 /// The promotion that a user asks for.
 struct Request<'a> {
@@ -44,7 +44,8 @@ impl Reconciler<Promotions> {
     /// # Errors
     /// A [`Refusal`] if `by` is blank, `vector` is empty or has a control character, the config does not exist, is
     /// being deleted, suspended, not initialised or out of sequences, or if its source or record does not parse. After
-    /// an uncertain [`Refusal::Store`] the promotion may exist: check before calling again.
+    /// an uncertain [`Refusal::Store`] the promotion may exist: check before calling again. [`Refusal::NotStored`] says
+    /// whether it does.
     pub async fn promote(
         &self,
         config: &Key<VectorPromotionConfig>,
@@ -97,14 +98,27 @@ impl Reconciler<Promotions> {
             let is_repeated = has_tried.swap(true, Ordering::Relaxed);
             let taken = if is_repeated { self.promotion_names(key.namespace()).await? } else { BTreeSet::new() };
             let next = next_promotion(&snapshot, &config, request, &taken)?;
-            Ok(self.store().create(&next).await.map(|created| (created, json!({"spec": next.spec}), config)))
+            let sent = json!({"metadata": {"annotations": next.metadata.annotations}, "spec": next.spec});
+            Ok(self.store().create(&next).await.map(|created| (created, sent, config)))
         })
         .await?;
-        let created = ensure_stored::<_, Refusal>(created, Some(&sent))?;
+        if let Some(field) = not_stored(&json!(*created), &sent) {
+            return Err(Refusal::NotStored { object: self.withdraw(&created).await, field });
+        }
         let note =
             format!("created promotion {} of vector {} for {}", created.name_any(), created.spec.vector, request.by);
         self.emit_operation(ObjectRef::of(&*config), EventReason::PromotionCreated, "Promote", note);
         Ok(created)
+    }
+
+    /// Deletes a promotion that was not stored as sent, unless it has been written since or the caller may not (P57).
+    /// Returns its reference, which has the uid only if the promotion may still exist.
+    async fn withdraw(&self, created: &VectorPromotion) -> ObjectRef {
+        let key = Key::of(created);
+        match self.store().delete(&key, &Version::of(created).into()).await {
+            Ok(()) => ObjectRef::named(&key),
+            Err(_) => ObjectRef::of(created),
+        }
     }
 
     async fn promotion_names(&self, namespace: &str) -> Result<BTreeSet<String>, StoreError> {

@@ -6,6 +6,7 @@ use std::fmt;
 
 use jiff::Timestamp;
 use konfidence_types::{Approval, PromotionState, VectorPromotion, VectorPromotionConfig};
+use kube::core::Resource;
 
 use crate::kernel::{Classified, OperationError, RefusalClass};
 use crate::promotion::objects::state::{Phase, conditions_of};
@@ -186,10 +187,11 @@ pub enum Refusal {
         field: &'static str,
     },
     /// The API server accepted the write but pruned a field that its schema lacks. This is the only refusal after a
-    /// write; a created promotion keeps its gate through its annotation.
-    #[error("the API server did not store {field} of {object}: install the CRDs of this release, and try again")]
+    /// write, and its message says what remains of it. A created promotion is deleted again if the caller may delete
+    /// it; one that remains keeps its gate through its annotation.
+    #[error("the API server did not store {field} of {object}{}", remainder(object, field))]
     NotStored {
-        /// The object that was written.
+        /// The object that was written; without its uid if it has been deleted again.
         object: ObjectRef,
         /// Path of the first missing field.
         field: String,
@@ -206,6 +208,23 @@ fn after(state: PromotionState) -> &'static str {
         "nothing is left to decide"
     } else {
         "that is final; retry it to promote its vector again"
+    }
+}
+
+/// Describes what remains of a write that lost `field`, and the remedy.
+fn remainder(object: &ObjectRef, field: &str) -> String {
+    let install = "install the CRDs of this release";
+    if object.kind != VectorPromotion::kind(&()) {
+        format!(": {install}, and try again")
+    } else if field.starts_with("status") {
+        format!(", but the rest of the approval or rejection is stored and in force: {install}, and check its state")
+    } else if object.uid.is_empty() {
+        format!(", so the promotion was deleted again: {install}, and try again")
+    } else {
+        format!(
+            ", but the promotion exists, and it holds its config unless it has the source's vector: reject or delete \
+             it, {install}, and try again"
+        )
     }
 }
 

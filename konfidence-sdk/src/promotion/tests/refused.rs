@@ -71,23 +71,46 @@ fn p58_s6_only_a_new_refusal_replaces_the_stored_message() {
     assert!(fixture.ready(AUTO).2.contains("injected fault"));
 }
 
-#[test]
-fn p58_a_candidate_refused_twice_lets_later_ones_pass() {
+/// Sets each vector on dev while the next `refused` creations are refused. Returns the fixture after one reconcile.
+fn burst(vectors: &[&str], refused: usize) -> Fixture {
     let fixture = Fixture::gated();
     fixture.settle(GATED);
-    let vectors = || fixture.promotions().iter().map(|created| created.spec.vector.clone()).collect::<Vec<_>>();
-    refuse::<VectorPromotion>(&fixture, Verb::Create, 2);
-    for vector in ["menu:refused", "menu:2", "menu:3"] {
+    refuse::<VectorPromotion>(&fixture, Verb::Create, refused);
+    for vector in vectors {
         fixture.set_vector("dev", vector);
     }
     fixture.settle(GATED);
-    assert_eq!(vectors(), [""; 0], "what passes within a minute costs no candidate");
+    fixture
+}
 
+fn candidates(fixture: &Fixture) -> Vec<String> {
+    fixture.promotions().iter().map(|created| created.spec.vector.clone()).collect()
+}
+
+#[test]
+fn p58_refused_candidates_delay_no_later_one() {
+    let fixture = burst(&["bad:1", "bad:2", "bad:3", "bad:4", "menu:5", "menu:6"], 4);
+    assert_eq!(candidates(&fixture), ["menu:5", "menu:6"]);
+    assert_eq!(fixture.ready(GATED).1, "TargetResolved");
+    assert_eq!(fixture.events.reasons().into_iter().filter(|reason| *reason == "WriteRefused").count(), 4);
+    fixture.wait(3600);
+    fixture.assert_quiet(GATED);
+}
+
+#[test]
+fn p58_a_refusal_of_all_candidates_loses_none() {
+    let fixture = burst(&["menu:1", "menu:2", "menu:3"], 3);
+    assert_eq!((candidates(&fixture).len(), &*fixture.ready(GATED).1), (0, "WriteRefused"));
+    fixture.assert_quiet(GATED);
     fixture.wait(60);
     fixture.settle(GATED);
-    assert_eq!(vectors(), ["menu:2", "menu:3"]);
-    assert_eq!((refusals(&fixture), fixture.ready(GATED).1.as_str()), (2, "TargetResolved"));
-    fixture.assert_quiet(GATED);
+    assert_eq!(candidates(&fixture), ["menu:1", "menu:2", "menu:3"]);
+}
+
+#[test]
+fn p58_a_refused_candidate_is_due_again_without_drift() {
+    let fixture = burst(&["menu:1", ""], 1);
+    assert_eq!(fixture.settle(GATED).wake_up, Some(noon() + SignedDuration::from_mins(1)));
 }
 
 #[test]

@@ -1,10 +1,12 @@
 //! The limit on promotions that wait for approval, and the cost of a long queue (P56).
 
+use konfidence_types::VectorPromotion;
 use serde_json::json;
 
 use super::fixture::{AUTO, Fixture, GATED, plan_of, promotion};
 use crate::promotion::decide::queue::SCANS;
 use crate::promotion::{Action, Phase};
+use crate::store::{Fault, Verb};
 
 #[test]
 fn p56_beyond_256_the_lowest_waiting_is_superseded() {
@@ -35,6 +37,19 @@ fn p56_a_creation_trims_the_queue_but_keeps_approved_ones() {
     fixture.settle(GATED);
     let of = |phase| fixture.promotions().iter().filter(|it| Phase::of_promotion(it) == phase).count();
     assert_eq!((of(Phase::Waiting), of(Phase::Blocked)), (256, 1));
+}
+
+#[test]
+fn p56_p58_a_refused_creation_supersedes_nothing() {
+    let fixture = Fixture::gated();
+    fixture.settle(GATED);
+    for sequence in 1..=256 {
+        promotion(GATED, sequence).gated().to("eu", "test").into(&fixture);
+    }
+    fixture.store.fail_next::<VectorPromotion>(Verb::Create, Fault::Invalid);
+    fixture.set_vector("dev", "menu:refused");
+    fixture.settle(GATED);
+    assert_eq!((fixture.phase("dev-to-test-1"), &*fixture.ready(GATED).1), (Phase::Waiting, "WriteRefused"));
 }
 
 #[test]
