@@ -6,8 +6,8 @@ metadata:
   name: "konfidence"
   namespace: "konfidence-system"
   labels:
+    app.kubernetes.io/instance: konfidence
     app.kubernetes.io/name: konfidence
-    app.kubernetes.io/instance: "konfidence"
     grafana_dashboard: "1"
 data:
   konfidence-system.konfidence.json: |
@@ -39,8 +39,8 @@ metadata:
   name: "konfidence"
   namespace: "konfidence-system"
   labels:
+    app.kubernetes.io/instance: konfidence
     app.kubernetes.io/name: konfidence
-    app.kubernetes.io/instance: "konfidence"
 spec:
   selector:
     matchLabels:
@@ -55,8 +55,8 @@ metadata:
   name: "konfidence"
   namespace: "konfidence-system"
   labels:
+    app.kubernetes.io/instance: konfidence
     app.kubernetes.io/name: konfidence
-    app.kubernetes.io/instance: "konfidence"
 spec:
   groups:
   - name: konfidence-process
