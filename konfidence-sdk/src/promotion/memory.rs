@@ -116,8 +116,9 @@ impl Memory {
         plan.steps.iter().filter(|step| step.action.kind != Action::ReportReady).find_map(|step| {
             let id = snapshot.write_id(step);
             let message = reported_message(config, step)?.to_owned();
+            // `Ready` does not say whether the failure is permanent, so no candidate is shown to pass this write.
             Some(Self {
-                refused: [(id, RefusedWrite { message, times: 1, until: Timestamp::MAX })].into(),
+                refused: [(id, RefusedWrite { message, times: 0, until: Timestamp::MAX })].into(),
                 failing: None,
             })
         })
