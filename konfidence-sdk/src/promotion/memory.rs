@@ -158,7 +158,12 @@ impl Memory {
         if !self.refuse(snapshot.write_id(&report.step), failure, report.at) {
             return None;
         }
-        let note = describe(&report.step, &foreign(&failure.to_string()));
+        let mut note = describe(&report.step, &foreign(&failure.to_string()));
+        // The next candidate takes the promotion's name, so only the vector says which one may be given up.
+        if let Task::Write(Write { op: Op::Create(promotion), .. }) = &report.step.task {
+            note =
+                format!("{note}; its vector is {}", foreign(promotion["spec"]["vector"].as_str().unwrap_or_default()));
+        }
         tracing::warn!(config = %snapshot.key, refused = note, "the API server refuses a write; it is tried again later");
         let config = snapshot.config.found().map(|config| ObjectRef::of(&**config));
         Some(Event {

@@ -52,7 +52,11 @@ fn p8_every_vector_gets_its_promotion_in_order() {
         // may come back later.
         let first = held.iter().position(|vector| promoted.first() == Some(vector)).unwrap();
         let (before, since) = held.split_at(first);
-        let promoted: Vec<_> = promoted.into_iter().filter(|vector| !before.contains(vector)).collect();
+        // A candidate whose creation was refused may be given up, and an event has to name it (P58).
+        let events = world.events().take();
+        let refused: Vec<_> = events.iter().filter_map(|it| Some(it.note.split_once("; its vector is ")?.1)).collect();
+        let is_due = |vector: &&String| !before.contains(vector) && !refused.contains(&vector.as_str());
+        let [promoted, since] = [&promoted[..], since].map(|it| it.iter().filter(is_due).collect::<Vec<_>>());
         assert_eq!(promoted, since, "seed {seed}");
     }
     assert!(most > 5, "no burst was long enough to prove anything: {most}");
