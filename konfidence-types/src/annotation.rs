@@ -38,6 +38,13 @@ pub const CONFIG_GENERATION: &str = "konfidence.cloud/config-generation";
 /// must not count as permission (P57).
 pub const REQUIRES_APPROVAL: &str = "konfidence.cloud/requires-approval";
 
+/// Config with a Stage source: a Go duration, the soak. Its promotions wait until the source has served their vector for
+/// that long. Each promotion that has to wait carries a copy (R70).
+pub const REQUIRE_SOURCE_ACTIVE: &str = "konfidence.cloud/require-source-active";
+
+/// Promotion: `<Stage uid>@<stageVersion>` of the activation that has served its vector for the soak (R70).
+pub const SOURCE_ACTIVE: &str = "konfidence.cloud/source-active";
+
 /// Template: the record of assembly, JSON in canonical form.
 pub const ASSEMBLY: &str = "konfidence.cloud/assembly";
 

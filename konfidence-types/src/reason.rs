@@ -62,6 +62,8 @@ vocabulary! {
         FieldDropped,
         /// `False`: automatic configs promote into each other, this one among them (P60).
         PromotionRing,
+        /// `False`: the annotation `require-source-active` is no duration, or the source is no Stage (R70).
+        InvalidGate,
     }
 }
 

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use k8s_openapi::api::core::v1::Namespace;
-use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
+use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate, annotation};
 use kube::core::ResourceExt;
 
 use super::objects::dropped_fields::trim_owners;
+use super::objects::source_gate::awaits_source;
 use super::snapshot::ring;
 use super::snapshot::source::SourceKey;
 use super::{PromotionStore, Promotions};
@@ -17,10 +18,25 @@ use crate::indexes::{
 };
 use crate::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use crate::kernel::{Changed, KindUse, KindVisitor, Reader, keys};
-use crate::store::{Index, Key, Listed, Object, Query, StoreError};
+use crate::store::{Index, Key, Listed, Object, Query, StoreError, narrowed};
 
 type Read<'a> = Reader<'a, dyn PromotionStore>;
 pub(super) type Keys = BTreeSet<Key<VectorPromotionConfig>>;
+
+/// Promotions by the source Stage whose activation they wait for, as `landscape/name` (R70).
+const PROMOTIONS_BY_AWAITED_SOURCE: Index<VectorPromotion> =
+    Index::<VectorPromotion>::new("awaited-source", |object| {
+        let has_gate = object["metadata"]["annotations"].get(annotation::REQUIRE_SOURCE_ACTIVE).is_some();
+        let promotion = has_gate.then(|| narrowed(object)).flatten();
+        promotion.as_ref().map(awaited_source).unwrap_or_default()
+    })
+    .typed(awaited_source);
+
+fn awaited_source(promotion: &VectorPromotion) -> Vec<String> {
+    let source = &promotion.spec.source;
+    let landscape = source.landscape.iter().filter(|_| awaits_source(promotion));
+    landscape.map(|landscape| format!("{landscape}/{}", source.name)).collect()
+}
 
 /// Declares the kinds that a decision reads.
 pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
@@ -52,9 +68,16 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
         "/status/promotedStageRef/name",
         "/status/promotedStageRef/namespace",
     ]);
-    kinds.kind(promotion.indexed(indexes).verbs([Create, Patch, Delete]).writing_status());
+    kinds.kind(
+        promotion
+            .indexed(indexes)
+            .indexed([PROMOTIONS_BY_AWAITED_SOURCE])
+            .verbs([Create, Patch, Delete])
+            .writing_status(),
+    );
     let stage = KindUse::<Stage, _>::watched(|read, stage| Box::pin(by_stage(read, &stage.key))).verbs([Get, Patch]);
-    // Another controller updates a Stage's status frequently, and no decision reads it.
+    // Another controller updates a Stage's status frequently, so such a change ends no back-off. Only the source gate
+    // reads it, for which a status that does not parse may look absent: the gate stays closed (R70).
     let stage = stage.reading(&["/spec/vector"]).ignoring(&["status"]);
     kinds.kind(stage.seen_by(|promotions, stage, is_deleted| match &stage.object {
         _ if is_deleted => promotions.inbox.source_is_gone(&SourceKey::Stage(stage.key.clone())),
@@ -146,7 +169,9 @@ async fn by_stage(read: &Read<'_>, stage: &Key<Stage>) -> Result<Keys, StoreErro
         for index in stage_indexes() {
             keys.extend(configs(read, Query::within(&project).by(index, &reference)).await?);
         }
-        keys.extend(promotions(read, Query::within(&project).by(PROMOTIONS_BY_TARGET, &reference)).await?);
+        for index in [PROMOTIONS_BY_TARGET, PROMOTIONS_BY_AWAITED_SOURCE] {
+            keys.extend(promotions(read, Query::within(&project).by(index, &reference)).await?);
+        }
     }
     Ok(keys)
 }

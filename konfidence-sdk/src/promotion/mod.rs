@@ -82,7 +82,7 @@
 //! |---|---|---|---|
 //! | – | Waiting, Ready | `Create` | P7 |
 //! | Waiting | Waiting | `AwaitApproval` | P17 |
-//! | Waiting | Ready | `approve` | P15 |
+//! | Waiting | Ready, once all gates are open | `approve`, `OpenSourceGate` | P15, R70 |
 //! | Waiting, Ready, Blocked, Unknown | Superseded | `Supersede` | P26, R5 |
 //! | Ready | Blocked | `Block` | P32 |
 //! | Ready, Blocked | InProgress | `Start` | P34 |
@@ -116,6 +116,7 @@ pub use objects::attempt::Attempt;
 pub use objects::new_promotion::requires_approval;
 pub use objects::overrule::Overrule;
 pub use objects::record::{Record, RecordedHold, Records};
+pub use objects::source_gate::awaits_source;
 pub use objects::state::{Phase, conditions_of, gate_is_open, needs_approval};
 pub use operations::Refusal;
 #[cfg(any(test, feature = "mock"))]

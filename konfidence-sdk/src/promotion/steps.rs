@@ -67,6 +67,10 @@ pub enum Action {
     WriteConfigStatus,
     /// Deletes a terminal promotion (P43, P44).
     Delete,
+    /// Records in the annotation `source-active` that the source has served the vector for the soak (R70).
+    OpenSourceGate,
+    /// Writes `status.state` alone, because the source gate changes no condition (R70).
+    ShowState,
 }
 
 impl Action {

@@ -58,6 +58,9 @@ policies:
       message: the annotation konfidence.cloud/overrules has at most 8192 bytes; use `konfidence promote`
     - reserved: counting attempts, failures and corrections
       when: "['attempt', 'failures', 'corrections'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"
+    # `promote` and `retry` copy require-source-active, which can only make a promotion wait.
+    - reserved: opening the source gate of a promotion (its annotation source-active)
+      when: "'konfidence.cloud/source-active' in variables.changedAnnotations"
     - expression: >-
         !('konfidence.cloud/overrules' in variables.changedAnnotations)
         || object.metadata.annotations['konfidence.cloud/overrules']
@@ -102,6 +105,11 @@ policies:
       expression: >-
         variables.rejects ? 'Failed' : !variables.approves ? variables.before.?state.orValue('')
         : size(variables.outcome) == 0 ? 'Ready' : variables.outcome[0].status == 'Unknown' ? 'Failed' : 'Blocked'
+    # An approved promotion goes on waiting while its source gate is closed.
+    - name: stillWaits
+      expression: >-
+        variables.approves && !variables.rejects && variables.after.?state.orValue('') == 'Waiting'
+        && variables.old.?metadata.?annotations[?'konfidence.cloud/require-source-active'].hasValue()
     rules:
     - {action: approving a promotion, needs: approve, when: variables.approves}
     - {action: rejecting a promotion, needs: reject, when: variables.rejects}
@@ -124,7 +132,7 @@ policies:
     - reserved: any status of a promotion beyond an approval or a rejection and the state that follows from it
       when: >-
         variables.is.filter(c, !(c.type in variables.written)) != variables.was.filter(c, !(c.type in variables.written))
-        || !(variables.after.?state.orValue('') in [variables.state, variables.before.?state.orValue('')])
+        || !(variables.after.?state.orValue('') in [variables.state, variables.before.?state.orValue('')] || variables.stillWaits)
         || [variables.before, variables.after].exists(status, status.exists(field,
         !(field in ['approval', 'rejection', 'conditions', 'state']) && variables.before[?field] != variables.after[?field]))
 
@@ -151,6 +159,13 @@ policies:
       when: >-
         variables.isOpen && !(variables.wasOpen
         && object.spec.source == oldObject.spec.source && object.spec.target == oldObject.spec.target)
+    # Deleting the config, or pointing it at another source, would get around the gate as well.
+    - action: changing or removing require-source-active, or the source or the owners of a config that has it,
+      needs: approve
+      when: >-
+        variables.old.?metadata.?annotations[?'konfidence.cloud/require-source-active'].hasValue()
+        && ('konfidence.cloud/require-source-active' in variables.changedAnnotations || variables.changesOwners
+        || variables.new.?spec.?source != variables.old.?spec.?source)
     - action: resuming or deleting a suspended config, or changing its owners,
       needs: approve
       when: >-

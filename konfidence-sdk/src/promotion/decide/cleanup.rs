@@ -42,7 +42,7 @@ impl Survivors {
 
 /// Returns whether `member` was superseded without the approval that it needed.
 fn is_passed_over(member: &Member) -> bool {
-    member.phase == Phase::Superseded && !member.gate_is_open()
+    member.phase == Phase::Superseded && !member.approval_is_open()
 }
 
 impl Deciding<'_> {

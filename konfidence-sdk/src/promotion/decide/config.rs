@@ -16,7 +16,7 @@ use crate::kernel::Seen;
 use crate::promotion::ablation;
 use crate::promotion::memory;
 use crate::promotion::objects::dropped_fields::dropped_gate;
-use crate::promotion::objects::new_promotion::requires_approval;
+use crate::promotion::objects::source_gate::{describe_gates, invalid_gate};
 use crate::promotion::objects::state::Phase;
 use crate::promotion::steps::{Action, Write, step};
 use crate::store::{Key, ObjectRef, Unreadable, Version};
@@ -93,6 +93,8 @@ impl Deciding<'_> {
                  started until the CRDs of this release are installed and the field is set again"
             );
             self.ready(config, false, ReadyReason::FieldDropped, message)
+        } else if let Some(why) = invalid_gate(config) {
+            self.ready(config, false, ReadyReason::InvalidGate, format!("{why}; nothing is created meanwhile"))
         } else if let Creation::Ring(ring) = &self.creation {
             // A ring is a property of the configs alone, so it takes precedence over missing objects.
             let message = format!(
@@ -153,7 +155,7 @@ impl Deciding<'_> {
 
     /// Returns the message of `Ready=True`. It must not change with time, because every change is a write.
     fn ready_message(&self, config: &VectorPromotionConfig) -> String {
-        let gate = if requires_approval(config) { "after approval" } else { "automatically" };
+        let gate = describe_gates(config);
         let flow = format!("promotes from {} to {} {gate}", config.spec.source, config.spec.target);
         match &self.creation {
             Creation::Suspended => format!("{flow}; suspended: nothing is created or started"),

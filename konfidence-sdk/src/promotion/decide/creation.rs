@@ -25,6 +25,8 @@ pub(crate) enum Creation {
     Suspended,
     /// The schema dropped a gating field of the config (P57).
     FieldDropped { field: &'static str },
+    /// The annotation of the source gate is invalid (R70).
+    InvalidGate { message: String },
     /// The config is on a ring (P60).
     Ring(Ring),
     /// Target or source does not resolve.

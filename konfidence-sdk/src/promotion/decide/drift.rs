@@ -16,11 +16,13 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use konfidence_types::{MAX_SEQUENCE, Stage, VectorPromotion, VectorPromotionConfig, annotation};
+use kube::core::ResourceExt;
 
 use super::creation::Creation;
 use super::{Deciding, NeededChecks};
 use crate::promotion::objects::dropped_fields::dropped_gate;
 use crate::promotion::objects::new_promotion::{NewPromotion, promotion, requires_approval};
+use crate::promotion::objects::source_gate::invalid_gate;
 use crate::promotion::objects::state::Phase;
 use crate::promotion::snapshot::ring::Ring;
 use crate::promotion::snapshot::source::SourceView;
@@ -43,6 +45,9 @@ impl Deciding<'_> {
         }
         if let Some(field) = dropped_gate(config) {
             return Ok(Creation::FieldDropped { field });
+        }
+        if let Some(message) = invalid_gate(config) {
+            return Ok(Creation::InvalidGate { message });
         }
         if let Some(ring) = Ring::through(config, &self.snapshot.feeders) {
             return Ok(Creation::Ring(ring));
@@ -150,7 +155,11 @@ impl Deciding<'_> {
             source_version: Some(source.version.clone()),
             annotations,
         };
-        Ok(Creation::Create { promotion: Box::new(promotion(config, new)), corrections })
+        let mut promotion = Box::new(promotion(config, new));
+        if let Some(stamp) = self.proof_of_soak(&promotion)? {
+            promotion.annotations_mut().insert(annotation::SOURCE_ACTIVE.to_owned(), stamp);
+        }
+        Ok(Creation::Create { promotion, corrections })
     }
 
     /// Returns whether another object holds the name of the next number, which is then skipped (R10).

@@ -8,7 +8,7 @@
 //! |---|---|---|
 //! | carries the promotion's record | finish | finish |
 //! | carries a higher record | fence, fail | fence, fail |
-//! | exists, and the approval gate is closed | fence, fail | fence, fail |
+//! | exists, and a gate is closed | fence, fail | fence, fail |
 //! | exists | resume when the back-off allows | fence, time out |
 //! | is absent | wait | read live; if absent, time out without a fence |
 //! | does not parse | wait | wait |
@@ -29,7 +29,7 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_types::{EventReason, Stage, SucceededReason, TargetRef, annotation};
 use serde_json::{Value, json};
 
-use super::stage_failure::{StageWriteFailure, WritePhase};
+use super::stage_failure::{StageWriteFailure, WritePhase, lost_race_for};
 use super::write::Transition;
 use super::{Deciding, NeededChecks};
 use crate::event::Severity;
@@ -144,7 +144,8 @@ impl Deciding<'_> {
             self.retire(index, stage, stage_is_stored, last, (SucceededReason::PromotionFailed, message));
         } else if !member.gate_is_open() {
             // No controller starts such a promotion: another writer has edited its status (S4).
-            let message = format!("vector {} was in progress without approval", member.vector());
+            let why = if member.approval_is_open() { "before its source had served it" } else { "without approval" };
+            let message = format!("vector {} was in progress {why}", member.vector());
             self.retire(index, stage, stage_is_stored, last, (SucceededReason::PromotionFailed, message));
         } else if self.now >= deadline {
             self.time_out(index, stage, stage_is_stored, deadline);
@@ -253,7 +254,9 @@ impl Deciding<'_> {
         if stage.metadata.deletion_timestamp.is_some() {
             return;
         }
-        if let Some(due) = last.and_then(|last| last.waits_until(self.now)) {
+        if let Some(due) = last.and_then(|last| last.waits_until(self.now))
+            && !lost_race_for(stage, self.facts.failures)
+        {
             self.plan.wake_at(due);
             return;
         }

@@ -8,6 +8,7 @@ use kube::core::ResourceExt;
 
 use crate::promotion::objects::attempt::Attempt;
 use crate::promotion::objects::clock_skew::trusted_time;
+use crate::promotion::objects::source_gate::awaits_source;
 use crate::promotion::objects::state::{Phase, conditions_of, gate_is_open, needs_approval};
 use crate::store::{Key, ObjectRef, Version};
 
@@ -23,12 +24,15 @@ pub(crate) struct Member {
     /// Its phase as it was read. Drift uses this one: a view without the success also lacks the Stage's new vector, and
     /// mixing it with the planned phase would create the same promotion again.
     pub(crate) viewed: Phase,
+    /// Whether a planned step opens its source gate. The phase follows in the next decision (R3).
+    pub(crate) is_opening: bool,
 }
 
 impl Member {
     pub(crate) fn new(stored: &Arc<VectorPromotion>) -> Self {
         Self {
             written: None,
+            is_opening: false,
             phase: Phase::of_promotion(stored),
             viewed: Phase::of_promotion(stored),
             stored: Arc::clone(stored),
@@ -50,9 +54,14 @@ impl Member {
         self.written.as_deref().unwrap_or_else(|| conditions_of(&self.stored))
     }
 
+    /// Returns whether a planned step writes its conditions.
+    pub(crate) fn is_written(&self) -> bool {
+        self.written.is_some()
+    }
+
     /// Applies the conditions of a planned step.
     pub(crate) fn write(&mut self, conditions: Vec<Condition>) {
-        self.phase = Phase::of(&conditions, needs_approval(&self.stored));
+        self.phase = Phase::with_conditions(&self.stored, &conditions);
         self.written = Some(conditions);
     }
 
@@ -112,8 +121,18 @@ impl Member {
         matches!(self.phase, Phase::Ready | Phase::Blocked) && self.gate_is_open() && !self.is_deleting()
     }
 
-    /// Returns whether the member is approved or needs no approval.
+    /// Returns whether both gates are open: approval and the source gate.
     pub(crate) fn gate_is_open(&self) -> bool {
+        self.approval_is_open() && !awaits_source(&self.stored)
+    }
+
+    /// Returns whether the member is pending and its source gate is closed (R70).
+    pub(crate) fn waits_for_source(&self) -> bool {
+        self.is_pending() && self.phase != Phase::Unknown && awaits_source(&self.stored)
+    }
+
+    /// Returns whether the member is approved or needs no approval.
+    pub(crate) fn approval_is_open(&self) -> bool {
         gate_is_open(self.conditions(), needs_approval(&self.stored))
     }
 

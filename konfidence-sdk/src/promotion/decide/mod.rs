@@ -6,6 +6,7 @@
 //!   checks    R2 R12       confirm the config's identity and number base
 //!   execute   P34-P37      finish or resume what is in progress, or `retire` it
 //!   queue     R5 P26 P7    supersede obsolete, `restored` and surplus promotions; request approval
+//!   source_gate  R70       supersede what the source will not serve; store that a soak has ended
 //!   drift     P6-P8        decide on the next promotion, consulting `hold`, `pacing` and `staleness`
 //!   creation  P7 R10       create it, which ends the plan
 //!   choose    P24-P32      supersede lower promotions and start the next, or block it
@@ -30,6 +31,7 @@ mod pacing;
 pub(crate) mod queue;
 mod restored;
 mod retire;
+mod source_gate;
 pub(super) mod stage_failure;
 mod staleness;
 mod write;
@@ -129,11 +131,14 @@ impl<'a> Deciding<'a> {
         let executed = deciding.plan.steps.len();
         deciding.supersede_obsolete();
         deciding.supersede_restored();
+        deciding.supersede_unserved();
         deciding.limit_waiting();
         deciding.await_approval();
+        deciding.open_source_gates()?;
         deciding.creation = deciding.drift(deciding.base.is_none())?;
         if !deciding.create() {
             let all_started = deciding.start_next();
+            deciding.show_source_waits();
             let all_created = !matches!(deciding.creation, Creation::Create { .. } | Creation::NameTaken { .. });
             if all_started && all_created {
                 deciding.store_number_and_clean_up();

@@ -12,7 +12,7 @@ use super::write::Transition;
 use crate::condition::{Moves, merge};
 use crate::event::Severity;
 use crate::promotion::objects::record::Record;
-use crate::promotion::objects::state::Phase;
+use crate::promotion::objects::state::{Phase, needs_approval};
 use crate::promotion::snapshot::controller_uid;
 use crate::promotion::steps::Action;
 
@@ -22,7 +22,7 @@ thread_local! {
     pub(crate) static SCANS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
 }
 
-/// Maximum number of promotions of one config that wait for approval (P56).
+/// Maximum number of promotions of one config that wait for a gate (P56).
 pub(super) const MAX_WAITING: usize = 256;
 
 /// The promotion that supersedes another: its vector and, if it is known, its name.
@@ -40,7 +40,8 @@ impl Successor {
 
 /// Returns `newest` if it has the same vector and target as the older, unapproved `member`.
 fn repeated_by(member: &Member, newest: Option<&Member>) -> Option<Successor> {
-    let newest = newest.filter(|_| member.phase == Phase::Waiting)?;
+    let is_approved = || needs_approval(&member.stored) && member.approval_is_open();
+    let newest = newest.filter(|_| member.phase == Phase::Waiting && !is_approved())?;
     let repeats = newest.order() > member.order()
         && newest.vector() == member.vector()
         && newest.stored.spec.target == member.stored.spec.target;
@@ -126,11 +127,12 @@ impl Deciding<'_> {
         )
     }
 
-    /// Sets `Approved=False` on waiting members that do not have the condition yet (P17).
+    /// Sets `Approved=False` on members that wait for approval and do not have the condition yet (P17).
     pub(super) fn await_approval(&mut self) {
         for index in 0..self.members.len() {
             let Some(member) = self.members.get(index) else { continue };
             let is_unmarked = member.phase == Phase::Waiting
+                && !member.approval_is_open()
                 && !member.is_deleting()
                 && condition(member.conditions(), condition_type::APPROVED).is_none();
             if is_unmarked {

@@ -4,12 +4,13 @@
 //! the execution and gets the same error.
 
 use jiff::Timestamp;
+use konfidence_types::Stage;
 
 use crate::condition::foreign;
-use crate::kernel::{Expected, Failure, Report, Target};
+use crate::kernel::{Expected, Failure, Report, Target, Task};
 use crate::promotion::Promotions;
 use crate::promotion::steps::Action;
-use crate::store::Version;
+use crate::store::{Key, Version};
 
 /// A Stage write of this pass that failed for a reason other than a conflict.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,4 +71,17 @@ impl StageWriteFailure {
             at: report.at,
         })
     }
+}
+
+/// Returns whether the last failure of this pass is a resumption's conflict on an older version of `stage`.
+///
+/// Delivery writes a Stage's status several times in a row, and the back-off would make that cost seconds. The write
+/// is repeated at once instead; the pass's limit on conflicts keeps that from spinning (P36).
+pub(super) fn lost_race_for(stage: &Stage, failures: &[Report<Promotions>]) -> bool {
+    let Some(last) = failures.last() else { return false };
+    let Task::Write(write) = &last.step.task else { return false };
+    last.step.action.kind == Action::WriteStage(WritePhase::Resumption)
+        && matches!(last.failure(), Some(Failure::Conflict(_)))
+        && write.target == Target::of(&Key::of(stage))
+        && write.expected != Expected::Exactly(Version::of(stage))
 }

@@ -12,7 +12,7 @@ use crate::kernel::{Expected, Then};
 use crate::promotion::ablation;
 use crate::promotion::memory::{describe, reported_message};
 use crate::promotion::objects::record::{Record, RecordedHold};
-use crate::promotion::objects::state::{Phase, needs_approval};
+use crate::promotion::objects::state::Phase;
 use crate::promotion::steps::{Action, Step, Write, step};
 use crate::store::{Key, ObjectRef, Version};
 
@@ -84,7 +84,7 @@ impl Deciding<'_> {
     ) -> bool {
         let Some(member) = self.members.get(index) else { return false };
         let conditions = with(member.conditions(), condition);
-        let state = Phase::of(&conditions, needs_approval(&member.stored)).state().as_str();
+        let state = Phase::with_conditions(&member.stored, &conditions).state().as_str();
         let mut status = json!({"conditions": conditions, "state": state});
         if let (Some(status), Value::Object(fields)) = (status.as_object_mut(), fields) {
             status.extend(fields);

@@ -50,6 +50,9 @@ fn describe(creation: &Creation, snapshot: &Snapshot) -> Fact {
             );
             drift(Blocked, "FieldDropped", text).detail("field", *field)
         }
+        Creation::InvalidGate { message } => {
+            drift(Blocked, "InvalidGate", format!("{message}; nothing is created meanwhile"))
+        }
         Creation::Ring(ring) => {
             let text = format!(
                 "{} promote into each other without approval; nothing is created until one requires approval, or the \

@@ -30,6 +30,7 @@ use super::Promotions;
 use super::decide::{Creation, Deciding};
 use super::memory::Memory;
 use super::objects::new_promotion::requires_approval;
+use super::objects::source_gate::{describe_gates, soak};
 use super::objects::state::Phase;
 use super::snapshot::missing::Missing;
 use super::snapshot::verify::Check;
@@ -137,13 +138,14 @@ impl Explainer<'_> {
             Err(missing) => missing.predicate().to_owned(),
         };
         let (from, to) = (content(&source_vector), content(&target_vector));
-        let gate = if requires_approval(config) { "after approval" } else { "automatically" };
+        let gate = describe_gates(config);
         Fact::new("config", state, format!("config {key} promotes from {source} ({from}) to {target} ({to}) {gate}"))
             .detail("source", source.to_string())
             .detail("sourceVector", source_vector.ok().filter(|vector| !vector.is_empty()))
             .detail("target", target.to_string())
             .detail("targetVector", target_vector.ok().filter(|vector| !vector.is_empty()))
             .detail("requiresApproval", requires_approval(config))
+            .detail("soak", soak(&**config, source).ok().flatten().map(|soak| soak.to_string()))
             .detail("suspended", config.spec.suspend == Some(true))
     }
 

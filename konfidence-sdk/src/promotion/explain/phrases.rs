@@ -23,6 +23,8 @@ pub(super) fn action(action: Action) -> &'static str {
         Action::NoteReference => "reports why it writes no Stage",
         Action::WriteConfigStatus => "reports its sequence and last results",
         Action::Delete => "is cleaned up",
+        Action::OpenSourceGate => "records that its source has served the vector",
+        Action::ShowState => "shows its state",
     }
 }
 
@@ -36,5 +38,6 @@ pub(super) fn check(check: &Check) -> String {
         Check::Creation => "config, source, target and promotions, whose views are not known to be consistent".into(),
         Check::Unrecorded => "config, source and target, which has no record of the last promotion".into(),
         Check::Gone(stage) => format!("whether Stage {stage} is gone"),
+        Check::Serving(stage) => format!("whether Stage {stage} has served its vector until now"),
     }
 }

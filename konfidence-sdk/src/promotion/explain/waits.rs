@@ -4,6 +4,7 @@ use std::fmt::Display;
 
 use super::{Explainer, REMEDY, phrases};
 use crate::kernel::FactState::{self, Blocked, Note, Waiting};
+use crate::kernel::gate::Verdict;
 use crate::kernel::{Fact, Seen};
 use crate::promotion::decide::{member::Member, off_target_message};
 use crate::promotion::objects::state::Phase;
@@ -46,9 +47,10 @@ impl Explainer<'_> {
     fn start_waits(&self, index: usize, member: &Member) -> Vec<Fact> {
         let now = self.facts.now;
         let mut waits = Vec::new();
-        if !member.may_start() {
+        if !member.approval_is_open() {
             waits.push(wait(Blocked, "Approval", "waits for approval"));
         }
+        waits.extend(self.source_wait(index));
         if self.decided.is_suspended() {
             waits.push(wait(Blocked, "Resume", "waits until the config is resumed"));
         }
@@ -68,6 +70,22 @@ impl Explainer<'_> {
             waits.push(target(missing));
         }
         waits
+    }
+
+    /// Returns what the source gate of a pending member waits for; mirrors `decide/source_gate.rs`.
+    fn source_wait(&self, index: usize) -> Option<Fact> {
+        let member = self.decided.members.get(index).filter(|it| it.waits_for_source() && !it.is_opening)?;
+        let snapshot = self.facts.snapshot;
+        Some(match snapshot.source_gate(&member.stored, self.facts.now) {
+            Verdict::Wait { reason, message, until } | Verdict::Unknown { reason, message, until } => {
+                wait(Waiting, reason, message).until(until)
+            }
+            Verdict::Closed { reason, message } => wait(Blocked, reason, message),
+            Verdict::Open => {
+                let stage = snapshot.source_stage(&member.stored.spec.source).ok()??;
+                stale_view(&Check::Serving(Key::of(stage)))
+            }
+        })
     }
 
     /// Returns what an execution without steps in the plan waits for; mirrors `decide/execute.rs`.
@@ -101,7 +119,11 @@ impl Explainer<'_> {
         };
         let (attempt, until) = (last.number.saturating_add(1), last.next_not_before());
         let back_off = if is_overdue || !member.gate_is_open() {
-            let why = if is_overdue { "past its deadline" } else { "not approved" };
+            let why = match (is_overdue, member.approval_is_open()) {
+                (true, _) => "past its deadline",
+                (false, true) => "not through its source gate",
+                (false, false) => "not approved",
+            };
             let text = format!("is {why} and cannot be retired before its Stage is fenced");
             wait(Waiting, "Fence", format!("{text}; attempt {attempt} at {until}"))
         } else {

@@ -9,4 +9,5 @@ pub(super) mod dropped_fields;
 pub(super) mod new_promotion;
 pub(super) mod overrule;
 pub(super) mod record;
+pub(super) mod source_gate;
 pub(super) mod state;

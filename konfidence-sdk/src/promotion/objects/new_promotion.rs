@@ -6,7 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference}
 use konfidence_types::{
     SourceKind, TargetRef, VectorPromotion, VectorPromotionConfig, VectorPromotionSpec, annotation, label,
 };
-use kube::core::Resource;
+use kube::core::{Resource, ResourceExt};
 
 use crate::naming;
 use crate::promotion::snapshot::source::version_text;
@@ -42,6 +42,12 @@ pub(crate) fn promotion(config: &VectorPromotionConfig, new: NewPromotion) -> Ve
     }
     if requires_approval(config) {
         annotations.insert(annotation::REQUIRES_APPROVAL.to_owned(), true.to_string());
+    }
+    // The source will not serve a vector that overrules it, so a rollback would wait for ever (R70).
+    if let Some(soak) = config.annotations().get(annotation::REQUIRE_SOURCE_ACTIVE)
+        && !annotations.contains_key(annotation::OVERRULES)
+    {
+        annotations.insert(annotation::REQUIRE_SOURCE_ACTIVE.to_owned(), soak.clone());
     }
     VectorPromotion {
         metadata: ObjectMeta {

@@ -1,9 +1,9 @@
-//! The state of a promotion: a pure function of its conditions and `requireApproval` (specification, section 5).
+//! The state of a promotion: a pure function of its conditions and its gates (specification, section 5).
 //!
 //! | `Succeeded` | phase | state shown | terminal |
 //! |---|---|---|---|
-//! | absent, gate open | `Ready` | `Ready` | no |
-//! | absent, gate closed | `Waiting` | `Waiting` | no |
+//! | absent, all gates open | `Ready` | `Ready` | no |
+//! | absent, a gate closed | `Waiting` | `Waiting` | no |
 //! | `True` | `Succeeded` | `Succeeded` | yes |
 //! | `False/PromotionRunning` | `InProgress` | `InProgress` | no |
 //! | `False/PromotionTargetUnresolved` | `Blocked` | `Blocked` | no |
@@ -20,6 +20,8 @@ use konfidence_types::{
     Condition, PromotionState, SucceededReason, VectorPromotion, annotation, condition, condition_type,
 };
 use kube::core::ResourceExt;
+
+use super::source_gate::awaits_source;
 
 /// The phase of a promotion. It is finer than the [`PromotionState`] that the API shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -50,7 +52,8 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// Derives the phase from a promotion's conditions.
+    /// Derives the phase from a promotion's conditions. They do not show the source gate, which
+    /// [`of_promotion`](Self::of_promotion) includes.
     pub fn of(conditions: &[Condition], require_approval: bool) -> Self {
         let Some(succeeded) = condition(conditions, condition_type::SUCCEEDED) else {
             return if gate_is_open(conditions, require_approval) { Self::Ready } else { Self::Waiting };
@@ -70,7 +73,15 @@ impl Phase {
 
     /// Returns the phase of a stored promotion.
     pub fn of_promotion(promotion: &VectorPromotion) -> Self {
-        Self::of(conditions_of(promotion), needs_approval(promotion))
+        Self::with_conditions(promotion, conditions_of(promotion))
+    }
+
+    /// Returns the phase that `promotion` has once `conditions` are written.
+    pub(crate) fn with_conditions(promotion: &VectorPromotion, conditions: &[Condition]) -> Self {
+        match Self::of(conditions, needs_approval(promotion)) {
+            Self::Ready if awaits_source(promotion) => Self::Waiting,
+            phase => phase,
+        }
     }
 
     /// Returns the state that the API shows.

@@ -17,8 +17,8 @@ impl Reconciler<Promotions> {
     /// Approves a promotion and returns it. Writes `Approved=True/ManuallyApproved`, approver, time and the derived
     /// state in one conditional status write, then emits `PromotionApproved`.
     ///
-    /// The approval covers the promotion's vector, source and target, which are immutable (P19). Order, superseding
-    /// and target resolution still apply. Of two concurrent approvers exactly one succeeds.
+    /// The approval covers the promotion's vector, source and target, which are immutable (P19). The source gate,
+    /// order, superseding and target resolution still apply. Of two concurrent approvers exactly one succeeds.
     ///
     /// The [module documentation](crate::promotion#example) has an example.
     ///
@@ -79,6 +79,6 @@ fn approval(
     );
     let conditions = with(before, opened);
     let approval = Approval { approved_by: approver.to_owned(), approved_at: Time(to_the_second(now)) };
-    let state = Phase::of(&conditions, true).state().as_str();
+    let state = Phase::with_conditions(promotion, &conditions).state().as_str();
     Ok(json!({"status": {"conditions": conditions, "approval": approval, "state": state}}))
 }

@@ -18,6 +18,7 @@ use crate::promotion::decide::exhausted::exhausted;
 use crate::promotion::objects::dropped_fields::dropped_gate;
 use crate::promotion::objects::new_promotion::{NewPromotion, promotion};
 use crate::promotion::objects::overrule::Overrule;
+use crate::promotion::objects::source_gate::invalid_gate;
 use crate::promotion::objects::state::Phase;
 use crate::promotion::snapshot::missing::Missing;
 use crate::promotion::snapshot::{Snapshot, controller_uid};
@@ -37,13 +38,13 @@ impl Reconciler<Promotions> {
     ///
     /// If the source has another vector, the promotion is a hold (`konfidence.cloud/overrules`): drift creates nothing
     /// until the source changes or the hold is [released](Self::release), so automation does not undo a rollback.
-    /// Promoting the target's current vector keeps it there.
+    /// Promoting the target's current vector keeps it there. A hold does not wait for the source gate.
     ///
     /// The [module documentation](crate::promotion#example) has an example.
     ///
     /// # Errors
     /// A [`Refusal`] if `by` is blank, `vector` is empty or has a control character, the config does not exist, is
-    /// being deleted, suspended, not initialised or out of sequences, or if its source or record does not parse. After
+    /// being deleted, suspended, not initialised or out of sequences, or if its source gate, source or record does not parse. After
     /// an uncertain [`Refusal::Store`] the promotion may exist: check before calling again. [`Refusal::NotStored`] says
     /// whether it does.
     pub async fn promote(
@@ -146,6 +147,9 @@ fn next_promotion(
     }
     if let Some(field) = dropped_gate(config) {
         return Err(Refusal::FieldDropped { config: key.clone(), field });
+    }
+    if let Some(why) = invalid_gate(config) {
+        return Err(Refusal::InvalidGate { config: key.clone(), why });
     }
     if config.spec.suspend == Some(true) {
         return Err(Refusal::Suspended { config: key.clone() });

@@ -199,6 +199,14 @@ pub enum Refusal {
     /// An error of the store. A conflict means that the object changed during every attempt.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// The config's annotation `require-source-active` is invalid (R70).
+    #[error("nothing can be created for config {config}: {why}")]
+    InvalidGate {
+        /// Key of the config.
+        config: Key<VectorPromotionConfig>,
+        /// What is wrong with the annotation, and the remedy.
+        why: String,
+    },
 }
 
 const SUPERSEDED: &str = "that is final; choose a newer one, or retry it to promote its vector again";

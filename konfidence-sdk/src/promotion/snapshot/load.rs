@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use konfidence_types::{Landscape, Stage, TargetRef, VectorPromotion, VectorPromotionConfig};
+use konfidence_types::{Landscape, SourceRef, Stage, TargetRef, VectorPromotion, VectorPromotionConfig};
 
 use super::inbox::Inbox;
 use super::missing::is_valid_name;
@@ -13,6 +13,7 @@ use super::{Snapshot, newest_source_version, promoted_stage, recorded_namespace}
 use crate::indexes::PROMOTIONS_BY_CONFIG;
 use crate::kernel::{Reader, Seen};
 use crate::promotion::PromotionStore;
+use crate::promotion::objects::source_gate::awaits_source;
 use crate::promotion::objects::state::Phase;
 use crate::store::{Key, Query, StoreError};
 
@@ -91,8 +92,14 @@ fn live(snapshot: &Snapshot) -> impl Iterator<Item = &Arc<VectorPromotion>> {
     snapshot.members().filter(|promotion| !Phase::of_promotion(promotion).is_terminal())
 }
 
+/// Returns the sources that live members wait for (R70). They differ from the config's if that was edited or deleted.
+fn awaited_sources(snapshot: &Snapshot) -> impl Iterator<Item = &SourceRef> {
+    live(snapshot).filter(|promotion| awaits_source(promotion)).map(|promotion| &promotion.spec.source)
+}
+
 fn landscape_names(snapshot: &Snapshot) -> BTreeSet<String> {
     let mut names: BTreeSet<String> = live(snapshot).map(|promotion| promotion.spec.target.landscape.clone()).collect();
+    names.extend(awaited_sources(snapshot).filter_map(|source| source.landscape.clone()));
     if let Some(config) = snapshot.config.found() {
         names.insert(config.spec.target.landscape.clone());
         names.extend(config.spec.source.landscape.clone());
@@ -111,9 +118,10 @@ fn stage_keys(snapshot: &Snapshot) -> BTreeSet<Key<Stage>> {
     let mut keys: BTreeSet<_> = live(snapshot).filter_map(|promotion| stage_of(&promotion.spec.target)).collect();
     let promoted = live(snapshot).filter_map(|promotion| promoted_stage(promotion));
     keys.extend(promoted.filter(is_valid_key));
-    if let Some(config) = snapshot.config.found() {
-        keys.extend(stage_of(&config.spec.target));
-        if let Ok(SourceKey::Stage(source)) = snapshot.source_key(&config.spec.source) {
+    let config = snapshot.config.found();
+    keys.extend(config.and_then(|config| stage_of(&config.spec.target)));
+    for source in config.map(|config| &config.spec.source).into_iter().chain(awaited_sources(snapshot)) {
+        if let Ok(SourceKey::Stage(source)) = snapshot.source_key(source) {
             keys.insert(source);
         }
     }

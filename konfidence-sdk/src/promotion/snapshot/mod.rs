@@ -7,6 +7,7 @@ pub(super) mod inbox;
 pub(super) mod load;
 pub(super) mod missing;
 pub(super) mod ring;
+pub(super) mod serving;
 pub(super) mod source;
 pub(super) mod verify;
 

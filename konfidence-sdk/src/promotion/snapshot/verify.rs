@@ -9,6 +9,7 @@ use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig}
 use kube::core::ResourceExt;
 use serde_json::Value;
 
+use super::serving::Serving;
 use super::source::{SourceKey, SourceView};
 use super::{Snapshot, controller_uid, is_labelled_for, recorded_namespace};
 use crate::indexes::PROMOTIONS_BY_CONFIG;
@@ -38,6 +39,8 @@ pub enum Check {
     Unrecorded,
     /// The absence of the Stage of a promotion that is past its deadline (R7).
     Gone(Key<Stage>),
+    /// The active vector and `Ready` of a source Stage, because a soak on it has ended (R70).
+    Serving(Key<Stage>),
 }
 
 /// Settles `check` of `snapshot` by live reads through `read`. Returns whether they agree with the snapshot.
@@ -70,6 +73,10 @@ pub(crate) async fn verify(read: &Read<'_>, snapshot: &mut Snapshot, check: &Che
                 && (*check == Check::Unrecorded || promotions_agree(read, snapshot).await?))
         }
         Check::Gone(stage) => Ok(read.get(stage).await?.is_absent()),
+        Check::Serving(stage) => {
+            let serving = |seen: &Seen<Stage>| Serving::of(seen.present()?).ok();
+            Ok(serving(&read.get(stage).await?) == snapshot.stages.get(stage).and_then(serving))
+        }
     }
 }
 

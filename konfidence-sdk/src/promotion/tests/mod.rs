@@ -26,6 +26,7 @@ mod refused;
 mod regressions;
 mod restore;
 mod ring;
+mod source_gate;
 mod state;
 mod time;
 mod tolerance;
