@@ -2,9 +2,9 @@
 
 use konfidence_types::{VectorPromotion, VectorTemplate};
 
-use crate::sim::kernel::run::drive;
+use crate::sim::kernel::run::drive_only;
 use crate::sim::promotion::{Flows, UserAction};
-use crate::sim::{FaultProfile, Scenario, World};
+use crate::sim::{FaultProfile, Scenario, SimStep, World};
 use crate::store::Object;
 use crate::store::engine::{ChangeType, HistoryEntry};
 
@@ -37,8 +37,12 @@ fn p8_every_vector_gets_its_promotion_in_order() {
             ..FaultProfile::CALM
         };
         let mut world = World::new(&scenario);
-        let (_, violation) = drive(&mut world, seed, 300);
+        let (_, violation) = drive_only(&mut world, seed, 300);
         assert_eq!(violation, None, "seed {seed}");
+        // Settling consumes the events.
+        let events = world.events().take();
+        let healthy = if seed % 2 == 0 { 1 } else { scenario.controllers };
+        assert_eq!(world.step(&SimStep::Settle { healthy }).err(), None, "seed {seed}");
         let held = vectors::<VectorTemplate>(&world, |event| {
             let template = event.object.parse::<VectorTemplate>().ok()?;
             template.status.as_ref()?.latest_vector.clone().filter(|vector| !vector.is_empty())
@@ -53,7 +57,6 @@ fn p8_every_vector_gets_its_promotion_in_order() {
         let first = held.iter().position(|vector| promoted.first() == Some(vector)).unwrap();
         let (before, since) = held.split_at(first);
         // A candidate whose creation was refused may be given up, and an event has to name it (P58).
-        let events = world.events().take();
         let refused: Vec<_> = events.iter().filter_map(|it| Some(it.note.split_once("; its vector is ")?.1)).collect();
         let is_due = |vector: &&String| !before.contains(vector) && !refused.contains(&vector.as_str());
         let [promoted, since] = [&promoted[..], since].map(|it| it.iter().filter(is_due).collect::<Vec<_>>());
