@@ -224,6 +224,13 @@ spec:
     message: declaring a flow without approval, or changing its source or target, needs
       the right approve on vectorpromotions
     reason: Forbidden
+  - expression: '!(variables.old.?metadata.?annotations[?''konfidence.cloud/require-source-active''].hasValue()
+      && (''konfidence.cloud/require-source-active'' in variables.changedAnnotations
+      || variables.changesOwners || variables.new.?spec.?source != variables.old.?spec.?source))
+      || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
+    message: changing or removing require-source-active, or the source or the owners
+      of a config that has it, needs the right approve on vectorpromotions
+    reason: Forbidden
   - expression: '!(variables.old.?spec.?suspend.orValue(false) && (!variables.new.?spec.?suspend.orValue(false)
       || variables.changesOwners)) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
     message: resuming or deleting a suspended config, or changing its owners, needs
@@ -316,6 +323,11 @@ spec:
     message: counting attempts, failures and corrections is reserved for the Konfidence
       controllers and the break-glass groups (system:masters, konfidence:break-glass)
     reason: Forbidden
+  - expression: '!(''konfidence.cloud/source-active'' in variables.changedAnnotations)'
+    message: opening the source gate of a promotion (its annotation source-active) is
+      reserved for the Konfidence controllers and the break-glass groups (system:masters,
+      konfidence:break-glass)
+    reason: Forbidden
   - expression: '!(''konfidence.cloud/overrules'' in variables.changedAnnotations) ||
       object.metadata.annotations[''konfidence.cloud/overrules''] .endsWith('',"by":''
       + strings.quote(request.userInfo.username) + ''}'')'
@@ -376,6 +388,9 @@ spec:
       : size(variables.outcome) == 0 ? ''Ready'' : variables.outcome[0].status == ''Unknown''
       ? ''Failed'' : ''Blocked'''
     name: state
+  - expression: variables.approves && !variables.rejects && variables.after.?state.orValue('')
+      == 'Waiting' && variables.old.?metadata.?annotations[?'konfidence.cloud/require-source-active'].hasValue()
+    name: stillWaits
   validations:
   - expression: '!(variables.approves) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
     message: approving a promotion needs the right approve on vectorpromotions
@@ -410,9 +425,9 @@ spec:
     reason: Forbidden
   - expression: '!(variables.is.filter(c, !(c.type in variables.written)) != variables.was.filter(c,
       !(c.type in variables.written)) || !(variables.after.?state.orValue('''') in [variables.state,
-      variables.before.?state.orValue('''')]) || [variables.before, variables.after].exists(status,
-      status.exists(field, !(field in [''approval'', ''rejection'', ''conditions'',
-      ''state'']) && variables.before[?field] != variables.after[?field])))'
+      variables.before.?state.orValue('''')] || variables.stillWaits) || [variables.before,
+      variables.after].exists(status, status.exists(field, !(field in [''approval'',
+      ''rejection'', ''conditions'', ''state'']) && variables.before[?field] != variables.after[?field])))'
     message: any status of a promotion beyond an approval or a rejection and the state
       that follows from it is reserved for the Konfidence controllers and the break-glass
       groups (system:masters, konfidence:break-glass)
