@@ -11,6 +11,7 @@
 //! Everything here is pure. Looking up a [`TimeZone`] by name may read files, so a domain does that in `load`.
 
 mod local;
+mod syntax;
 mod window;
 
 #[cfg(test)]
@@ -23,13 +24,13 @@ use croner::parser::CronParser;
 use croner::{Cron, CronDateTime};
 use jiff::civil::{Date, DateTime};
 use jiff::tz::{AmbiguousOffset, TimeZone};
-use jiff::{Timestamp, ToSpan};
+use jiff::{SignedDuration, Timestamp, ToSpan};
 
 use self::local::Local;
 
 /// A cron expression that is not accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("schedule {expression:?} {problem}; write \"minute hour day-of-month month day-of-week\"")]
+#[error("schedule {expression:?} {problem}")]
 pub struct ScheduleError {
     expression: String,
     problem: String,
@@ -53,25 +54,16 @@ pub struct Schedule {
 
 impl Schedule {
     /// Parses lists, ranges, steps, and names of months and days; 0 and 7 are Sunday. If both day fields are
-    /// restricted, a day matches when either does.
+    /// restricted, a day matches when either does. As in a `CronJob`, `?` and `*/1` are `*`, and `@hourly`, `@daily`,
+    /// `@midnight`, `@weekly`, `@monthly`, `@yearly` and `@annually` stand for five fields.
     ///
     /// # Errors
-    /// For any other syntax (macros, seconds, `?`, `L`, `W`, `#`, `TZ=`), and for a date that never occurs.
+    /// For any other syntax (`@every`, seconds, `L`, `W`, `#`, `TZ=`), and for a date that never occurs.
     pub fn new(expression: &str, zone: TimeZone) -> Result<Self, ScheduleError> {
         let error = |problem: String| ScheduleError { expression: expression.to_owned(), problem };
-        let fields: Vec<_> = expression.split_whitespace().collect();
-        if fields.len() != 5 {
-            return Err(error("does not have five fields".into()));
-        }
-        // The parser accepts extensions that the cron syntax of Kubernetes does not have.
-        let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-        let is_name = |part: &str| part.len() == 3 && part.bytes().all(|byte| byte.is_ascii_alphabetic());
-        let mut parts = fields.iter().flat_map(|field| field.split([',', '-', '/']));
-        if let Some(part) = parts.find(|part| *part != "*" && !is_number(part) && !is_name(part)) {
-            return Err(error(format!("has {part:?} in place of a number, a name or *")));
-        }
+        let fields = syntax::normalize(expression).map_err(error)?;
         let parser = CronParser::builder().sloppy_ranges(true).build();
-        let cron = parser.parse(expression).map_err(|cause| error(format!("is invalid: {cause}")))?;
+        let cron = parser.parse(&fields).map_err(|_| error(syntax::diagnose(&fields)))?;
         // A leap year has every date. The library's own search would give up only after 3,000 years.
         let fires_on = |date: Date| {
             let [month, day] = [date.month(), date.day()].map(|part| part.unsigned_abs().into());
@@ -79,7 +71,7 @@ impl Schedule {
                 && cron.pattern.day_match(2000, month, day, Local(date.into()).civil_weekday()).unwrap_or(false)
         };
         if !Date::constant(2000, 1, 1).series(1.day()).take(366).any(fires_on) {
-            return Err(error("never fires".into()));
+            return Err(error("never fires; choose a day that its months have".into()));
         }
         Ok(Self { cron, zone })
     }
@@ -99,6 +91,29 @@ impl Schedule {
         }
         let triggers = self.cron.iter_from(Local(local), croner::Direction::Backward);
         triggers.map_while(|trigger| instant_of(trigger.0, &self.zone)).find(|trigger| *trigger <= time)
+    }
+
+    /// Returns the last of the triggers that follow `trigger` on its local day at intervals of at most `gap`, or
+    /// `trigger` itself. This spares a search for each of them.
+    fn end_of_series(&self, trigger: Timestamp, gap: SignedDuration) -> Timestamp {
+        let (local, pattern) = (self.zone.to_datetime(trigger), &self.cron.pattern);
+        let (first, minutes) = (i64::from(local.hour()) * 60 + i64::from(local.minute()), pattern.minutes.values());
+        let hours =
+            pattern.hours.values().into_iter().map(|hour| i64::from(hour) * 60).filter(|hour| hour + 59 > first);
+        let times = hours.flat_map(|hour| minutes.iter().map(move |minute| hour + i64::from(*minute)));
+        // Local minutes are elapsed minutes only until the offset of the zone changes.
+        let change = self.zone.following(trigger).next().map(|change| change.timestamp().duration_since(trigger));
+        let later = times.map(|time| SignedDuration::from_mins(time - first)).filter(SignedDuration::is_positive);
+        let mut last = SignedDuration::ZERO;
+        for next in later {
+            if next - last > gap || change.is_some_and(|change| next >= change) {
+                break;
+            }
+            last = next;
+        }
+        // A trigger that a gap has moved may be on a day that the schedule does not name.
+        let end = trigger.checked_add(last).ok().filter(|end| !last.is_zero() && self.latest_until(*end) == Some(*end));
+        end.unwrap_or(trigger)
     }
 
     fn local_time(&self, time: Timestamp) -> Option<DateTime> {

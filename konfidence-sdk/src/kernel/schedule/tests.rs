@@ -35,17 +35,64 @@ fn no_trigger_is_lost_or_doubled() {
 #[test]
 fn extensions_and_impossible_dates_are_refused() {
     for (expression, problem) in [
-        ("@daily", "five fields"),
+        ("@every 1h", "is none of @hourly, @daily"),
         ("TZ=UTC 0 0 * * *", "five fields"),
         ("0 0 L * *", "\"L\""),
-        ("0 0 ? * 5#2", "\"?\""),
-        ("0 24 * * *", "is invalid"),
-        ("*/0 * * * *", "is invalid"),
+        ("0 0 ? * 5#2", "\"5#2\""),
+        ("0 24 * * *", "\"24\" as its hour; use 0 to 23"),
+        ("0 0 * * FRY", "\"FRY\" as its day of week; use 0 to 7, or SUN to SAT"),
+        ("*/0 * * * *", "the step \"0\" in its minute"),
+        ("0 2 * * FRI-MON", "the range FRI-MON, which runs backwards; write FRI-SAT,SUN-MON"),
+        ("0 22-2 * * FRI-SUN", "write 22-23,0-2"),
+        ("0 2 * DEC-FEB *", "write DEC,JAN-FEB"),
         ("0 0 30 2 *", "never fires"),
     ] {
         let message = Schedule::new(expression, TimeZone::UTC).unwrap_err().to_string();
         assert!(message.contains(expression) && message.contains(problem), "{message}");
     }
+}
+
+/// U10. September 2 is a Wednesday.
+#[test]
+fn stars_and_macros_mean_what_they_do_in_a_cron_job() {
+    for (expression, next) in [
+        ("0 2 */1 * SAT", "09-05T02:00+02"),
+        ("0 2 3,* * SAT", "09-05T02:00+02"),
+        ("0 2 15 * */1", "09-15T02:00+02"),
+        ("0 2 */2 * SAT", "09-03T02:00+02"),
+        ("0 2 ? * SAT", "09-05T02:00+02"),
+        ("? ? 15 ? ?", "09-15T00:00+02"),
+        ("0 2 * * FRI-SAT,SUN-MON", "09-04T02:00+02"),
+        ("@hourly", "09-02T13:00+02"),
+        ("@daily", "09-03T00:00+02"),
+        ("@weekly", "09-06T00:00+02"),
+        ("@monthly", "10-01T00:00+02"),
+        ("@yearly", "12-31T23:00Z"),
+    ] {
+        assert_eq!(schedule(expression).next_after(at("09-02T12:00+02")), Some(at(next)), "{expression}");
+    }
+}
+
+#[test]
+fn u51_a_freeze_made_of_minutes_has_an_end() {
+    for (expression, now, opens) in [
+        ("* * 1-20 3 *", "03-03T12:00Z", "03-21T00:00+01"),
+        ("* * * 3 *", "03-03T12:00Z", "04-01T00:00+02"),
+        ("0-57 * * 3 *", "03-03T12:00Z", "03-03T12:58Z"),
+        // The hour that is repeated has no triggers.
+        ("* * * 10 *", "10-03T12:00Z", "10-25T02:00+01"),
+    ] {
+        let freeze = Window { schedule: schedule(expression), duration: SignedDuration::from_mins(1) };
+        let windows = Windows { allow: Vec::new(), deny: vec![freeze] };
+        assert_eq!(windows.next_change(at(now)), Some(at(opens)), "{expression}");
+    }
+}
+
+#[test]
+fn u51_a_search_that_is_cut_short_says_so() {
+    let blink = || vec![Window { schedule: schedule("* * * * *"), duration: SignedDuration::from_secs(30) }];
+    let verdict = Windows { allow: blink(), deny: blink() }.verdict(at("09-01T12:00Z"));
+    assert!(format!("{verdict:?}").contains("the next opening is unknown"), "{verdict:?}");
 }
 
 #[test]

@@ -10,6 +10,12 @@ const HORIZON: SignedDuration = SignedDuration::from_hours(400 * 24);
 /// Maximum number of beginnings and ends of windows that are searched for the next change.
 const MAX_BOUNDARIES: usize = 10_000;
 
+/// The limit at which a search ended without a result.
+enum Limit {
+    Horizon,
+    Boundaries,
+}
+
 /// A period that begins at each trigger of a schedule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Window {
@@ -23,6 +29,13 @@ impl Window {
     /// Returns the end of the period that contains `time`, if there is one.
     fn end(&self, time: Timestamp) -> Option<Timestamp> {
         self.schedule.latest_until(time)?.saturating_add(self.duration).ok().filter(|end| time < *end)
+    }
+
+    /// Like [`end`](Self::end), but includes the periods of the same day that follow without a pause.
+    fn joined_end(&self, time: Timestamp) -> Option<Timestamp> {
+        let end = |trigger: Timestamp| trigger.saturating_add(self.duration).ok();
+        let trigger = self.schedule.latest_until(time).filter(|trigger| end(*trigger) > Some(time))?;
+        end(self.schedule.end_of_series(trigger, self.duration))
     }
 }
 
@@ -53,7 +66,7 @@ impl<'a> Cursor<'a> {
     /// Moves forward to `time`, and returns the stretch of all windows together.
     fn advance(&mut self, time: Timestamp) -> Stretch {
         for (window, stretch) in self.windows.iter_mut().filter(|(_, stretch)| stretch.until <= time) {
-            let end = window.end(time);
+            let end = window.joined_end(time);
             let until = end.or_else(|| window.schedule.next_after(time)).unwrap_or(Timestamp::MAX);
             *stretch = Stretch { is_within: end.is_some(), until };
             self.boundaries += 1;
@@ -89,14 +102,21 @@ impl Windows {
 
     /// Returns the next instant at which [`is_open`](Self::is_open) changes, within 400 days and 10,000 boundaries.
     pub fn next_change(&self, now: Timestamp) -> Option<Timestamp> {
+        self.search(now).ok()
+    }
+
+    fn search(&self, now: Timestamp) -> Result<Timestamp, Limit> {
         let is_open = self.is_open(now);
         let [mut allow, mut deny] = [&self.allow, &self.deny].map(|windows| Cursor::new(windows));
         let mut time = now;
-        while time.duration_since(now) <= HORIZON && allow.boundaries + deny.boundaries < MAX_BOUNDARIES {
+        while time.duration_since(now) <= HORIZON {
+            if allow.boundaries + deny.boundaries >= MAX_BOUNDARIES {
+                return Err(Limit::Boundaries);
+            }
             let allowed = if self.allow.is_empty() { Stretch::ALWAYS } else { allow.advance(time) };
             let denied = deny.advance(time);
             if (allowed.is_within && !denied.is_within) != is_open {
-                return Some(time);
+                return Ok(time);
             }
             let next = match (allowed.is_within, denied.is_within) {
                 (true, false) => allowed.until.min(denied.until),
@@ -104,9 +124,9 @@ impl Windows {
                 (false, false) => allowed.until,
                 (false, true) => allowed.until.max(denied.until),
             };
-            time = Some(next).filter(|next| *next > time)?;
+            time = Some(next).filter(|next| *next > time).ok_or(Limit::Horizon)?;
         }
-        None
+        Err(Limit::Horizon)
     }
 
     /// Evaluates the windows as a gate, with the reason `WaitingForWindow`.
@@ -114,8 +134,13 @@ impl Windows {
         if self.is_open(now) {
             return Verdict::Open;
         }
-        let until = self.next_change(now);
-        let message = until.map_or_else(|| "no window opens again".into(), |at| format!("next window opens at {at}"));
+        let (until, message) = match self.search(now) {
+            Ok(at) => (Some(at), format!("next window opens at {at}")),
+            Err(Limit::Horizon) => (None, format!("no window opens within {} days", HORIZON.as_hours() / 24)),
+            Err(Limit::Boundaries) => {
+                (None, format!("the next opening is unknown: the search stopped after {MAX_BOUNDARIES} windows"))
+            }
+        };
         Verdict::Wait { reason: "WaitingForWindow", message, until }
     }
 }
