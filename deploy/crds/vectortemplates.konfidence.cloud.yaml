@@ -117,25 +117,27 @@ spec:
               reconcileInterval:
                 description: "Interval at which the registry is checked, as a Go duration. Absent: 1m. Below 10s counts as 10s, above 24h as 24h."
                 maxLength: 64
-                minLength: 1
-                pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$
                 type: string
                 x-kubernetes-validations:
+                - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                  messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                  rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
                 - message: duration must be at most 876000h
-                  rule: duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')
+                  rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
               settle:
                 description: >-
                   Time without a change of a component before a vector is assembled, as a Go
                   duration of at most 10m.
                 maxLength: 64
-                minLength: 1
-                pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$
                 type: string
                 x-kubernetes-validations:
+                - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                  messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                  rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
                 - message: duration must be at most 876000h
-                  rule: duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')
+                  rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
                 - message: settle must be at most 10m
-                  rule: duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('10m')
+                  rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('10m')"
               signVector:
                 description: "Signatures to add to each assembled vector. Absent: vectors are not signed."
                 properties:

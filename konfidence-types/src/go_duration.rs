@@ -156,12 +156,37 @@ impl<'de> Deserialize<'de> for GoDuration {
     }
 }
 
-/// Grammar without a sign. A string that matches can still be too long; [`RULE`] checks that.
-const PATTERN: &str = "^(0|(([0-9]+(\\.[0-9]*)?|\\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$";
+/// CEL: whether the string has the grammar, without a sign. It is not the schema's `pattern`, because an API server
+/// reports a mismatch of that by quoting it.
+const IS_DURATION: &str = "self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')";
+/// CEL: the value. Not every implementation of `duration` accepts a micro sign, hence the replacement.
+const VALUE: &str = "duration(self.replace('µ', 'u').replace('μ', 'u'))";
+const NOT_A_DURATION: &str = "must be a duration such as 90s or 1h30m; the largest unit is h";
 
-// Not every implementation of CEL's `duration` accepts a micro sign, hence the replacement. The bound is well below the
-// overflow, so that evaluators that saturate and evaluators that fail agree.
-const RULE: &str = "duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')";
+/// Returns a CEL rule that compares the value, as in `<= duration('1h')`. A string that is no duration passes, so that
+/// it gets one message.
+pub(crate) fn rule(comparisons: &[&str]) -> String {
+    let comparisons: Vec<_> = comparisons.iter().map(|comparison| format!("{VALUE} {comparison}")).collect();
+    format!("!{IS_DURATION} || {}", comparisons.join(" && "))
+}
+
+/// Returns the schema of a duration whose value has to pass `bounds`, which [`rule`] built.
+pub(crate) fn schema(max_length: u32, bounds: &str, message: &str) -> Schema {
+    // `format`, because an API server cannot bound the cost of a concatenation with a number.
+    let in_hours = "'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24])";
+    json_schema!({
+        "type": "string",
+        "maxLength": max_length,
+        "x-kubernetes-validations": [
+            {
+                "rule": IS_DURATION,
+                "message": NOT_A_DURATION,
+                "messageExpression": format!("self.matches('^[0-9]{{1,5}}d$') ? {in_hours} : '{NOT_A_DURATION}'"),
+            },
+            {"rule": bounds, "message": message},
+        ],
+    })
+}
 
 impl JsonSchema for GoDuration {
     fn inline_schema() -> bool {
@@ -173,15 +198,7 @@ impl JsonSchema for GoDuration {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({
-            "type": "string",
-            "minLength": 1,
-            "maxLength": 64,
-            "pattern": PATTERN,
-            "x-kubernetes-validations": [{
-                "rule": RULE,
-                "message": "duration must be at most 876000h",
-            }],
-        })
+        // The bound is well below the overflow, so that evaluators that saturate and evaluators that fail agree.
+        schema(64, &rule(&["<= duration('876000h')"]), "duration must be at most 876000h")
     }
 }

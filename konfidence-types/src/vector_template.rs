@@ -65,7 +65,7 @@ pub struct VectorTemplateSpec {
     /// Time without a change of a component before a vector is assembled, as a Go duration of at most 10m.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = (
-        "duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('10m')",
+        crate::go_duration::rule(&["<= duration('10m')"]).as_str(),
         "settle must be at most 10m",
     ))]
     pub settle: Option<GoDuration>,

@@ -118,12 +118,13 @@ spec:
                   How long a finished promotion is kept after its end, as a Go duration (`24h`, `1h30m`). Copied into each
                   promotion. Absent: no limit in time.
                 maxLength: 64
-                minLength: 1
-                pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$
                 type: string
                 x-kubernetes-validations:
+                - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                  messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                  rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
                 - message: duration must be at most 876000h
-                  rule: duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')
+                  rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
             required:
             - source
             - target

@@ -5,12 +5,11 @@
 use std::collections::BTreeMap;
 
 use kube::KubeSchema;
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
 use super::IntOrString;
-use crate::GoDuration;
+use crate::go_duration;
 use crate::schema::{self, NO_CONTROL_CHARACTERS};
 
 /// Resources that are upgraded together. A run follows later changes of `maxConcurrent` and the windows only.
@@ -139,7 +138,7 @@ pub struct UpgradeWindow {
     /// With `allow` windows, resources start only within one; never within a `deny` window.
     #[schemars(extend("enum" = ["allow", "deny"]))]
     pub kind: String,
-    /// The beginnings, as a cron expression of five fields.
+    /// The beginnings, as a cron expression of five fields, or a macro such as `@daily`.
     #[schemars(length(max = 256), regex(pattern = NO_CONTROL_CHARACTERS))]
     pub schedule: String,
     /// The length, as a Go duration of at most `744h`.
@@ -162,14 +161,9 @@ fn share<const MIN: u8>(_: &mut SchemaGenerator) -> Schema {
 }
 
 /// Returns the schema of a positive Go duration of at most `HOURS`.
-fn duration<const HOURS: u32>(generator: &mut SchemaGenerator) -> Schema {
-    let value = "duration(self.replace('µ', 'u').replace('μ', 'u'))";
-    let rule = format!("{value} > duration('0s') && {value} <= duration('{HOURS}h')");
-    let message = format!("duration must be above 0 and at most {HOURS}h");
-    let mut schema = GoDuration::json_schema(generator);
-    schema.insert("maxLength".into(), 32.into());
-    schema.insert("x-kubernetes-validations".into(), json!([{"rule": rule, "message": message}]));
-    schema
+fn duration<const HOURS: u32>(_: &mut SchemaGenerator) -> Schema {
+    let bounds = go_duration::rule(&["> duration('0s')", &format!("<= duration('{HOURS}h')")]);
+    go_duration::schema(32, &bounds, &format!("duration must be above 0 and at most {HOURS}h"))
 }
 
 fn labels(_: &mut SchemaGenerator) -> Schema {

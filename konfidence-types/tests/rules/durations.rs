@@ -4,7 +4,7 @@ use konfidence_types::GoDuration;
 use proptest::prelude::*;
 
 use crate::admission::{assert_refused, create};
-use crate::example::{config, set};
+use crate::example::{config, set, template};
 
 fn refusals(duration: &str) -> Vec<String> {
     create(&set(config(), "/spec/ttlAfterFinished", duration))
@@ -19,6 +19,16 @@ fn a_duration_that_does_not_parse_is_refused_by_the_schema() {
     ] {
         assert!(bad.parse::<GoDuration>().is_err(), "{bad:?} parses");
         assert_refused(&config(), &set(config(), "/spec/ttlAfterFinished", bad), "spec.ttlAfterFinished");
+    }
+}
+
+#[test]
+fn a_mistake_gets_one_sentence() {
+    let units = "must be a duration such as 90s or 1h30m; the largest unit is h";
+    for (bad, message) in [("2d", "there is no unit for days; write 48h"), ("1d12h", units), ("1w", units), ("", units)]
+    {
+        assert_eq!(refusals(bad), [format!("spec.ttlAfterFinished: {message}")]);
+        assert_eq!(create(&set(template(), "/spec/settle", bad)), [format!("spec.settle: {message}")]);
     }
 }
 
