@@ -10,17 +10,23 @@ pub const ATTEMPTS: &str = "simulated.konfidence.cloud/attempts";
 pub const HEALTH: &str = "simulated.konfidence.cloud/health";
 /// Annotation whose value `true` keeps an attempt from ending.
 pub const PAUSED: &str = "simulated.konfidence.cloud/paused";
+/// Annotation of a new binding that makes its first deployment fail, with the value as the message.
+pub const DEPLOYMENT_FAILS: &str = "simulated.konfidence.cloud/deployment-fails";
+/// Annotation of a revision: an earlier version with the same Promise, from which resources move without a workflow.
+pub const SAME_AS: &str = "simulated.konfidence.cloud/same-as";
 
 /// The word of a result in scripts, and the status and reason of its condition.
 type Verdict = (&'static str, &'static str, &'static str);
 
 const SUCCEEDS: Verdict = ("succeeds", "True", "UpgradeComplete");
 const FAILS: Verdict = ("fails", "False", "UpgradeFailed");
-const HEALTH_RESULTS: [Verdict; 4] = [
-    ("healthy", "True", "Healthy"),
+pub(super) const WAITING_FOR_RECORDS: Verdict = ("unknown", "Unknown", "WaitingForRecords");
+const HEALTH_RESULTS: [Verdict; 5] = [
+    ("healthy", "True", "AllRecordsHealthy"),
     ("unhealthy", "False", "Unhealthy"),
     ("degraded", "False", "Degraded"),
-    ("unknown", "Unknown", "HealthUnknown"),
+    WAITING_FOR_RECORDS,
+    ("unchecked", "True", "NoHealthChecks"),
 ];
 
 /// The script of a resource. By default an attempt succeeds after 3 seconds, and the resource is healthy 2 seconds later.
@@ -34,14 +40,15 @@ pub struct Behaviour {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Scripted {
     pub(super) after: SignedDuration,
+    pub(super) word: &'static str,
     pub(super) status: &'static str,
     pub(super) reason: &'static str,
     pub(super) message: String,
 }
 
 impl Scripted {
-    fn new(after: SignedDuration, (_, status, reason): Verdict, message: &str) -> Self {
-        Self { after, status, reason, message: message.trim().to_owned() }
+    pub(super) fn new(after: SignedDuration, (word, status, reason): Verdict, message: &str) -> Self {
+        Self { after, word, status, reason, message: message.trim().to_owned() }
     }
 }
 
@@ -61,8 +68,9 @@ impl Behaviour {
         Ok(Self { attempts: parse(script, &[SUCCEEDS, FAILS])?, ..self })
     }
 
-    /// Sets the health results: `DURATION [healthy|unhealthy|degraded|unknown][: MESSAGE]` for each, separated by `;`.
-    /// Durations count from the last successful attempt. `none` leaves the condition as it is.
+    /// Sets the health results: `DURATION [healthy|unhealthy|degraded|unknown|unchecked][: MESSAGE]` for each, separated
+    /// by `;`. Durations count from the last successful attempt. Until the first result the condition is Unknown, so with
+    /// `0s healthy` one that is True keeps its time. `none` leaves the condition and its version as they are.
     ///
     /// # Errors
     /// A message that names the item that does not parse.

@@ -11,6 +11,7 @@
 //! simulated.konfidence.cloud/attempts: "20s fails: the oven is cold; 5s succeeds"
 //! simulated.konfidence.cloud/health: "10s healthy; 2m unhealthy: the crust is burnt"
 //! simulated.konfidence.cloud/paused: "true"
+//! simulated.konfidence.cloud/deployment-fails: "there is no gas"
 //! ```
 //!
 //! ```
@@ -42,7 +43,7 @@ use std::sync::Arc;
 
 use konfidence_types::kratix::{PromiseRevision, ResourceBinding};
 
-pub use self::behaviour::{ATTEMPTS, Behaviour, HEALTH, PAUSED};
+pub use self::behaviour::{ATTEMPTS, Behaviour, DEPLOYMENT_FAILS, HEALTH, PAUSED, SAME_AS};
 pub use self::objects::{binding, definitions, revision};
 use self::rules::Next;
 use crate::clock::SystemClock;

@@ -5,18 +5,20 @@ use std::sync::Arc;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_types::Time;
 use konfidence_types::kratix::{
-    BindingCondition, HEALTH_CHECKS_SUCCEEDED, LATEST, MANUAL_RECONCILIATION, NOT_SET, PROMISE_NAME, PromiseRevision,
+    BindingCondition, HEALTH_CHECKS_SUCCEEDED, LATEST, MANUAL_RECONCILIATION, PROMISE_NAME, PromiseRevision,
     RESOURCE_NAME, ResourceBinding, UPGRADE_SUCCEEDED,
 };
 use kube::core::ResourceExt;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::behaviour::{Behaviour, PAUSED};
+use super::behaviour::{Behaviour, DEPLOYMENT_FAILS, PAUSED, SAME_AS, Scripted, WAITING_FOR_RECORDS};
 use crate::condition::to_the_second;
 
 /// Annotation that carries a manual request from the removal of its label to its attempt: the number of attempts so far.
 const REQUESTED: &str = "simulated.konfidence.cloud/requested-after";
+/// Time for which the failure of the applied version is reported under a new one (S13).
+const MISREPORTS_FOR: SignedDuration = SignedDuration::from_secs(7);
 
 pub(in crate::sim) enum Next {
     /// A description and a merge patch, of the status if it names one.
@@ -29,16 +31,24 @@ pub(in crate::sim) enum Next {
 #[derive(Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Workflow {
-    /// Number of attempts that have begun.
+    /// Number of attempts that have begun, without rollbacks.
     attempts: usize,
     /// The version of the attempt in progress.
     version: Option<String>,
     started_at: Timestamp,
     succeeded_at: Option<Timestamp>,
+    /// Whether the attempt returns to the applied version. It then succeeds, and takes no item of the script.
+    is_rollback: bool,
+    /// The creation of the newest revision when the last attempt began.
+    published_at: Option<Timestamp>,
+    /// Set while `failedVersion` names a version that has not been attempted.
+    misreports_until: Option<Timestamp>,
 }
 
 struct Resource<'a> {
     binding: &'a ResourceBinding,
+    /// Those of its Promise.
+    revisions: Vec<&'a PromiseRevision>,
     behaviour: &'a Behaviour,
     workflow: Workflow,
     now: Timestamp,
@@ -52,11 +62,13 @@ pub(in crate::sim) fn next(
     now: Timestamp,
 ) -> Next {
     let workflow = binding.status.as_ref().and_then(|it| Workflow::deserialize(it.other.get("simulated")?).ok());
-    let resource = Resource { binding, behaviour, workflow: workflow.unwrap_or_default(), now };
-    let next = match &resource.workflow.version {
-        // S11: the attempt in progress ends first, whatever has changed.
-        Some(version) => resource.end(version),
-        None => resource.begin(revisions).or_else(|| resource.check_health()),
+    let revisions = revisions.iter().map(|it| &**it);
+    let revisions = revisions.filter(|it| it.spec.promise_ref.name == binding.spec.promise_ref.name).collect();
+    let resource = Resource { binding, revisions, behaviour, workflow: workflow.unwrap_or_default(), now };
+    let next = match resource.workflow.version.as_deref() {
+        // S11: another version aborts the attempt in progress.
+        Some(version) if resource.wanted().is_none_or(|wanted| wanted == version) => resource.end(version),
+        _ => resource.begin().or_else(|| resource.check_health()),
     };
     next.unwrap_or(Next::Wait(None))
 }
@@ -72,40 +84,84 @@ pub(in crate::sim) fn reset_labels(binding: &ResourceBinding, mut labels: Value)
 }
 
 impl Resource<'_> {
-    /// S1 to S5.
-    fn begin(&self, revisions: &[Arc<PromiseRevision>]) -> Option<Next> {
+    /// Returns `spec.version` with `latest` resolved.
+    fn wanted(&self) -> Option<&str> {
+        let is_latest = |it: &&&PromiseRevision| it.status.as_ref().is_some_and(|it| it["latest"] == true);
+        match self.binding.spec.version.as_str() {
+            LATEST => Some(&self.revisions.iter().find(is_latest)?.spec.version),
+            "" => None,
+            version => Some(version),
+        }
+    }
+
+    fn published_at(&self) -> Option<Timestamp> {
+        self.revisions.iter().filter_map(|it| Some(it.metadata.creation_timestamp.as_ref()?.0)).max()
+    }
+
+    /// S1 to S5, S13 to S16.
+    fn begin(&self) -> Option<Next> {
         let (binding, attempts) = (self.binding, self.workflow.attempts.to_string());
         if binding.labels().get(MANUAL_RECONCILIATION).is_some_and(|value| value == "true") {
             let metadata = json!({"labels": {MANUAL_RECONCILIATION: null}, "annotations": {REQUESTED: attempts}});
             return Some(Next::Write("removes the manual label", json!({"metadata": metadata})));
         }
-        let mut revisions = revisions.iter().filter(|it| it.spec.promise_ref.name == binding.spec.promise_ref.name);
-        let version = match binding.spec.version.as_str() {
-            LATEST => {
-                &revisions.clone().find(|it| it.status.as_ref().is_some_and(|it| it["latest"] == true))?.spec.version
-            }
-            "" => return None,
-            version => version,
-        };
-        let applied = binding.applied_version();
-        if applied.is_empty() {
-            return Some(Next::Write("deploys", json!({"status": {"lastAppliedVersion": version}})));
+        let (version, applied) = (self.wanted()?, binding.applied_version());
+        let result = binding.condition(UPGRADE_SUCCEEDED);
+        if applied.is_empty() && result.is_none() {
+            return Some(self.deploy(version));
         }
-        let has_failed = binding.condition(UPGRADE_SUCCEEDED).is_some_and(|it| it.status == "False")
-            && binding.status.as_ref()?.failed_version.as_deref() == Some(version);
-        let message = if applied == NOT_SET || !revisions.any(|it| it.spec.version == version) {
-            return None;
-        } else if binding.annotations().get(REQUESTED) == Some(&attempts) {
-            format!("Reconciliation requested for version {version}")
-        } else if applied == version || has_failed {
-            return None;
-        } else {
-            format!("Upgrade to version {version} is in progress")
+        let failed = result.filter(|it| it.status == "False").and(binding.status.as_ref()?.failed_version.as_deref());
+        let is_rollback = applied == version && result.is_some_and(|it| it.status != "True") && failed != Some(version);
+        let in_progress = format!("Upgrade to version {version} is in progress");
+        let Some(revision) = self.revisions.iter().find(|it| it.spec.version == version) else {
+            let waits = (applied != version || is_rollback) && result.is_none_or(|it| it.message != in_progress);
+            let status = json!({"failedVersion": null, "simulated": {"version": null, "misreportsUntil": null}});
+            let condition = [UPGRADE_SUCCEEDED, "Unknown", "UpgradeInProgress", &in_progress];
+            return waits.then(|| self.write("waits for a revision", status, &[condition]));
         };
-        let attempts = self.workflow.attempts.saturating_add(1);
-        let workflow = Workflow { attempts, version: Some(version.to_owned()), started_at: self.now, ..self.workflow };
+        if binding.annotations().get(REQUESTED) == Some(&attempts) {
+            return Some(self.attempt(version, false, &format!("Reconciliation requested for version {version}")));
+        }
+        let seen = self.workflow.published_at.max(binding.metadata.creation_timestamp.as_ref().map(|it| it.0));
+        Some(match self.workflow.misreports_until {
+            Some(until) if self.now < until => Next::Wait(Some(until)),
+            Some(_) => self.attempt(version, applied == version, &in_progress),
+            None if is_rollback => self.attempt(version, true, &in_progress),
+            None if failed == Some(version) => return None,
+            None if applied == version && self.published_at() <= seen => return None,
+            None if applied != version && failed == Some(applied) => {
+                let simulated = json!({"misreportsUntil": later(self.now, MISREPORTS_FOR)});
+                self.write("misreports an old failure", json!({"failedVersion": version, "simulated": simulated}), &[])
+            }
+            None if revision.annotations().get(SAME_AS).is_some_and(|same| same == applied && same != version) => {
+                let simulated = json!({"publishedAt": self.published_at()});
+                self.write("moves the version", json!({"lastAppliedVersion": version, "simulated": simulated}), &[])
+            }
+            None => self.attempt(version, false, &in_progress),
+        })
+    }
+
+    /// S15.
+    fn deploy(&self, version: &str) -> Next {
+        let Some(message) = self.binding.annotations().get(DEPLOYMENT_FAILS) else {
+            return Next::Write("deploys", json!({"status": {"lastAppliedVersion": version}}));
+        };
+        let condition = [UPGRADE_SUCCEEDED, "False", "UpgradeFailed", message];
+        self.write("fails to deploy", json!({"failedVersion": version}), &[condition])
+    }
+
+    fn attempt(&self, version: &str, is_rollback: bool, message: &str) -> Next {
+        let workflow = Workflow {
+            attempts: self.workflow.attempts.saturating_add(usize::from(!is_rollback)),
+            version: Some(version.to_owned()),
+            started_at: self.now,
+            succeeded_at: self.workflow.succeeded_at,
+            is_rollback,
+            published_at: self.published_at(),
+            misreports_until: None,
+        };
         let status = json!({"failedVersion": null, "simulated": workflow});
-        Some(self.write("begins an attempt", status, &[[UPGRADE_SUCCEEDED, "Unknown", "UpgradeInProgress", &message]]))
+        self.write("begins an attempt", status, &[[UPGRADE_SUCCEEDED, "Unknown", "UpgradeInProgress", message]])
     }
 
     /// S6, S7, S12.
@@ -113,8 +169,9 @@ impl Resource<'_> {
         if self.binding.annotations().get(PAUSED).is_some_and(|value| value == "true") {
             return None;
         }
-        let behaviour = self.behaviour.of(self.binding);
-        let attempt = behaviour.attempts.iter().take(self.workflow.attempts).next_back()?;
+        let Behaviour { attempts, health } = self.behaviour.of(self.binding);
+        let attempts = if self.workflow.is_rollback { Behaviour::default().attempts } else { attempts };
+        let attempt = attempts.iter().take(self.workflow.attempts.max(1)).next_back()?;
         let due = later(self.workflow.started_at, attempt.after);
         if self.now < due {
             return Some(Next::Wait(Some(due)));
@@ -126,10 +183,14 @@ impl Resource<'_> {
         }
         let message = format!("Resource is at version {version}");
         let mut conditions = vec![result(&message)];
-        if !behaviour.health.is_empty() {
-            conditions.push([HEALTH_CHECKS_SUCCEEDED, "Unknown", "HealthUnknown", "Health checks have not run yet"]);
+        let mut status =
+            json!({"lastAppliedVersion": version, "simulated": {"version": null, "succeededAt": self.now}});
+        let waiting = Scripted::new(SignedDuration::ZERO, WAITING_FOR_RECORDS, "Health checks have not run yet");
+        if !health.is_empty() {
+            let first = health.iter().rfind(|it| it.after.is_zero()).unwrap_or(&waiting);
+            conditions.push([HEALTH_CHECKS_SUCCEEDED, first.status, first.reason, &first.message]);
+            status["healthStatus"] = health_status(first, version);
         }
-        let status = json!({"lastAppliedVersion": version, "simulated": {"version": null, "succeededAt": self.now}});
         Some(self.write("completes an attempt", status, &conditions))
     }
 
@@ -140,7 +201,8 @@ impl Resource<'_> {
         let stored = self.binding.condition(HEALTH_CHECKS_SUCCEEDED).map(|it| (&*it.reason, &it.message));
         Some(match past.last().filter(|it| stored != Some((it.reason, &it.message))) {
             Some(it) => {
-                self.write("reports health", json!({}), &[[HEALTH_CHECKS_SUCCEEDED, it.status, it.reason, &it.message]])
+                let status = json!({"healthStatus": health_status(it, self.binding.applied_version())});
+                self.write("reports health", status, &[[HEALTH_CHECKS_SUCCEEDED, it.status, it.reason, &it.message]])
             }
             None => Next::Wait(coming.first().map(|it| later(since, it.after))),
         })
@@ -161,6 +223,12 @@ impl Resource<'_> {
         fields["conditions"] = json!(conditions);
         Next::Write(action, json!({"status": fields}))
     }
+}
+
+/// Spells out Kratix' field names, so that a wrong one in the shared types shows.
+fn health_status(result: &Scripted, version: &str) -> Value {
+    let (state, records) = if result.word == "unchecked" { ("healthy", 0) } else { (result.word, 1) };
+    json!({"state": state, "expectedPromiseVersion": version, "expectedRecords": records})
 }
 
 fn later(time: Timestamp, by: SignedDuration) -> Timestamp {

@@ -8,14 +8,16 @@ use konfidence_types::kratix::{
 use serde_json::{Value, json};
 
 use super::*;
+use crate::clock::ManualClock;
 use crate::store::{self, MemoryStore, ObjectStore};
 
 /// One resource, and the revisions `v1`, `v2` and `v3`, which is the latest.
-struct Oven(MemoryStore);
+struct Oven(MemoryStore, ManualClock);
 
 impl Oven {
     fn new(applied: &str, wanted: &str, annotations: &Value) -> Self {
-        let oven = Self(MemoryStore::new());
+        let clock = ManualClock::new(Timestamp::UNIX_EPOCH);
+        let oven = Self(MemoryStore::with_clock(Arc::new(clock.clone())), clock);
         for version in ["v1", "v2", "v3"] {
             let status = Some(json!({"latest": version == "v3"}));
             oven.0
@@ -80,12 +82,15 @@ fn s5_s6_a_new_version_is_attempted_and_applied() {
 }
 
 #[test]
-fn s2_s3_s7_a_failure_stays_even_after_a_rollback() {
+fn s2_s3_s7_a_failure_stays_until_a_rollback_runs_again() {
     let oven = Oven::upgrading(&json!({ATTEMPTS: "1m fails: cold: 20 degrees"}));
-    assert_eq!(oven.at(60), (1, None));
-    oven.patch(json!({"spec": {"version": "v1"}}));
-    assert_eq!(oven.at(900), (0, None));
+    assert_eq!([oven.at(60), oven.at(800)], [(1, None), (0, None)]);
     assert_eq!(oven.state(), "v1/v2 False UpgradeFailed since 60: cold: 20 degrees");
+    oven.patch(json!({"spec": {"version": "v1"}}));
+    oven.at(900);
+    assert_eq!(oven.state(), "v1/ Unknown UpgradeInProgress since 900: Upgrade to version v1 is in progress");
+    oven.at(903);
+    assert_eq!(oven.state(), "v1/ True UpgradeComplete since 903: Resource is at version v1");
 }
 
 #[test]
@@ -100,12 +105,61 @@ fn s1_the_manual_label_forces_one_attempt_in_two_writes() {
 }
 
 #[test]
-fn s4_nothing_moves_without_a_revision_or_a_version() {
-    assert_eq!(Oven::new("v1", "v4", &json!({})).at(0), (0, None));
-    let unversioned = Oven::new("not-set", "v2", &json!({}));
-    unversioned.request("true");
-    unversioned.at(0);
-    assert_eq!(unversioned.state(), "not-set/ ");
+fn s4_an_unknown_version_stays_in_progress() {
+    let oven = Oven::new("v1", "v4", &json!({}));
+    assert_eq!([oven.at(0), oven.at(900)], [(1, None), (0, None)]);
+    assert_eq!(oven.state(), "v1/ Unknown UpgradeInProgress since 0: Upgrade to version v4 is in progress");
+}
+
+#[test]
+fn s5_an_unversioned_resource_takes_a_version() {
+    let oven = Oven::new("not-set", "not-set", &json!({ATTEMPTS: "0s"}));
+    assert_eq!(oven.at(0), (0, None));
+    oven.patch(json!({"spec": {"version": "v2"}}));
+    oven.at(1);
+    assert_eq!(oven.binding().applied_version(), "v2");
+}
+
+#[test]
+fn s13_s14_a_failed_rerun_is_reported_under_a_new_version() {
+    let oven = Oven::new("v1", "v1", &json!({ATTEMPTS: "0s fails: cold; 3s"}));
+    oven.1.set(Timestamp::UNIX_EPOCH + SignedDuration::from_secs(1));
+    block_on(oven.0.create(&revision("oven", "v5"))).unwrap();
+    oven.at(0);
+    assert_eq!(oven.state(), "v1/v1 False UpgradeFailed since 0: cold");
+    oven.patch(json!({"spec": {"version": "v5"}}));
+    assert_eq!((oven.at(47), &*oven.state()), ((1, Some(54)), "v1/v5 False UpgradeFailed since 0: cold"));
+    oven.at(54);
+    oven.at(57);
+    assert_eq!(oven.state(), "v5/ True UpgradeComplete since 57: Resource is at version v5");
+}
+
+#[test]
+fn s15_a_newer_version_repairs_a_failed_first_deployment() {
+    let oven = Oven::new("", "v1", &json!({DEPLOYMENT_FAILS: "no gas", ATTEMPTS: "0s"}));
+    assert_eq!((oven.at(0), &*oven.state()), ((1, None), "/v1 False UpgradeFailed since 0: no gas"));
+    oven.patch(json!({"spec": {"version": "v2"}}));
+    oven.at(1);
+    assert_eq!(oven.binding().applied_version(), "v2");
+}
+
+#[test]
+fn s16_an_unchanged_promise_needs_no_workflow() {
+    let oven = Oven::new("v1", "v5", &json!({}));
+    let mut same = revision("oven", "v5");
+    same.metadata.annotations = Some([(SAME_AS.into(), "v1".into())].into());
+    block_on(oven.0.create(&same)).unwrap();
+    assert_eq!((oven.at(0), &*oven.state()), ((1, None), "v5/ "));
+}
+
+#[test]
+fn s10_health_that_stays_true_moves_only_its_version() {
+    let oven = Oven::upgrading(&json!({ATTEMPTS: "0s", HEALTH: "0s"}));
+    oven.patch(json!({"spec": {"version": "v3"}}));
+    oven.at(900);
+    assert_eq!(oven.condition(HEALTH_CHECKS_SUCCEEDED), "True AllRecordsHealthy since 0: ");
+    let health = oven.binding().status.clone().unwrap().health_status.unwrap();
+    assert_eq!(health.promise_version.as_deref(), Some("v3"));
 }
 
 #[test]
@@ -118,8 +172,8 @@ fn a_new_binding_is_deployed_without_a_condition() {
 fn s8_s10_health_follows_its_script_after_a_success() {
     let oven = Oven::upgrading(&json!({ATTEMPTS: "0s", HEALTH: "5s; 10s degraded; 20s unhealthy: burnt"}));
     for (second, wake_up, health) in [
-        (4, Some(5), "Unknown HealthUnknown since 0: Health checks have not run yet"),
-        (5, Some(10), "True Healthy since 5: "),
+        (4, Some(5), "Unknown WaitingForRecords since 0: Health checks have not run yet"),
+        (5, Some(10), "True AllRecordsHealthy since 5: "),
         (10, Some(20), "False Degraded since 10: "),
         (20, None, "False Unhealthy since 10: burnt"),
     ] {
@@ -140,11 +194,11 @@ fn s9_a_reconcile_of_the_request_resets_the_labels() {
 }
 
 #[test]
-fn s11_an_attempt_ends_before_the_next_begins() {
+fn s11_another_version_aborts_the_attempt() {
     let oven = Oven::upgrading(&json!({}));
     oven.patch(json!({"spec": {"version": "v3"}}));
-    assert_eq!([oven.at(1), oven.at(3)], [(0, Some(3)), (2, Some(6))]);
-    assert_eq!(oven.state(), "v2/ Unknown UpgradeInProgress since 3: Upgrade to version v3 is in progress");
+    assert_eq!([oven.at(1), oven.at(3)], [(1, Some(4)), (0, Some(4))]);
+    assert_eq!(oven.state(), "v1/ Unknown UpgradeInProgress since 0: Upgrade to version v3 is in progress");
 }
 
 #[test]

@@ -28,7 +28,7 @@ impl UpgradeChecker {
         let (key, name) = (Key::of(new), write.event.object.name());
         let (moves, is_patch) = (old.spec.version != new.spec.version, write.event.change == ChangeType::Modified);
         let has_result = if new.applied_version() == new.spec.version {
-            health(new) != "HealthUnknown"
+            health(new) != "WaitingForRecords"
         } else {
             has_failed(new) && !has_failed(old) || new.applied_version() != old.applied_version()
         };
