@@ -47,7 +47,9 @@ spec:
             description: Versions, schedule and rollout groups of an upgrade.
             properties:
               failedRunsHistoryLimit:
-                description: "Maximum number of failed and superseded runs that are kept. Absent: 100 scheduled runs and all manual ones."
+                description: |-
+                  Maximum number of failed and superseded runs that are kept, besides those applied from a manifest. Absent: 100
+                  scheduled runs and all manual ones.
                 format: int64
                 minimum: 0.0
                 type: integer
@@ -78,14 +80,13 @@ spec:
                     healthTimeout:
                       description: "Timeout for the health checks of one resource, as a Go duration. Absent: `1h`."
                       maxLength: 32
-                      minLength: 1
-                      pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$
                       type: string
                       x-kubernetes-validations:
+                      - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                        messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                        rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
                       - message: duration must be above 0 and at most 876000h
-                        rule: >-
-                          duration(self.replace('µ', 'u').replace('μ', 'u')) > duration('0s') &&
-                          duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')
+                        rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) > duration('0s') && duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
                     maxConcurrent:
                       description: "Maximum number of resources in flight, or a percentage of the group (`25%`). Absent: no limit."
                       maximum: 2147483647.0
@@ -117,14 +118,13 @@ spec:
                         Time without progress after which the run is reported as `Stalled`, as a Go
                         duration.
                       maxLength: 32
-                      minLength: 1
-                      pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$
                       type: string
                       x-kubernetes-validations:
+                      - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                        messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                        rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
                       - message: duration must be above 0 and at most 876000h
-                        rule: >-
-                          duration(self.replace('µ', 'u').replace('μ', 'u')) > duration('0s') &&
-                          duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')
+                        rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) > duration('0s') && duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
                     resourceUpgradeWindows:
                       description: "When resources may be started. Absent: at any time."
                       items:
@@ -133,14 +133,13 @@ spec:
                           duration:
                             description: The length, as a Go duration of at most `744h`.
                             maxLength: 32
-                            minLength: 1
-                            pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$
                             type: string
                             x-kubernetes-validations:
+                            - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                              messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                              rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
                             - message: duration must be above 0 and at most 744h
-                              rule: >-
-                                duration(self.replace('µ', 'u').replace('μ', 'u')) > duration('0s') &&
-                                duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('744h')
+                              rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) > duration('0s') && duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('744h')"
                           kind:
                             description: >-
                               With `allow` windows, resources start only within one; never within a `deny`
@@ -150,7 +149,9 @@ spec:
                             - deny
                             type: string
                           schedule:
-                            description: The beginnings, as a cron expression of five fields.
+                            description: >-
+                              The beginnings, as a cron expression of five fields, or a macro such as
+                              `@daily`.
                             maxLength: 256
                             pattern: ^[^\x00-\x1f\x7f-\x9f]*$
                             type: string
@@ -237,14 +238,13 @@ spec:
                     waitAfter:
                       description: Soak time before the next group, as a Go duration.
                       maxLength: 32
-                      minLength: 1
-                      pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$
                       type: string
                       x-kubernetes-validations:
+                      - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                        messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                        rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
                       - message: duration must be above 0 and at most 876000h
-                        rule: >-
-                          duration(self.replace('µ', 'u').replace('μ', 'u')) > duration('0s') &&
-                          duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')
+                        rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) > duration('0s') && duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
                   required:
                   - name
                   type: object
@@ -261,7 +261,9 @@ spec:
                 - message: group names must be unique
                   rule: self.all(a, self.exists_one(b, a.name == b.name))
               successfulRunsHistoryLimit:
-                description: "Maximum number of completed runs that are kept. Absent: 100 scheduled runs and all manual ones."
+                description: |-
+                  Maximum number of completed runs that are kept, besides those applied from a manifest. Absent: 100 scheduled runs
+                  and all manual ones.
                 format: int64
                 minimum: 0.0
                 type: integer
@@ -283,7 +285,7 @@ spec:
                     - Skip
                     type: string
                   repeatSchedule:
-                    description: "Cron expression of five fields: minute, hour, day of month, month, day of week."
+                    description: "Cron expression of five fields: minute, hour, day of month, month, day of week. Or a macro such as `@weekly`."
                     maxLength: 256
                     pattern: ^[^\x00-\x1f\x7f-\x9f]*$
                     type: string
@@ -331,6 +333,8 @@ spec:
             - upgradePath
             type: object
           status:
+            default:
+              observedGeneration: -1
             description: Observed state of a plan and its runs.
             nullable: true
             properties:
@@ -338,7 +342,7 @@ spec:
                 description: Name of the run in progress, else of the oldest pending one, else empty.
                 type: string
               conditions:
-                description: "`Valid`; while there is a problem also `Scheduled`, `Contested` and `WriteRefused`."
+                description: "`Valid` and `Ready`; while there is a problem also `Stalled`, `Scheduled`, `Held`, `Contested` and `WriteRefused`."
                 items:
                   properties:
                     lastTransitionTime:
@@ -420,7 +424,7 @@ spec:
                 format: date-time
                 type: string
               observedGeneration:
-                description: "`metadata.generation` that this status was computed for."
+                description: "`metadata.generation` that this status was computed for; -1 until the controller has written it."
                 format: int64
                 type: integer
               observedPolicy:

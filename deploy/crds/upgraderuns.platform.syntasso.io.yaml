@@ -118,6 +118,8 @@ spec:
             - message: approvals can be added, but not changed or removed
               rule: "!has(oldSelf.approvals) || oldSelf.approvals.all(old, has(self.approvals) && old in self.approvals)"
           status:
+            default:
+              observedGeneration: -1
             description: Progress of a run.
             nullable: true
             properties:
@@ -126,7 +128,9 @@ spec:
                 format: int64
                 type: integer
               conditions:
-                description: "`PlanResolved`, `TargetRevisionReady`, `Waiting`, `Approved`, `Stalled`, and at the end `RunSucceeded`."
+                description: |-
+                  `PlanResolved`, `TargetRevisionReady`, `Waiting`, `Approved`, `LeftOut`, `EmptyGroups`, `Held`, and at the end
+                  `RunSucceeded`. `Ready`, `Reconciling` and `Stalled` summarize them for Helm and Flux.
                 items:
                   properties:
                     lastTransitionTime:
@@ -210,6 +214,10 @@ spec:
                 description: When the run became Completed, Failed or Cancelled.
                 format: date-time
                 type: string
+              observedGeneration:
+                description: -1 until the controller has written the status, and absent afterwards.
+                format: int64
+                type: integer
               resourceListRefs:
                 description: The ConfigMaps that hold the snapshot.
                 items:
@@ -257,7 +265,9 @@ spec:
                       format: date-time
                       type: string
                     settledAt:
-                      description: "When all resources were first accounted for: the beginning of `waitAfter`."
+                      description: |-
+                        The beginning of `waitAfter`: when all resources were first accounted for, or earlier if all that succeeded had
+                        reached the target before this run.
                       format: date-time
                       type: string
                     skipped:

@@ -170,3 +170,4 @@ metadata:
 rules:
 - {"apiGroups":["platform.syntasso.io"],"resources":["upgradeplans","upgraderuns"],"verbs":["get","list","watch"]}
 - {"apiGroups":["platform.kratix.io"],"resources":["promiserevisions","resourcebindings"],"verbs":["get","list","watch"]}
+- {"apiGroups":["","events.k8s.io"],"resources":["events"],"verbs":["get","list","watch"]}

@@ -43,7 +43,7 @@ fn landscape() -> Vec<Kind> {
 fn upgrade() -> Vec<Kind> {
     vec![
         Kind::ours::<UpgradePlan>().called("plan", "plans"),
-        Kind::ours::<UpgradeRun>().called("run", "runs"),
+        Kind::ours::<UpgradeRun>().called("run", "runs").with_owners(&["\"Apply\""]),
         Kind::foreign::<ResourceBinding>(),
         Kind::foreign::<PromiseRevision>(),
         Kind::foreign::<ConfigMap>(),

@@ -121,8 +121,8 @@ pub struct BindingCondition {
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase", default)]
 pub struct HealthStatus {
-    /// The version that the checks ran at.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// The version that `HealthChecksSucceeded` is about: Kratix' field `expectedPromiseVersion`.
+    #[serde(rename = "expectedPromiseVersion", skip_serializing_if = "Option::is_none")]
     pub promise_version: Option<String>,
     /// All other fields.
     #[serde(flatten)]

@@ -99,3 +99,17 @@ pub(crate) const NO_CONTROL_CHARACTERS: &str = r"^[^\x00-\x1f\x7f-\x9f]*$";
 pub(crate) fn any_json(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "x-kubernetes-preserve-unknown-fields": true })
 }
+
+/// Gives a status the default `observedGeneration: -1`, which the API server shows until a controller has written one.
+///
+/// `helm --wait` and Flux take an object without a status for ready, and wait while that field is not its generation.
+pub(crate) fn unobserved_at_first(schema: &mut Schema) {
+    schema.insert("default".into(), serde_json::json!({"observedGeneration": -1}));
+    if let Some(properties) = schema.get_mut("properties").and_then(Value::as_object_mut) {
+        properties.entry("observedGeneration").or_insert(serde_json::json!({
+            "description": "-1 until the controller has written the status, and absent afterwards.",
+            "type": "integer",
+            "format": "int64",
+        }));
+    }
+}

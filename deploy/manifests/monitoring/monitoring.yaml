@@ -143,9 +143,9 @@ spec:
         summary: "An upgrade run waits with {{ $labels.reason }}."
         description: "The message of its condition Waiting names the cause."
     - alert: KonfidenceUpgradeFailed
-      expr: "sum by (reason) (increase(konfidence_upgrade_run_duration_seconds_count{namespace=\"konfidence-system\",reason!~\"RunCompleted|RunCancelled\"}[1h])) > 0"
+      expr: "sum by (reason) (increase(konfidence_upgrade_run_duration_seconds_count{namespace=\"konfidence-system\",reason!~\"RunCompleted|RunCancelled|RunRestored\"}[1h])) > 0"
       for: 1m
       labels: {severity: warning, namespace: "konfidence-system"}
       annotations:
         summary: "An upgrade run ended with {{ $labels.reason }}."
-        description: "Its status lists the failures. Nothing is rolled back."
+        description: "Its condition RunSucceeded names the cause, and its status lists the failures. Nothing is rolled back."

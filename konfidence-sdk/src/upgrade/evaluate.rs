@@ -89,7 +89,7 @@ impl Evaluation<'_> {
         Outcome::Waiting(Start { binding, retry })
     }
 
-    /// Applies E7 to E9 to a binding that wants the target and has not reached it.
+    /// Applies E6a to E9 to a binding that wants the target and has not reached it.
     fn workflow<'a>(&self, binding: &'a ResourceBinding) -> Outcome<'a> {
         let since = acted(binding, self.to);
         let in_flight = |deadline| Outcome::InFlight(InFlight { since, awaits_health: false, deadline });
@@ -102,11 +102,22 @@ impl Evaluation<'_> {
         let retry = Outcome::Waiting(Start { binding, retry: Some(at) });
         let (by_this_run, of_this_failure) =
             retried(binding).map_or((false, false), |(uid, failed_at)| (uid == self.run.id(), failed_at == at));
+        let asked = since.map_or_else(|| self.started(), |asked| self.trusted(asked, self.started()));
+        let was_started = binding.annotations().contains_key(annotation::STARTED_BY);
+        // E6a: after a start, Kratix can briefly report a failure of the old version under the new one.
+        if was_started && since > Some(at) && !of_this_failure && !by_this_run {
+            if self.now < after(asked, RETRY_TIMEOUT) {
+                return in_flight(Some(after(asked, RETRY_TIMEOUT)));
+            }
+            // The mark of a more recent retry may have replaced this run's (I9).
+            if retried(binding).is_none_or(|(_, failed_at)| failed_at < self.run.created()) {
+                return retry;
+            }
+        }
         if !of_this_failure {
             return if by_this_run || at >= self.run.created() { failed(&failure.message) } else { retry };
         }
         // Kratix removes the label before it resets the condition, so the old failure is visible for a while.
-        let asked = since.map_or_else(|| self.started(), |asked| self.trusted(asked, self.started()));
         if self.now < after(asked, RETRY_TIMEOUT) {
             in_flight(Some(after(asked, RETRY_TIMEOUT)))
         } else if by_this_run || since >= Some(self.run.created()) {
@@ -192,6 +203,7 @@ pub(super) fn transition_time(condition: &BindingCondition) -> Timestamp {
 /// Returns the health condition if it is about `version` (U37).
 fn health_at<'a>(binding: &'a ResourceBinding, version: &str) -> Option<&'a BindingCondition> {
     let health = binding.condition(HEALTH_CHECKS_SUCCEEDED)?;
+    // The time of the condition moves only with its status, so it decides only where Kratix names no version.
     let checked = binding.status.as_ref()?.health_status.as_ref().and_then(|health| health.promise_version.as_deref());
     let is_at_version = match (checked, binding.condition(UPGRADE_SUCCEEDED)) {
         (Some(checked), _) if !checked.is_empty() => checked == version,

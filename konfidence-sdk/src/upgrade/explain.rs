@@ -8,6 +8,7 @@
 //!     problem      one for each condition that needs attention, and each unreadable object
 //!     trigger      the next one, or why there is none
 //!     run          one for each unfinished run
+//!       omitted    the resources that it leaves out, groups that select nothing, a rollback that holds it
 //!       failure    one for each recorded failure
 //!       stalled    refused starts, or a missed progress deadline
 //!       wait       what it waits for
@@ -19,8 +20,10 @@
 //!     access       instead, if the user may not read snapshots: all above is then the stored status
 //! ```
 
-use konfidence_types::upgrade::UpgradeCondition::{RunSucceeded, Stalled, Valid, Waiting, WriteRefused};
-use konfidence_types::upgrade::{RunState, UpgradePlan, UpgradeRun, WaitReason};
+use konfidence_types::upgrade::UpgradeCondition::{
+    EmptyGroups, Held, LeftOut, Ready, RunSucceeded, Stalled, Valid, Waiting, WriteRefused,
+};
+use konfidence_types::upgrade::{RunReason, RunState, UpgradePlan, UpgradeRun, WaitReason};
 use konfidence_types::{Condition, condition};
 
 use super::run::{RunExt, Stored};
@@ -93,7 +96,8 @@ fn plan(stored: &UpgradePlan, plan: &UpgradePlan) -> (Fact, Option<Fact>) {
     let (spec, status) = (&plan.spec, plan.status.clone().unwrap_or_default());
     // Only the controller remembers refused writes (U85).
     let refused = stored.status.as_ref().and_then(|status| condition(&status.conditions, WriteRefused.as_str()));
-    let others = status.conditions.iter().filter(|it| it.type_ != WriteRefused.as_str());
+    // `Ready` and `Stalled` only repeat other conditions.
+    let others = status.conditions.iter().filter(|it| !matches!(it.type_.parse(), Ok(WriteRefused | Ready | Stalled)));
     let problems = others.filter(|it| it.type_ != Valid.as_str() || it.status != "True").chain(refused);
     let (state, trigger) = match &status.next_run_at {
         Some(at) => (FactState::Waiting, format!("next trigger at {}", at.0)),
@@ -106,6 +110,9 @@ fn plan(stored: &UpgradePlan, plan: &UpgradePlan) -> (Fact, Option<Fact>) {
     let last = status.last_run.map(|last| {
         let [result, message] = [last.result, last.message].map(Option::unwrap_or_default);
         let state = if result == RunState::Completed.as_str() { Done } else { Failed };
+        // The condition `Held` has the message already.
+        let is_held = last.reason.as_deref() == Some(RunReason::RolloutHeld.as_str());
+        let message = if is_held { "a rollback held it" } else { &message };
         Fact::new("last", state, format!("last: run {} is {result}: {message}", last.name))
     });
     let (promise, from, to) = (&spec.promise_ref.name, list(&spec.upgrade_path.from, ", "), &spec.upgrade_path.to);
@@ -124,7 +131,11 @@ fn run(view: &UpgradeView, decided: &Plan<Upgrades>, stored: &UpgradeRun) -> Fac
         let text = format!("{}/{} failed ({}): {}", failure.namespace, failure.name, failure.reason, failure.message);
         Fact::new("failure", Failed, text).detail("group", &*failure.group).detail("reason", &*failure.reason)
     });
-    let stalled = run.condition(Stalled).filter(|it| it.status == "True").map(|it| reported("stalled", Blocked, it));
+    // At the end these two repeat the result.
+    let lasts = |type_| run.condition(type_).filter(|it| it.status == "True" && !run.is_terminal());
+    let stalled = lasts(Stalled).map(|it| reported("stalled", Blocked, it));
+    let left_out = run.condition(LeftOut).map(|it| Fact::new("omitted", Note, format!("left out: {}", it.message)));
+    let others = run.condition(EmptyGroups).into_iter().chain(lasts(Held)).map(|it| reported("omitted", Note, it));
     let outcome = match (run.condition(RunSucceeded), run.condition(Waiting)) {
         _ if view.is_unrecorded(stored) => stored.trigger().map(|trigger| {
             let text = format!("waits until plan {} records it as the run of {trigger}", run.plan_key());
@@ -134,6 +145,7 @@ fn run(view: &UpgradeView, decided: &Plan<Upgrades>, stored: &UpgradeRun) -> Fac
         _ if run.has_unknown_state() => {
             Some(Fact::new("wait", Blocked, "its state needs a newer controller").reason("UnknownState"))
         }
+        (Some(result), _) if run.is_restored() && result.status != "True" => Some(reported("result", Note, result)),
         (Some(result), _) => Some(reported("result", if result.status == "True" { Done } else { Failed }, result)),
         (None, waiting) => waiting.map(|waiting| wait(&run, waiting)),
     };
@@ -143,7 +155,7 @@ fn run(view: &UpgradeView, decided: &Plan<Upgrades>, stored: &UpgradeRun) -> Fac
     let text = format!("run {} {verb} {}{counts}", run.name(), status.state.as_deref().unwrap_or("not started"));
     let state = stalled.as_ref().or(outcome.as_ref()).map_or(Active, |fact| fact.state);
     let fact = Fact::new("run", state, text).object(ObjectRef::of(&run)).detail("state", status.state.clone());
-    fact.with(failures).with(stalled).with(outcome)
+    fact.with(left_out).with(others).with(failures).with(stalled).with(outcome)
 }
 
 fn wait(run: &UpgradeRun, waiting: &Condition) -> Fact {

@@ -12,13 +12,14 @@
 //! |---|---|---|
 //! | none | scheduled, and not recorded by its plan | none |
 //! | not terminal | being deleted | Cancelled |
-//! | not terminal | restored from a backup | Failed |
+//! | not terminal | restored from a backup | Cancelled |
 //! | none, Pending | superseded | unchanged |
 //! | Pending, InProgress | snapshot deleted or changed | Failed |
 //! | none, Pending | no valid plan, or no target revision | unchanged |
 //! | none, Pending | suspended, or another run has the turn | Pending |
 //! | none, Pending | otherwise | InProgress |
 //! | InProgress | target revision deleted, or too many failures | Failed |
+//! | InProgress | a rollback holds what is left | Failed |
 //! | InProgress | last group closed | Completed |
 //!
 //! # Safety without a lease
@@ -52,6 +53,7 @@ mod decide;
 mod evaluate;
 mod explain;
 mod fleet;
+mod labels;
 mod memory;
 mod operations;
 mod plan;

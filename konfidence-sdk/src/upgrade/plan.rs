@@ -13,6 +13,7 @@ use konfidence_types::{GoDuration, kratix};
 use kube::core::{Expression, Selector, SelectorExt};
 use regex::{Regex, RegexBuilder};
 
+use super::labels;
 use crate::kernel::schedule::{Schedule, Window, Windows, instant_of};
 
 /// Maximum size of a compiled pattern, in bytes (U5).
@@ -20,7 +21,8 @@ const MAX_PATTERN: usize = 256 * 1024;
 /// Maximum number of problems that a message lists (U74).
 const MAX_LISTED: usize = 10;
 
-/// Checks what the schema cannot: patterns, cron expressions, dates and time zones. The result is the condition `Valid`.
+/// Checks what the schema cannot: patterns, labels, cron expressions, dates and time zones. The result is the condition
+/// `Valid`.
 ///
 /// ```
 /// use konfidence_sdk::types::upgrade::{RolloutGroup, UpgradePlan, UpgradePlanSpec};
@@ -124,6 +126,11 @@ impl ValidPlan {
         invalid.check("upgradePath.to", is_version.then_some(()).ok_or("must be the version of a PromiseRevision"));
         let triggers = spec.upgrade_execution_policy.as_ref().map(|policy| Triggers::new(policy, &mut invalid));
         let groups = GroupRules::of(&spec.rollout_groups).map_err(|more| invalid.problems.extend(more.problems));
+        // Not in `GroupRules`, which also parses the frozen plans that an earlier version accepted.
+        for (at, group) in spec.rollout_groups.iter().enumerate() {
+            let problems = group.selectors.iter().flat_map(labels::problems);
+            invalid.problems.extend(problems.map(|problem| format!("spec.rolloutGroups[{at}].selectors.{problem}")));
+        }
         invalid.or(Self {
             object: UpgradePlan { status: None, ..plan.clone() },
             from,

@@ -5,13 +5,11 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use konfidence_types::upgrade::{ResourceRef, UpgradePlan};
-use kube::core::ResourceExt;
 use serde::Serialize;
 
-use super::fleet::Binding;
 use super::plan::ValidPlan;
 use super::run::revision_name;
-use super::snapshot::{Entry, Group, Snapshot};
+use super::snapshot::{Entry, Group, Ignored, LeftOut, PIN, Snapshot};
 use super::view::unreadable_message;
 use super::{BindingScope, UpgradeMemory, UpgradeRefusal, UpgradeView, Upgrades};
 use crate::kernel::gate::Verdict;
@@ -35,7 +33,7 @@ pub struct Preview {
     pub ignored: BTreeMap<&'static str, Vec<ResourceRef>>,
     /// The entries that a scheduled run would ignore too, by reason (U63, U107). Empty without a schedule.
     pub ignored_when_scheduled: BTreeMap<&'static str, Vec<ResourceRef>>,
-    /// Likely mistakes: a missing revision or kind, selectors that match nothing.
+    /// Likely mistakes: a missing revision or kind, selectors that match nothing, a fleet that is not pinned.
     pub warnings: Vec<String>,
 }
 
@@ -82,9 +80,13 @@ impl Reconciler<Upgrades> {
         view.load_bindings(&read, &BindingScope::Promise(valid.promise().into())).await?;
 
         let now = self.clock().now();
-        let (snapshot, ignored) = Snapshot::take(&valid, &view.fleet, None, now);
+        let (snapshot, left_out) = Snapshot::take(&valid, &view.fleet, None, now);
+        let (warnings, ignored) = (warnings(&valid, &view, &snapshot, &left_out), left_out.resources);
         let scheduled = valid.triggers.as_ref().map(|_| Snapshot::take(&valid, &view.fleet, Some(&view.rivals), now).1);
-        let only_scheduled = scheduled.into_iter().flatten().filter(|(reason, _)| !ignored.contains_key(reason));
+        let only_scheduled = scheduled.into_iter().flat_map(|it| it.resources).filter_map(|(reason, mut resources)| {
+            resources.retain(|it| ignored.get(&reason).is_none_or(|also| also.binary_search(it).is_err()));
+            (!resources.is_empty()).then_some((reason, resources))
+        });
         Ok(Preview {
             promise: valid.promise().into(),
             to: valid.to().into(),
@@ -92,7 +94,7 @@ impl Reconciler<Upgrades> {
             groups: snapshot.groups.into_iter().map(|frozen| group(frozen, now)).collect(),
             ignored_when_scheduled: only_scheduled.map(|(reason, resources)| (reason.text(), resources)).collect(),
             ignored: ignored.into_iter().map(|(reason, resources)| (reason.text(), resources)).collect(),
-            warnings: warnings(&valid, &view),
+            warnings,
         })
     }
 }
@@ -119,7 +121,7 @@ fn group(group: Group, now: Timestamp) -> GroupPreview {
     }
 }
 
-fn warnings(plan: &ValidPlan, view: &UpgradeView) -> Vec<String> {
+fn warnings(plan: &ValidPlan, view: &UpgradeView, snapshot: &Snapshot, left_out: &LeftOut) -> Vec<String> {
     if let Some(not_served) = &view.not_served {
         return vec![not_served.clone()];
     }
@@ -129,14 +131,11 @@ fn warnings(plan: &ValidPlan, view: &UpgradeView) -> Vec<String> {
         Ok(None) => Some(format!("{} not found: a run would wait for it", revision_name(promise, to))),
         Err(unreadable) => Some(unreadable_message(unreadable)),
     };
-    let bindings = || view.fleet.of_promise(promise).filter_map(Binding::readable);
-    let unmatched =
-        plan.groups.iter().filter(|group| !bindings().any(|binding| group.selects(binding.labels(), false)));
-    let unmatched = unmatched.map(|group| {
-        format!(
-            "the selectors of group \"{}\" match no binding of {promise}: a run would pass it at once",
-            group.spec.name
-        )
+    let unmatched = left_out.empty_groups.iter().map(|group| {
+        format!("the selectors of group \"{group}\" match no binding of {promise}: a run would pass it at once")
     });
-    revision.into_iter().chain(unmatched).collect()
+    let is_empty = snapshot.groups.iter().all(|group| group.entries.is_empty());
+    let unpinned = (is_empty && left_out.resources.contains_key(&Ignored::Floating))
+        .then(|| format!("a run would upgrade nothing, and Kratix moves bindings that follow latest at once: {PIN}"));
+    revision.into_iter().chain(unmatched).chain(unpinned).chain(left_out.hold.clone()).collect()
 }

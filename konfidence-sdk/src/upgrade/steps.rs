@@ -2,15 +2,16 @@
 
 use std::fmt::Display;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use konfidence_types::kratix::{MANUAL_RECONCILIATION, PromiseRevision, ResourceBinding};
 use konfidence_types::upgrade::{ResourceRef, UpgradeRun, annotation};
 use kube::core::ResourceExt;
 use serde_json::json;
 
-use super::evaluate::Start;
+use super::evaluate::{Start, failure, transition_time};
 use super::run::Stored;
-use super::{UpgradeStore, Upgrades};
+use super::{UpgradeStore, Upgrades, after};
+use crate::clock::MAX_CLOCK_SKEW;
 use crate::condition::cut;
 use crate::event::Event;
 use crate::kernel::{self, Guard, OnFailure, Op, Then, Write, Written};
@@ -87,7 +88,11 @@ pub(super) fn confirm(revision: &PromiseRevision) -> Step {
 }
 
 pub(super) fn start(run: &UpgradeRun, resource: &ResourceRef, start: Start<'_>, to: &str, now: Timestamp) -> Step {
-    let mut patch = json!({"metadata": {"annotations": {annotation::ACTED: format!("{now}/{to}")}}});
+    // The start has to be later than a failure that it saw, also within one second or by Kratix' clock (E6a).
+    let seen = failure(start.binding).map(transition_time);
+    let seen = seen.filter(|seen| start.retry.is_none() && (now..after(now, MAX_CLOCK_SKEW)).contains(seen));
+    let acted = seen.map_or(now, |seen| after(seen, SignedDuration::from_secs(1)));
+    let mut patch = json!({"metadata": {"annotations": {annotation::ACTED: format!("{acted}/{to}")}}});
     ablate!(StartReplacesLabels => patch["metadata"]["labels"] = json!(null));
     let moves = start.binding.spec.version != to;
     if moves {

@@ -92,3 +92,21 @@ fn u96_a_superseded_run_stays_while_its_successor_works() {
     shop.finish("a1");
     assert_eq!(shop.runs(), "ovens-20260601-1400");
 }
+
+#[test]
+fn u96_a_limit_keeps_the_runs_of_manifests() {
+    let owner = |operation, field: &str| json!({"managedFields": [{"manager": "agent", "operation": operation, "fieldsV1": {"f:spec": {field: {}}}}]});
+    for (metadata, kept) in [
+        (json!({"annotations": {"kubectl.kubernetes.io/last-applied-configuration": "{}"}}), "r"),
+        (json!({"annotations": {"meta.helm.sh/release-name": "ovens"}}), "r"),
+        (owner("Apply", "f:upgradePlanRef"), "r"),
+        (owner("Apply", "f:suspend"), ""),
+        (owner("Update", "f:upgradePlanRef"), ""),
+    ] {
+        let shop = bakery(json!([{}]), "");
+        shop.plan().set("/spec/successfulRunsHistoryLimit", 0);
+        shop.add_run("r").set("/metadata", metadata.clone());
+        shop.pass();
+        assert_eq!(shop.runs(), kept, "{metadata}");
+    }
+}

@@ -87,7 +87,7 @@ fn e7_e8_e8a_u35_a_failure_counts_or_is_retried_once() {
 
 #[test]
 fn e4_e5_h1_h2_h4_u37_only_health_at_the_target_counts() {
-    const CHECKED: &str = "/status/healthStatus/promiseVersion";
+    const CHECKED: &str = "/status/healthStatus/expectedPromiseVersion";
     let rows: &[Row] = &[
         (|oven, _| _ = oven.versions("v2", "v3").health("True"), "skipped"),
         (|oven, _| _ = oven.versions("v2", "latest").health("True").since("09:00"), "succeeded"),
@@ -100,6 +100,8 @@ fn e4_e5_h1_h2_h4_u37_only_health_at_the_target_counts() {
         (|oven, _| _ = upgraded(oven).health("True").since("12:29:59"), "awaitingHealth"),
         (|oven, _| _ = upgraded(oven).health("False").since("12:29:59"), "awaitingHealth"),
         (|oven, _| _ = upgraded(oven).health("True").since("09:00").set(CHECKED, "v2"), "succeeded"),
+        (|oven, _| _ = upgraded(oven).health("True").since("12:29:58").set(CHECKED, "v2"), "succeeded"),
+        (|oven, _| _ = upgraded(oven).health("False").since("12:29:58").set(CHECKED, "v2"), "failed"),
         (|oven, _| _ = upgraded(oven).health("True").set(CHECKED, "v1"), "awaitingHealth"),
     ];
     assert_outcomes(json!({"successCriteria": "healthCheck"}), rows);
@@ -178,6 +180,25 @@ fn u33_e8a_a_retry_is_not_repeated_after_a_restart() {
     assert_eq!(shop.requests(&["patch"]), NOTHING);
     shop.pass_at("12:10");
     assert_eq!(run.status("failures/0/message"), "retry was not taken up");
+}
+
+#[test]
+fn e6a_a_failure_from_before_the_start_is_not_the_runs() {
+    for failed_at in ["11:00", "12:29:13", "12:30", "12:30:02"] {
+        let (shop, run) = previewed(json!([{}]), "a1");
+        let oven = shop.oven("a1");
+        oven.fails().since(failed_at).set("/status/failedVersion", "v1");
+        shop.pass_at("12:30");
+        oven.set("/status/failedVersion", "v2");
+        shop.pass_at("12:39:59");
+        assert_eq!((run.state().as_str(), oven.annotation("retried-by")), ("InProgress/InFlight", Value::Null));
+        // Kratix has left it at that, so the target gets its attempt by a retry.
+        shop.pass_at("12:41");
+        assert_eq!(oven.annotation("retried-by"), format!("{}/{}", run.uid(), stamp(failed_at)));
+        oven.retry_label(None).fails();
+        shop.pass();
+        assert_eq!(run.state(), "Failed/ResourceUpgradeFailed", "{failed_at}");
+    }
 }
 
 #[test]

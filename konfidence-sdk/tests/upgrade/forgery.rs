@@ -111,7 +111,7 @@ fn u70_u111_the_run_in_progress_takes_a_forged_turn_back() {
 }
 
 #[test]
-fn u8_a_restored_run_fails_and_affects_nothing() {
+fn u8_a_restored_run_affects_nothing_and_alarms_nobody() {
     for lost in [json!({}), json!({"status": null}), json!({"status": null, "metadata": {"ownerReferences": null}})] {
         let shop = bakery(json!([{"maxConcurrent": 1}]), "a1 a2");
         shop.hourly();
@@ -122,9 +122,11 @@ fn u8_a_restored_run_fails_and_affects_nothing() {
         shop.finish("a1");
         assert_eq!(
             [restored.state(), preview.state(), shop.started()],
-            ["Failed/RunRestored", "Pending/Suspended", "a1"]
+            ["Cancelled/RunRestored", "Pending/Suspended", "a1"]
         );
         assert!(shop.plan().status("lastRun").is_null());
+        assert_eq!(shop.events("UpgradeRunFailed"), NOTHING);
+        assert_eq!(["Ready", "Reconciling", "Stalled"].map(|type_| restored.condition(type_)), [""; 3]);
     }
 }
 

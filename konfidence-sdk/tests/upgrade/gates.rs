@@ -1,4 +1,4 @@
-//! What delays starts: windows, suspension, the revision, approvals and soaks (sections 7, 8, 11 and 18).
+//! What delays starts: windows, suspension, the revision and approvals (sections 7, 8, 11 and 18).
 
 use crate::fixture::*;
 
@@ -38,7 +38,7 @@ fn u51_the_search_through_costly_windows_ends() {
     let mut windows = vec![window("allow", "59 23 29 2 *", "1s"); 31];
     windows.push(window("deny", "* * * * *", "1m"));
     let (shop, run) = rolling(json!([{"resourceUpgradeWindows": windows}]), "a1");
-    assert_eq!(shop.events("WaitingForWindow"), [r#"Normal: Group "a": no window opens again"#]);
+    assert_eq!(shop.events("WaitingForWindow"), [r#"Normal: Group "a": no window opens within 400 days"#]);
     assert_eq!([run.state(), shop.started()], ["InProgress/Window", ""]);
 }
 
@@ -160,47 +160,6 @@ fn u90_u110_the_gates_are_soak_then_approval_then_window() {
 }
 
 #[test]
-fn u112_a_new_run_soaks_what_was_just_upgraded() {
-    let (shop, run) = rolling(json!([{"waitAfter": "90m", "approval": "Before"}, {}]), "a1 b1");
-    run.set("/spec/approvals", json!([{"group": "a", "approver": "anna"}]));
-    shop.hourly();
-    shop.clock.set(at("12:45"));
-    shop.finish("a1");
-    run.delete();
-    assert_eq!(shop.begin("again").state(), "InProgress/Soaking");
-    for (time, started) in [("13:00", "a1"), ("14:00", "a1"), ("15:00", "a1 b1")] {
-        shop.pass_at(time);
-        assert_eq!(shop.started(), started, "{time}");
-    }
-}
-
-#[test]
-fn u112_a_time_far_ahead_does_not_soak_for_ever() {
-    let shop = bakery(json!([{"waitAfter": "1h"}, {}]), "a1 b1");
-    shop.oven("a1").versions("v1", "v2").annotate("acted", "2026-05-01T00:00:00Z/v2").succeeds().since("23:00");
-    shop.begin("r");
-    assert_eq!(shop.started(), "a1 b1");
-}
-
-#[test]
-fn u90_health_is_watched_during_the_soak() {
-    for (health, state, started) in [
-        ("True", "InProgress/InFlight", "a1 b1"),
-        ("Unknown", "InProgress/InFlight", "a1"),
-        ("False", "Failed/HealthCheckFailed", "a1"),
-    ] {
-        let (shop, run) = rolling(json!([{"successCriteria": "healthCheck", "waitAfter": "5m"}, {}]), "a1 b1");
-        shop.oven("a1").succeeds().health("True");
-        assert_eq!((shop.pass(), run.state().as_str()), (Some(at("12:05")), "InProgress/Soaking"));
-        shop.oven("a1").health(health);
-        shop.pass_at("12:04");
-        shop.pass_at("12:05");
-        assert_eq!([run.state(), shop.started()], [state, started]);
-        assert_eq!(run.group(0)["settledAt"], stamp("12:00"));
-    }
-}
-
-#[test]
 fn u71_u110_the_terminal_write_drops_what_was_awaited() {
     let closed = json!({"resourceUpgradeWindows": [window("deny", "0 12 * * *", "1h")]});
     for group in [closed, json!({"approval": "Before"}), json!({"progressDeadline": "1m"})] {
@@ -209,7 +168,8 @@ fn u71_u110_the_terminal_write_drops_what_was_awaited() {
         shop.revision().delete();
         shop.pass();
         assert_eq!(shop.requests(&["status run"]).len(), 1);
-        assert_eq!(["Waiting", "Stalled", "Approved"].map(|type_| run.condition(type_)), [""; 3]);
+        assert_eq!(["Waiting", "Reconciling", "Approved"].map(|type_| run.condition(type_)), [""; 3]);
+        assert_has(&run.condition("Stalled"), &["True/PromiseRevisionNotFound"]);
         assert!(run.group(0)["nextWindowAt"].is_null() && run.group(0)["starting"].is_null());
         assert_eq!(run.status("finishedAt"), stamp("12:05"));
         shop.add_revision();

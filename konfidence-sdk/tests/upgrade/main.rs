@@ -11,8 +11,13 @@ mod fixture;
 mod forgery;
 mod gates;
 mod groups;
+#[cfg(feature = "sim")]
+mod kratix;
+mod readiness;
+mod rollbacks;
 mod runs;
 mod scheduling;
 mod server;
 mod snapshot;
+mod soaks;
 mod validation;

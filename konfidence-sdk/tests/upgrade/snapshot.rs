@@ -58,17 +58,38 @@ fn u22_only_bindings_on_the_upgrade_path_are_eligible() {
 }
 
 #[test]
-fn u23_floating_and_unversioned_bindings_are_reported() {
-    let shop = bakery(json!([{}]), "");
-    shop.plan().set("/spec/upgradePath/from", json!(["/.*/"]));
-    for floating in ["a1", "a2", "unselected"] {
-        shop.add_oven(floating).versions("v1", "latest");
-    }
-    shop.add_oven("a3").versions("not-set", "v1");
+fn u23_u114_what_a_run_leaves_out_is_in_its_status() {
+    let shop = bakery(json!([{}, {}, {}]), "a0 z1");
+    shop.add_oven("a1").versions("v1", "latest");
+    shop.add_oven("a2").versions("v2", "latest");
+    shop.add_oven("a3").versions("not-set", "not-set");
     shop.add_oven("a4").versions("", "v1");
-    assert_eq!(shop.entries(&shop.preview("r")), [""]);
-    assert_eq!(shop.events("FloatingBindingsIgnored"), [r#"Warning: 2 binding(s) of promise "oven" ignored"#]);
-    assert_eq!(shop.events("UnversionedBindingsIgnored"), [r#"Warning: 1 binding(s) of promise "oven" ignored"#]);
+    shop.add_oven("a5").versions("", "v1").fails().set("/status/failedVersion", "v1");
+    shop.add_oven("c1").versions("v0", "v0");
+    let run = shop.begin("r");
+    shop.finish("a0");
+    let pin = "pin the bindings, and set resourceBindingVersionStrategy: pinned in Kratix' configuration";
+    let reasons = [
+        "True/BindingsIgnored: 1 selected by no group (shop/z1)",
+        &format!("2 following latest (shop/a1, shop/a2): {pin}"),
+        "1 without a version (shop/a3): add not-set to upgradePath.from",
+        "1 whose first deployment failed (shop/a5): repair the request, or set spec.version of its binding",
+        "1 not applied yet (shop/a4)",
+        "1 not at a version of from (shop/c1)",
+    ];
+    assert_eq!([run.state(), run.condition("LeftOut")], ["Completed/RunCompleted", &reasons.join("; ")]);
+    let empty = r#"True/NothingSelected: The selectors of "b" match no binding of promise "oven""#;
+    assert_eq!(run.condition("EmptyGroups"), empty);
+    assert_one(&shop.events("FloatingBindingsIgnored"), &[r#"Warning: 2 binding(s) of promise "oven" ignored"#, pin]);
+    assert_one(&shop.events("UnversionedBindingsIgnored"), &["Warning: 1 binding(s)", "add not-set"]);
+    assert_one(&shop.events("BindingsIgnored"), &["first deployment failed", "shop/a5"]);
+}
+
+#[test]
+fn u114_long_names_displace_no_reason() {
+    let shop = bakery(json!([{}]), &many(&"z".repeat(200), 9));
+    shop.add_oven("a1").versions("v0", "v0");
+    assert_has(&shop.preview("r").condition("LeftOut"), &["9 selected by no group (shop/zzz", "from (shop/a1)"]);
 }
 
 #[test]
@@ -173,34 +194,6 @@ fn u94_bindings_at_the_target_are_entries_to_verify() {
         shop.add_oven("a3").versions("v2", "latest");
         shop.add_oven("a4").versions("v2", "v3");
         assert_eq!(shop.entries(&shop.preview("r")), [entries, ""]);
-    }
-}
-
-#[test]
-fn u107_a_schedule_leaves_a_rollback_alone() {
-    let (shop, _) = rolling(json!([{}]), "a1");
-    shop.finish("a1");
-    shop.oven("a1").versions("v1", "v1");
-    shop.hourly();
-    shop.pass_at("13:00");
-    assert_eq!(shop.entries(&shop.scheduled("1300")), [""]);
-    assert_one(&shop.events("BindingsIgnored"), &["Warning", "shop/a1"]);
-    shop.begin("by-hand");
-    assert_eq!(shop.started(), "a1");
-}
-
-#[test]
-fn u113_a_group_that_was_rolled_back_holds_the_later_ones() {
-    for (canaries, applied, started) in [("a1", "v1", ""), ("a1", "v2", ""), ("a1 a2", "v1", "a2 b1")] {
-        let (shop, run) = rolling(json!([{}, {}]), &format!("{canaries} b1"));
-        run.delete();
-        shop.finish(canaries);
-        shop.oven("a1").versions(applied, "v1");
-        shop.hourly();
-        shop.pass_at("13:00");
-        assert_eq!(shop.started(), started, "{canaries} at {applied}");
-        let is_reported = shop.events("BindingsIgnored").concat().contains("1 after a group that was rolled back");
-        assert_eq!(is_reported, started.is_empty());
     }
 }
 

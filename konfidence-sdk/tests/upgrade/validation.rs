@@ -11,7 +11,7 @@ fn u2_u3_u10_u109_an_invalid_plan_does_nothing() {
         let good = json!({"kind": "allow", "schedule": "0 * * * *", "duration": "1h"});
         json!({"resourceUpgradeWindows": [merged(good, fields)]})
     };
-    let crons = ["0 0 31 4 *", "@hourly", "0 0 0 * * *", "0 0 ? * *", "0 0 L * *", "0 0 1W * *", "0 0 * * 1#2"];
+    let crons = ["0 0 31 4 *", "@reboot", "0 0 0 * * *", "0 0 L * *", "0 0 1W * *", "0 0 * * 1#2"];
     let crons = crons.map(|cron| (policy, json!({"repeatSchedule": cron}), cron));
     for (place, patch, named) in crons.into_iter().chain([
         (policy, json!({"repeatSchedule": "CRON_TZ=UTC 0 0 * *"}), "CRON_TZ"),
@@ -43,6 +43,27 @@ fn u2_u3_u10_u109_an_invalid_plan_does_nothing() {
         assert_eq!(run.condition("PlanResolved"), shop.plan().condition("Valid"));
         assert_eq!([run.state(), shop.runs(), shop.started()], ["/PlanInvalid", "r", ""], "{named}");
         assert!(!shop.snapshot(&run).exists() && shop.plan().status("nextRunAt").is_null());
+    }
+}
+
+#[test]
+fn u6_a_selector_that_no_label_can_match_is_invalid() {
+    let not_in = |key: &str, value: &str| json!({"matchExpressions": [{"key": key, "operator": "NotIn", "values": ["a", value]}]});
+    for (selectors, field) in [
+        (not_in("site", "factory,shop"), Some("matchExpressions[0].values[1]")),
+        (not_in("site ", "shop"), Some("matchExpressions[0].key")),
+        (not_in("Example.com/site", "shop"), Some("matchExpressions[0].key")),
+        (not_in("a/b/c", "shop"), Some("matchExpressions[0].key")),
+        (not_in(&"a".repeat(64), "shop"), Some("matchExpressions[0].key")),
+        (json!({"matchLabels": {"site": "shop*"}}), Some("matchLabels[site]")),
+        (json!({"matchLabels": {"site=shop": ""}}), Some("matchLabels")),
+        (not_in("my-team.example.com/Site_1", "A.b-c_9"), None),
+        (not_in("site", ""), None),
+    ] {
+        let shop = bakery(json!([{"selectors": selectors}]), "");
+        shop.pass();
+        let invalid = |field| format!("False/PlanInvalid: spec.rolloutGroups[0].selectors.{field}: no label has");
+        assert_has(&shop.plan().condition("Valid"), &[&field.map_or("True/".into(), invalid)]);
     }
 }
 

@@ -48,11 +48,13 @@ pub struct UpgradePlanSpec {
     /// True: no trigger creates a run. Existing runs continue.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspend: Option<bool>,
-    /// Maximum number of completed runs that are kept. Absent: 100 scheduled runs and all manual ones.
+    /// Maximum number of completed runs that are kept, besides those applied from a manifest. Absent: 100 scheduled runs
+    /// and all manual ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub successful_runs_history_limit: Option<i64>,
-    /// Maximum number of failed and superseded runs that are kept. Absent: 100 scheduled runs and all manual ones.
+    /// Maximum number of failed and superseded runs that are kept, besides those applied from a manifest. Absent: 100
+    /// scheduled runs and all manual ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub failed_runs_history_limit: Option<i64>,
@@ -106,7 +108,7 @@ pub struct UpgradePath {
 #[schemars(transform = schema::absent_not_null)]
 #[x_kube(validation = ("has(self.repeatSchedule) || has(self.executeAt)", "set repeatSchedule, executeAt or both"))]
 pub struct ExecutionPolicy {
-    /// Cron expression of five fields: minute, hour, day of month, month, day of week.
+    /// Cron expression of five fields: minute, hour, day of month, month, day of week. Or a macro such as `@weekly`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256), regex(pattern = NO_CONTROL_CHARACTERS))]
     pub repeat_schedule: Option<String>,
@@ -127,9 +129,9 @@ pub struct ExecutionPolicy {
 /// Observed state of a plan and its runs.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
-#[schemars(transform = schema::absent_not_null)]
+#[schemars(transform = schema::absent_not_null, transform = schema::unobserved_at_first)]
 pub struct UpgradePlanStatus {
-    /// `metadata.generation` that this status was computed for.
+    /// `metadata.generation` that this status was computed for; -1 until the controller has written it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
     /// Hash of the policy, `suspend` and validity, as `1:<hash>`.
@@ -159,7 +161,7 @@ pub struct UpgradePlanStatus {
     /// The run that ended last. It stays when that run is deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_run: Option<LastRun>,
-    /// `Valid`; while there is a problem also `Scheduled`, `Contested` and `WriteRefused`.
+    /// `Valid` and `Ready`; while there is a problem also `Stalled`, `Scheduled`, `Held`, `Contested` and `WriteRefused`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,

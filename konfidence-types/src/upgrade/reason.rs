@@ -13,7 +13,7 @@ vocabulary! {
         Completed,
         /// The run ended early; `RunSucceeded` has the reason.
         Failed,
-        /// The run was deleted before it ended.
+        /// The run was deleted before it ended, or is a copy from a backup.
         Cancelled,
     }
 }
@@ -44,10 +44,20 @@ vocabulary! {
         Approved,
         /// Run, only True: why nothing is started; see [`WaitReason`].
         Waiting,
-        /// Run: starts are refused, or the progress deadline has passed.
+        /// Run: starts are refused, the progress deadline has passed, or it failed. Plan: it has to be corrected.
         Stalled,
         /// Run: the result; see [`RunReason`].
         RunSucceeded,
+        /// Run, only True: the resources of the Promise that are not in its snapshot, by reason.
+        LeftOut,
+        /// Run, only True: the groups whose selectors match no binding.
+        EmptyGroups,
+        /// Plan and run, only True: a rollback keeps the rollout from completing.
+        Held,
+        /// Plan: it can be executed as it is written. Run: it has completed.
+        Ready,
+        /// Run, only True: it has not ended, and is neither stalled nor superseded.
+        Reconciling,
     }
 }
 
@@ -70,6 +80,8 @@ vocabulary! {
         RunRestored,
         /// The run was deleted.
         RunCancelled,
+        /// A resource was rolled back from the target, so it and the groups after its own were not upgraded.
+        RolloutHeld,
     }
 }
 
@@ -142,9 +154,9 @@ vocabulary! {
         RunSuperseded,
         /// The snapshot omits bindings at `latest`.
         FloatingBindingsIgnored,
-        /// The snapshot omits bindings at `not-set`.
+        /// The snapshot omits bindings at `not-set`, which `from` does not match.
         UnversionedBindingsIgnored,
-        /// The snapshot omits bindings that were rolled back, are contested or cannot be read.
+        /// The snapshot omits bindings. As an event: some that were rolled back, are contested, unreadable or undeployed.
         BindingsIgnored,
         /// A group became current, or its count of successes changed.
         GroupInProgress,
@@ -156,7 +168,7 @@ vocabulary! {
         WaitingForWindow,
         /// No count changed within `progressDeadline`.
         ProgressDeadlineExceeded,
-        /// The run is no longer stalled.
+        /// The run is under way, or no longer stalled.
         Progressing,
         /// The run became Completed.
         UpgradeRunCompleted,
@@ -166,5 +178,9 @@ vocabulary! {
         StampInFuture,
         /// A plan or run does not parse.
         ObjectUnreadable,
+        /// The selectors of a group match no binding.
+        NothingSelected,
+        /// A resource was set back from the target.
+        RolledBack,
     }
 }

@@ -123,7 +123,7 @@ impl fmt::Display for ResourceRef {
 /// Progress of a run.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
-#[schemars(transform = schema::absent_not_null)]
+#[schemars(transform = schema::absent_not_null, transform = schema::unobserved_at_first)]
 pub struct UpgradeRunStatus {
     /// Pending, InProgress, Completed, Failed or Cancelled. Absent while the plan or the target revision is missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -146,7 +146,8 @@ pub struct UpgradeRunStatus {
     /// The first 50 resources that failed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<ResourceFailure>,
-    /// `PlanResolved`, `TargetRevisionReady`, `Waiting`, `Approved`, `Stalled`, and at the end `RunSucceeded`.
+    /// `PlanResolved`, `TargetRevisionReady`, `Waiting`, `Approved`, `LeftOut`, `EmptyGroups`, `Held`, and at the end
+    /// `RunSucceeded`. `Ready`, `Reconciling` and `Stalled` summarize them for Helm and Flux.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
@@ -186,7 +187,8 @@ pub struct GroupStatus {
     /// When a count last changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_progress_at: Option<Time>,
-    /// When all resources were first accounted for: the beginning of `waitAfter`.
+    /// The beginning of `waitAfter`: when all resources were first accounted for, or earlier if all that succeeded had
+    /// reached the target before this run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settled_at: Option<Time>,
     /// When the group closed. Its counts never change afterwards.

@@ -145,9 +145,12 @@ fn u16_the_name_of_a_plan_leaves_room_for_the_trigger() {
 }
 
 #[test]
-fn u4_no_default_is_written_into_an_object() {
+fn u4_u116_the_only_default_marks_a_status_as_unwritten() {
     for object in [plan(), run()] {
-        assert_eq!(kube::core::cel::apply_defaults(openapi(object["kind"].as_str().unwrap()), &object), object);
+        assert_eq!(
+            kube::core::cel::apply_defaults(openapi(object["kind"].as_str().unwrap()), &object),
+            set(object, "/status", json!({"observedGeneration": -1}))
+        );
     }
     assert_round_trip::<UpgradePlan>(&plan());
     assert_round_trip::<UpgradeRun>(&run());

@@ -10,11 +10,11 @@ alerts:
   KonfidenceUpgradeFailed:
     query: >-
       sum by (reason)
-      (increase(konfidence_upgrade_run_duration_seconds_count{$scope,reason!~"RunCompleted|RunCancelled"}[1h])) > 0
+      (increase(konfidence_upgrade_run_duration_seconds_count{$scope,reason!~"RunCompleted|RunCancelled|RunRestored"}[1h])) > 0
     for: 1m
     severity: warning
     summary: An upgrade run ended with {{ $labels.reason }}.
-    remedy: Its status lists the failures. Nothing is rolled back.
+    remedy: Its condition RunSucceeded names the cause, and its status lists the failures. Nothing is rolled back.
 panels:
 - title: Upgrade runs
   query: max by (state) (konfidence_upgrade_runs{$scope})

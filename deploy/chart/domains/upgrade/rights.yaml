@@ -6,6 +6,7 @@ roles:
   viewer:
   - {resources: [upgradeplans, upgraderuns], verbs: [get, list, watch]}
   - {apiGroups: [platform.kratix.io], resources: [promiserevisions, resourcebindings], verbs: [get, list, watch]}
+  - {apiGroups: ["", events.k8s.io], resources: [events], verbs: [get, list, watch]}
   editor:
   - {resources: [upgraderuns], verbs: [create, update, patch, delete]}
   approver:

@@ -20,6 +20,7 @@ const REACHED: &[&str] = &[
     "was deleted during the run",
     "SnapshotMissing",
     "RunCancelled",
+    "RolloutHeld",
     "tolerated failure",
     "Superseded",
     "PlanInvalid",

@@ -9,7 +9,10 @@ use crate::store::engine::Document;
 
 pub(super) fn object(kind: &str, object: &Document) -> Option<String> {
     let mut parts = Vec::new();
-    let is_usual = |it: &Condition| matches!(&*it.reason, "PlanValid" | "PlanFound" | "PromiseRevisionReady");
+    let is_usual = |it: &Condition| {
+        matches!(&*it.reason, "PlanValid" | "PlanFound" | "PromiseRevisionReady")
+            || matches!(&*it.type_, "Ready" | "Reconciling")
+    };
     let reasons = |conditions: Vec<Condition>| conditions.into_iter().filter(|it| !is_usual(it)).map(|it| it.reason);
     match kind {
         "UpgradePlan" => {

@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_types::upgrade::{RUN_FINALIZER, RunState, UpgradeRun};
-use kube::core::{ObjectMeta, Resource};
+use kube::core::{ObjectMeta, Resource, ResourceExt};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -59,7 +59,10 @@ impl<'a> Deciding<'a> {
         for (state, limit) in limits {
             let is_history = |run: &&UpgradeRun| {
                 let has_result = run.state() == Some(state) || (state == RunState::Failed && run.is_at_rest());
-                has_result && !run.is_deleting() && (limit.is_some() || run.trigger().is_some())
+                has_result
+                    && !run.is_deleting()
+                    && !is_from_manifest(run)
+                    && (limit.is_some() || run.trigger().is_some())
             };
             let kept = limit.map_or(DEFAULT_HISTORY, |limit| limit.try_into().unwrap_or(usize::MAX));
             let surplus: Vec<_> = view.members().rev().filter(is_history).skip(kept).collect();
@@ -77,6 +80,15 @@ impl<'a> Deciding<'a> {
             self.plan.push(steps::write(UpgradeAction::DeleteRun(run.name().into()), delete));
         }
     }
+}
+
+/// Returns whether the run was applied by kubectl, Helm or an agent such as Flux. If a limit deleted it, the next apply would
+/// create it again, and that run would overwrite rollbacks (U96).
+fn is_from_manifest(run: &UpgradeRun) -> bool {
+    let marks = ["kubectl.kubernetes.io/last-applied-configuration", "meta.helm.sh/release-name"];
+    let applied = run.managed_fields().iter().filter(|entry| entry.operation.as_deref() == Some("Apply"));
+    marks.iter().any(|mark| run.annotations().contains_key(*mark))
+        || applied.filter_map(|it| it.fields_v1.as_ref()).any(|it| !it.0["f:spec"]["f:upgradePlanRef"].is_null())
 }
 
 pub(super) fn delete_config_map(run: &UpgradeRun, config_map: &ConfigMap) -> Option<Step> {

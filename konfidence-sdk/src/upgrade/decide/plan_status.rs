@@ -1,9 +1,11 @@
-//! The status of a plan: its validity and the summary of its stored runs (U63, U77).
+//! The status of a plan: its validity and the summary of its stored runs (U63, U77, U113, U116).
 
 use jiff::Timestamp;
-use konfidence_types::upgrade::UpgradeCondition::{Contested, RunSucceeded, Valid};
+use konfidence_types::upgrade::UpgradeCondition::{
+    Contested, Held, Ready, RunSucceeded, Scheduled, Stalled, Valid, WriteRefused,
+};
 use konfidence_types::upgrade::{
-    LastRun, RunState, UpgradePlan, UpgradePlanStatus, UpgradeReason, UpgradeRun, WaitReason,
+    LastRun, RunReason, RunState, UpgradePlan, UpgradePlanStatus, UpgradeReason, UpgradeRun, WaitReason,
 };
 use kube::core::ResourceExt;
 
@@ -48,6 +50,8 @@ impl Deciding<'_> {
         status.active_run_ref = Some(active.map(Stored::name).unwrap_or_default().into());
         status.observed_generation = plan.metadata.generation;
         status.last_run = self.last_run();
+        report_hold(notes, status.last_run.as_ref());
+        report_readiness(notes);
         // An unreadable run may be the holder.
         if self.view.unreadable.is_empty() && self.holder()?.is_none() {
             status.turn = None;
@@ -92,6 +96,33 @@ impl Deciding<'_> {
             // Within the skew, two controllers would otherwise overwrite each other's choice.
             (finished.filter(|finished| *finished <= after(self.now, MAX_CLOCK_SKEW)), result.name.clone())
         })
+    }
+}
+
+/// Keeps `Held` from a run that a rollback held until one ends that it did not (U113).
+fn report_hold(notes: &mut Notes, last: Option<&LastRun>) {
+    let Some(LastRun { name, reason, message, .. }) = last else { return };
+    match reason.as_deref().and_then(|reason| reason.parse().ok()) {
+        Some(RunReason::RolloutHeld) => {
+            let message = format!("Run \"{name}\": {}", message.as_deref().unwrap_or_default());
+            notes.set(Held, true, UpgradeReason::RolledBack, message);
+        }
+        Some(RunReason::RunCancelled) => {}
+        _ => notes.remove(Held),
+    }
+}
+
+/// Summarizes the plan for Helm and Flux (U116). Results of runs do not count: they would fail the release that
+/// corrects the plan.
+fn report_readiness(notes: &mut Notes) {
+    let invalid = notes.get(Valid).filter(|it| it.status != "True");
+    let never_fires = notes.get(Scheduled).filter(|it| it.reason == UpgradeReason::ExecuteAtInPast.as_str());
+    if let Some(problem) = invalid.or(never_fires).or(notes.get(WriteRefused)).cloned() {
+        notes.set(Ready, false, &*problem.reason, &problem.message);
+        notes.set(Stalled, true, problem.reason, problem.message);
+    } else {
+        notes.set(Ready, true, UpgradeReason::PlanValid, "The plan is valid");
+        notes.remove(Stalled);
     }
 }
 

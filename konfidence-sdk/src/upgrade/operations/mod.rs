@@ -1,10 +1,11 @@
 //! User operations, as methods of `Reconciler<Upgrades>`.
 //!
-//! Each is idempotent, and one conditional patch of a `spec` that needs only `get` and `patch` on its object. The checks
-//! against the snapshot only catch requests that would have no effect, so they are omitted for a caller who may not
-//! read it.
+//! `start` creates a run. Each of the others is idempotent, and one conditional patch of a `spec` that needs only `get`
+//! and `patch` on its object. The checks against the snapshot only catch requests that would have no effect, so they
+//! are omitted for a caller who may not read it.
 
 mod refusal;
+mod start;
 
 use std::sync::Arc;
 

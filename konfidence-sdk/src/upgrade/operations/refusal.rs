@@ -57,6 +57,9 @@ pub enum UpgradeRefusal {
     /// An error of the store. A conflict means that the object changed during every attempt, or was replaced.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// A run has the name that the new one was to get.
+    #[error("run {run} already exists: choose another name")]
+    RunExists { run: Key<UpgradeRun> },
 }
 
 impl Classified for UpgradeRefusal {

@@ -1,8 +1,9 @@
 //! The resource snapshot: the frozen plan and the entries of its groups (U21 to U30).
 
+mod left_out;
 pub(super) mod shards;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -11,8 +12,9 @@ use konfidence_types::upgrade::{ResourceRef, RolloutGroup};
 use kube::core::ResourceExt;
 use serde::{Deserialize, Serialize};
 
+pub(super) use self::left_out::{Ignored, LeftOut, PIN, hold_message};
 use super::after;
-use super::evaluate::transition_time;
+use super::evaluate::{failure, transition_time};
 use super::fleet::{Binding, Fleet, acted};
 use super::plan::{GroupRules, ValidPlan};
 use super::run::Stored;
@@ -72,42 +74,6 @@ pub struct Entry {
     pub spec_version: String,
 }
 
-/// Why a binding of the Promise is in no group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Ignored {
-    Unreadable,
-    NotSelected,
-    Floating,
-    Unversioned,
-    NotApplied,
-    AtTarget,
-    OtherVersion,
-    MovingElsewhere,
-    RolledBack,
-    AfterRollback,
-    Contested,
-}
-
-impl Ignored {
-    pub(super) fn text(self) -> &'static str {
-        match self {
-            Self::Unreadable => "unreadable",
-            Self::NotSelected => "selected by no group",
-            Self::Floating => "following latest",
-            Self::Unversioned => "without a version",
-            Self::NotApplied => "not applied yet",
-            Self::AtTarget => "already at the target",
-            Self::OtherVersion => "not at a version of from",
-            Self::MovingElsewhere => "moving to another version",
-            Self::RolledBack => "rolled back",
-            Self::AfterRollback => "after a group that was rolled back",
-            Self::Contested => "contested by another plan",
-        }
-    }
-}
-
-pub(super) type IgnoredBindings = BTreeMap<Ignored, Vec<ResourceRef>>;
-
 impl Snapshot {
     /// Assigns the bindings to the groups (U24). `rivals` is given for a scheduled run, and `None` for a manual one.
     pub(super) fn take(
@@ -115,13 +81,13 @@ impl Snapshot {
         fleet: &Fleet,
         rivals: Option<&[Arc<ValidPlan>]>,
         now: Timestamp,
-    ) -> (Self, IgnoredBindings) {
+    ) -> (Self, LeftOut) {
         let mut groups: Vec<_> =
             plan.groups.iter().cloned().map(|rules| Group { rules, entries: Vec::new() }).collect();
-        let mut ignored = IgnoredBindings::new();
+        let mut left_out = LeftOut::default();
         for seen in fleet.of_promise(plan.promise()) {
             let Some(binding) = seen.readable() else {
-                ignored.entry(Ignored::Unreadable).or_default().push(seen.resource());
+                left_out.add(Ignored::Unreadable, seen.resource());
                 continue;
             };
             let (obstacle, mut is_taken) = (obstacle(plan, binding, rivals), false);
@@ -139,12 +105,13 @@ impl Snapshot {
                 }
             }
             if let Some(obstacle) = obstacle.filter(|_| !is_taken) {
-                ignored.entry(obstacle).or_default().push(seen.resource());
+                left_out.add(obstacle, seen.resource());
             }
         }
-        for resource in empty_after_rollback(plan, fleet, &mut groups) {
-            ignored.entry(Ignored::AfterRollback).or_default().push(resource);
-        }
+        hold_after_rollback(plan, fleet, &mut groups, &mut left_out);
+        let bindings = || fleet.of_promise(plan.promise()).filter_map(Binding::readable);
+        let unmatched = (0..groups.len()).filter(|index| !bindings().any(|it| plan.assigns(*index, it.labels())));
+        left_out.empty_groups = unmatched.map(|index| groups[index].name().to_owned()).collect();
         let frozen = FrozenPlan {
             format: FORMAT,
             uid: plan.object.id().into(),
@@ -153,7 +120,7 @@ impl Snapshot {
             to: plan.to().into(),
             groups: plan.object.spec.rollout_groups.clone(),
         };
-        (Self { plan: frozen, groups }, ignored)
+        (Self { plan: frozen, groups }, left_out)
     }
 }
 
@@ -163,34 +130,50 @@ fn obstacle(plan: &ValidPlan, binding: &ResourceBinding, rivals: Option<&[Arc<Va
     Some(match (binding.applied_version(), &*binding.spec.version) {
         _ if !plan.selects(binding.labels()) => Ignored::NotSelected,
         (_, LATEST) => Ignored::Floating,
-        (NOT_SET, _) => Ignored::Unversioned,
+        ("", _) if failure(binding).is_some() => Ignored::NeverDeployed,
         ("", _) => Ignored::NotApplied,
+        (applied, _) if applied == to && is_rolled_back(plan, binding) => Ignored::RolledBack,
         (applied, _) if applied == to => Ignored::AtTarget,
+        (NOT_SET, _) if !plan.leaves(NOT_SET) => Ignored::Unversioned,
         (applied, _) if !plan.leaves(applied) => Ignored::OtherVersion,
         (_, wanted) if wanted != to && !plan.leaves(wanted) => Ignored::MovingElsewhere,
         _ if rivals?.iter().any(|rival| rival.selects(binding.labels())) => Ignored::Contested,
-        (_, wanted) if wanted != to && acted(binding, to).is_some() => Ignored::RolledBack,
+        _ if is_rolled_back(plan, binding) => Ignored::RolledBack,
         _ => return None,
     })
 }
 
-/// Empties the groups after the first that was rolled back, and returns the resources that are then in no group (U113).
-/// A run passes an empty group at once, so the rollback of a canary would otherwise release the later groups.
-fn empty_after_rollback(plan: &ValidPlan, fleet: &Fleet, groups: &mut [Group]) -> BTreeSet<ResourceRef> {
-    let first =
-        (0..groups.len()).find(|index| groups[*index].entries.is_empty() && is_rolled_back(plan, fleet, *index));
-    let (earlier, later) = groups.split_at_mut(first.unwrap_or(groups.len()));
-    let removed = later.iter_mut().flat_map(|group| group.entries.drain(..)).map(|entry| entry.resource);
-    removed.filter(|resource| earlier.iter().all(|group| group.entry(resource).is_none())).collect()
+/// Empties the groups after the first that leaves out a binding which was rolled back (U113). A run would not wait for
+/// that binding, so the rollback of a failed canary would otherwise release the later groups.
+fn hold_after_rollback(plan: &ValidPlan, fleet: &Fleet, groups: &mut [Group], left_out: &mut LeftOut) {
+    let bindings = fleet.of_promise(plan.promise()).filter_map(|seen| Some((seen, seen.readable()?)));
+    let rolled_back: Vec<_> = bindings.filter(|(_, binding)| is_rolled_back(plan, binding)).collect();
+    for index in 0..groups.len() {
+        let own = rolled_back.iter().filter(|(_, binding)| plan.assigns(index, binding.labels()));
+        let missing: Vec<_> =
+            own.map(|(seen, _)| seen.resource()).filter(|resource| groups[index].entry(resource).is_none()).collect();
+        if missing.is_empty() {
+            continue;
+        }
+        left_out.hold = Some(hold_message(groups[index].name(), plan.to(), &missing));
+        let (earlier, later) = groups.split_at_mut(index + 1);
+        let removed: BTreeSet<_> =
+            later.iter_mut().flat_map(|group| group.entries.drain(..)).map(|entry| entry.resource).collect();
+        for resource in removed.into_iter().filter(|it| earlier.iter().all(|group| group.entry(it).is_none())) {
+            left_out.add(Ignored::AfterRollback, resource);
+        }
+        return;
+    }
 }
 
-/// Returns whether a binding of group `index` was set back, and none stays at the target.
-fn is_rolled_back(plan: &ValidPlan, fleet: &Fleet, index: usize) -> bool {
-    let (to, bindings) = (plan.to(), fleet.of_promise(plan.promise()).filter_map(Binding::readable));
-    let (staying, others): (Vec<_>, Vec<_>) =
-        bindings.filter(|binding| plan.assigns(index, binding.labels())).partition(|binding| stays_at(binding, to));
-    staying.is_empty()
-        && others.iter().any(|binding| acted(binding, to).is_some() && plan.leaves(&binding.spec.version))
+/// Returns whether a run set the binding to the target, and it now names a version that the plan leaves (U107).
+pub(super) fn is_rolled_back(plan: &ValidPlan, binding: &ResourceBinding) -> bool {
+    was_moved_away(binding, plan.to()) && plan.leaves(&binding.spec.version)
+}
+
+/// Returns whether a run set the binding to `to`, and it is now pinned to another version.
+pub(super) fn was_moved_away(binding: &ResourceBinding, to: &str) -> bool {
+    acted(binding, to).is_some() && ![to, LATEST].contains(&&*binding.spec.version)
 }
 
 fn stays_at(binding: &ResourceBinding, to: &str) -> bool {

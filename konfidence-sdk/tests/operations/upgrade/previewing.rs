@@ -55,6 +55,18 @@ async fn u107_a_preview_names_what_a_schedule_leaves_out() {
     assert!(preview(&bakery).await.ignored_when_scheduled.is_empty());
     bakery.patch(&plan(), json!({"spec": {"upgradeExecutionPolicy": {"repeatSchedule": "0 2 * * *"}}})).await;
     let preview = preview(&bakery).await;
-    assert_eq!(json!(preview.ignored_when_scheduled), json!({"rolled back": [oven("rye")]}));
+    assert_eq!(
+        json!(preview.ignored_when_scheduled),
+        json!({"rolled back": [oven("rye")], "after a group that was rolled back": [oven("wheat")]})
+    );
     assert_eq!(preview.groups[0].resources[0].resource, oven("rye"));
+}
+
+#[tokio::test]
+async fn u23_a_preview_of_a_floating_fleet_names_the_setting() {
+    let bakery = Bakery::new();
+    for name in ["rye", "spelt", "wheat"] {
+        bakery.patch(&Key::<ResourceBinding>::new("bakery", name), json!({"spec": {"version": "latest"}})).await;
+    }
+    assert!(preview(&bakery).await.warnings.concat().contains("resourceBindingVersionStrategy: pinned"));
 }

@@ -111,3 +111,20 @@ async fn u106_every_operation_names_the_field_that_was_pruned() {
     refused(upgrades.approve_group(&monday(), "shops", "anna", None).await, "spec.approvals of");
     refused(upgrades.skip(&monday(), &oven("rye")).await, "spec.skip of");
 }
+
+#[tokio::test]
+async fn u117_each_start_creates_a_run_of_a_valid_plan() {
+    let bakery = Bakery::new();
+    for name in ["ovens-20270301-120000", "ovens-20270301-120000-2"] {
+        let run = bakery.upgrades.start_run(&plan(), None, true).await.unwrap();
+        assert_eq!(run.metadata.name.as_deref(), Some(name));
+    }
+    assert!(!bakery.starts("rye").await);
+    bakery.upgrades.start_run(&plan(), Some("monday"), false).await.unwrap();
+    assert!(bakery.starts("rye").await);
+
+    refused(bakery.upgrades.start_run(&plan(), Some("monday"), false).await, "run monday already exists");
+    refused(bakery.upgrades.start_run(&Key::cluster("mixers"), None, false).await, "plan mixers does not exist");
+    bakery.patch(&plan(), json!({"spec": {"upgradePath": {"from": ["/(/"]}}})).await;
+    refused(bakery.upgrades.start_run(&plan(), None, false).await, "plan ovens is invalid");
+}

@@ -167,6 +167,6 @@ pub(crate) async fn u8_a_restored_run_starts_nothing(fleet: &Fleet) {
     fleet.admin.create(&run).await.unwrap();
 
     let _controller = fleet.controller(None).await;
-    fleet.await_run("Failed/RunRestored").await;
+    fleet.await_run("Cancelled/RunRestored").await;
     assert_eq!(fleet.versions().await, ["v2", "v1"]);
 }

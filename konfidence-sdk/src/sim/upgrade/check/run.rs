@@ -115,7 +115,7 @@ impl UpgradeChecker {
         for entry in &snapshot.entries[at] {
             let states = self.states(&entry.key(), life.created);
             let was = |test: &dyn Fn(&ResourceBinding) -> bool| states.iter().flatten().any(|it| test(it));
-            let is_healthy = |it: &ResourceBinding| health(it) == "Healthy";
+            let is_healthy = |it: &ResourceBinding| health(it) == "AllRecordsHealthy";
             most[0] += i64::from(was(&|it| it.applied_version() == to && (!needs_health || is_healthy(it))));
             most[1] += i64::from(was(&|it| has_failed(it) || needs_health && it.applied_version() == to));
             let is_named = runs.iter().flatten().flat_map(|run| &run.spec.skip).any(|it| it.name == entry.name);
@@ -139,7 +139,9 @@ impl UpgradeChecker {
             let is_approved = frozen.approval.is_none() || run.spec.approvals.iter().any(|it| it.group == group.name);
             self.require("U88", is_approved, name, "lists an entry without approval")?;
             let has_soaked = groups(run)[..at].iter().zip(&snapshot.groups).all(|(group, frozen)| {
-                let settled = group.settled_at.as_ref().or(group.finished_at.as_ref()).filter(|_| group.total > 0);
+                // U112: a group in which all resources failed may have nothing to soak.
+                let settled = group.settled_at.as_ref().or(group.finished_at.as_ref());
+                let settled = settled.filter(|_| group.total > group.failed);
                 settled.is_none_or(|it| it.0 + duration(frozen.wait_after.as_ref()) <= pass.sent_at + self.skew)
             });
             self.require("U90", has_soaked, name, "lists an entry during a soak")?;

@@ -3,7 +3,7 @@
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_types::kratix::PromiseRevision;
 use konfidence_types::upgrade::UpgradeCondition::Waiting;
-use konfidence_types::upgrade::{GroupStatus, NameRef, RunState, Turn, UpgradeReason, UpgradeRun, WaitReason};
+use konfidence_types::upgrade::{GroupStatus, NameRef, RunState, Turn, UpgradeRun, WaitReason};
 
 use super::{Rollout, RunDraft};
 use crate::kernel::Write;
@@ -12,7 +12,7 @@ use crate::upgrade::decide::Checked;
 use crate::upgrade::decide::cleanup::delete_config_map;
 use crate::upgrade::plan::ValidPlan;
 use crate::upgrade::run::{RunExt, Stored};
-use crate::upgrade::snapshot::{Ignored, IgnoredBindings, Snapshot, shards};
+use crate::upgrade::snapshot::{Snapshot, shards};
 use crate::upgrade::steps::{self, Step};
 use crate::upgrade::{BindingScope, UpgradeAction, UpgradeCheck, count};
 
@@ -90,7 +90,7 @@ impl RunDraft<'_, '_> {
         }
         self.deciding.confirm(UpgradeCheck::Plan)?;
         self.deciding.confirm(UpgradeCheck::Bindings(BindingScope::Promise(plan.promise().into())))?;
-        let (snapshot, ignored) = Snapshot::take(plan, &view.fleet, run.trigger().map(|_| &*view.rivals), self.now);
+        let (snapshot, left_out) = Snapshot::take(plan, &view.fleet, run.trigger().map(|_| &*view.rivals), self.now);
         let Some((hash, wanted)) = shards::encode(&snapshot, run, &view.settings.namespace) else {
             let message = format!("The snapshot needs more than {} ConfigMaps; split the plan", shards::MAX_SHARDS);
             self.wait(WaitReason::SnapshotTooLarge, message);
@@ -102,7 +102,7 @@ impl RunDraft<'_, '_> {
             return Ok(None);
         }
 
-        self.warn_of(&ignored, plan.promise());
+        self.report_left_out(&left_out, plan.promise());
         self.status.snapshot_hash = Some(hash);
         self.status.resource_list_refs = wanted.iter().map(|wanted| NameRef { name: wanted.name().into() }).collect();
         let groups = snapshot.groups.iter().map(|group| GroupStatus {
@@ -153,28 +153,5 @@ impl RunDraft<'_, '_> {
         self.permitted
             .extend(owned.iter().filter_map(|owned| delete_config_map(self.run, owned).map(Step::continuing)));
         true
-    }
-
-    /// Warns of the bindings that a user would expect in the snapshot (U23, U107).
-    fn warn_of(&mut self, ignored: &IgnoredBindings, promise: &str) {
-        let summary = |count: usize| format!("{count} binding(s) of promise \"{promise}\" ignored");
-        let (mut counts, mut others) = (Vec::new(), Vec::new());
-        for (why, resources) in ignored {
-            match why {
-                Ignored::Floating => self.notes.warn(UpgradeReason::FloatingBindingsIgnored, summary(resources.len())),
-                Ignored::Unversioned => {
-                    self.notes.warn(UpgradeReason::UnversionedBindingsIgnored, summary(resources.len()));
-                }
-                Ignored::Unreadable | Ignored::RolledBack | Ignored::AfterRollback | Ignored::Contested => {
-                    counts.push(format!("{} {}", resources.len(), why.text()));
-                    others.extend(resources);
-                }
-                _ => {}
-            }
-        }
-        if !others.is_empty() {
-            let note = format!("{} ({}): {}", summary(others.len()), counts.join(", "), steps::some_of(others));
-            self.notes.warn(UpgradeReason::BindingsIgnored, note);
-        }
     }
 }

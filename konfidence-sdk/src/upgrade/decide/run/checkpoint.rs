@@ -73,7 +73,7 @@ impl RunDraft<'_, '_> {
         if drafted.reached != stored.reached && drafted.reached > before.reached && !fails {
             next.reached = drafted.reached;
         }
-        if next != before || (fails && !self.run.is_restored()) {
+        if next != before || fails {
             // Not the hash of the draft: until that is stored, the snapshot may be taken again (U28).
             next.snapshot_hash = next.snapshot_hash.or(stored.snapshot_hash);
         }

@@ -1,9 +1,10 @@
-//! Progress through the groups: counts, failures, soak and the result of the run (U39 to U43, U68, U69, U90, U91).
+//! Progress through the groups: counts, failures and the result of the run (U39 to U43, U68, U69, U91).
 
 use std::collections::BTreeSet;
 
 use konfidence_types::Time;
-use konfidence_types::upgrade::{GroupStatus, ResourceFailure, ResourceRef, RunReason, UpgradeReason, WaitReason};
+use konfidence_types::upgrade::UpgradeCondition::Held;
+use konfidence_types::upgrade::{GroupStatus, ResourceFailure, ResourceRef, RunReason, UpgradeReason};
 
 use super::{Rollout, RunDraft};
 use crate::condition::cut;
@@ -11,7 +12,7 @@ use crate::upgrade::decide::Checked;
 use crate::upgrade::evaluate::{Evaluation, Failed, InFlight, Outcome, Start};
 use crate::upgrade::run::Stored;
 use crate::upgrade::snapshot::{Group, Snapshot};
-use crate::upgrade::{BindingScope, UpgradeCheck, after, count, steps};
+use crate::upgrade::{BindingScope, UpgradeCheck, count, steps};
 
 /// Maximum number of items of `status.failures` (U76).
 const MAX_FAILURES: usize = 50;
@@ -23,7 +24,7 @@ const MAX_NAMESPACES: usize = 5;
 /// The entries of the current group by outcome, each in the order of the snapshot.
 #[derive(Default)]
 pub(super) struct Tally<'t> {
-    succeeded: usize,
+    succeeded: Vec<&'t ResourceRef>,
     skipped: usize,
     absent: Vec<&'t ResourceRef>,
     /// The absent entries that a recent live list still showed.
@@ -42,12 +43,17 @@ impl<'a> RunDraft<'a, '_> {
         let mut previous = None;
         for index in (0..snapshot.groups.len()).filter(|index| !snapshot.groups[*index].entries.is_empty()) {
             if !self.group(index).is_closed()
-                && (previous.is_some_and(|previous| self.soaks(snapshot, previous))
+                && (self.is_held_before(rollout, index)?
+                    || previous.is_some_and(|previous| self.soaks(snapshot, previous))
                     || !self.advance_group(rollout, index)?)
             {
                 return Ok(());
             }
             previous = Some(index);
+        }
+        if let Some(message) = self.notes.get(Held).map(|held| held.message.clone()) {
+            self.end(RunReason::RolloutHeld, message);
+            return Ok(());
         }
         let message = match self.status.rollout_groups.iter().map(|group| group.failed).sum::<i64>() {
             0 => self.summary(),
@@ -61,21 +67,6 @@ impl<'a> RunDraft<'a, '_> {
         &mut self.status.rollout_groups[index]
     }
 
-    /// Returns whether `waitAfter` of a settled group still holds the next one back (U90).
-    fn soaks(&mut self, snapshot: &Snapshot, index: usize) -> bool {
-        let (group, now) = (&snapshot.groups[index], self.now);
-        let has_next = snapshot.groups[index + 1..].iter().any(|later| !later.entries.is_empty());
-        let Some(wait) = group.rules.wait_after.filter(|_| has_next) else { return false };
-        let settled = self.status.rollout_groups[index].settled_at.get_or_insert(Time(now));
-        self.notes.reset("settledAt", &mut settled.0);
-        let until = after(settled.0, wait);
-        if now < until {
-            self.wait(WaitReason::Soaking, format!("Group \"{}\": soaking until {until}", group.name()));
-            self.deciding.plan.wake_at(until);
-        }
-        now < until
-    }
-
     /// Evaluates the current group, and returns whether it closed and the run goes on.
     fn advance_group(&mut self, rollout: Rollout<'_>, index: usize) -> Checked<bool> {
         let (snapshot, now) = (rollout.snapshot, self.now);
@@ -87,9 +78,13 @@ impl<'a> RunDraft<'a, '_> {
         (status.finished_at, status.next_window_at) = (None, None);
 
         let tally = self.tally(snapshot, index)?;
-        let is_settled = self.record_counts(group, index, &tally);
-        let progress =
-            format!("Group \"{}\": {}/{} resources upgraded to {to}", group.name(), tally.succeeded, before.total);
+        let is_settled = self.record_counts(snapshot, index, &tally);
+        let progress = format!(
+            "Group \"{}\": {}/{} resources upgraded to {to}",
+            group.name(),
+            tally.succeeded.len(),
+            before.total
+        );
         if before.started_at.is_none() {
             self.notes.normal(UpgradeReason::GroupInProgress, &progress);
         }
@@ -117,7 +112,7 @@ impl<'a> RunDraft<'a, '_> {
             self.report_progressing();
             return Ok(true);
         }
-        if before.started_at.is_some() && before.succeeded != count(tally.succeeded) {
+        if before.started_at.is_some() && before.succeeded != count(tally.succeeded.len()) {
             self.notes.normal(UpgradeReason::GroupInProgress, progress);
         }
         self.start_entries(rollout, index, &tally, stops);
@@ -152,7 +147,7 @@ impl<'a> RunDraft<'a, '_> {
         let mut tally = Tally::default();
         for (resource, outcome) in self.outcomes(snapshot, index) {
             match outcome {
-                Outcome::Succeeded => tally.succeeded += 1,
+                Outcome::Succeeded => tally.succeeded.push(resource),
                 Outcome::Skipped => tally.skipped += 1,
                 Outcome::Absent => tally.absent.push(resource),
                 Outcome::Unreadable => tally.unreadable.push(resource),
@@ -195,10 +190,11 @@ impl<'a> RunDraft<'a, '_> {
     }
 
     /// Stores the counts of a group, and returns whether all its entries are accounted for.
-    fn record_counts(&mut self, group: &Group, index: usize, tally: &Tally<'_>) -> bool {
+    fn record_counts(&mut self, snapshot: &Snapshot, index: usize, tally: &Tally<'_>) -> bool {
+        let group = &snapshot.groups[index];
         let awaiting = tally.in_flight.iter().filter(|(_, in_flight)| in_flight.awaits_health).count();
         let awaiting = group.rules.health_timeout.map(|_| count(awaiting));
-        let counts = (count(tally.succeeded), count(tally.failed.len()), count(tally.skipped), awaiting);
+        let counts = (count(tally.succeeded.len()), count(tally.failed.len()), count(tally.skipped), awaiting);
         let (now, status) = (self.now, self.group(index));
         if counts != (status.succeeded, status.failed, status.skipped, status.awaiting_health) {
             (status.succeeded, status.failed, status.skipped, status.awaiting_health) = counts;
@@ -207,7 +203,7 @@ impl<'a> RunDraft<'a, '_> {
         let is_settled = status.accounted() == status.total;
         // Only a group that watches health can have been settled before and still be open.
         if group.rules.health_timeout.is_none() || status.settled_at.is_none() {
-            status.settled_at = is_settled.then_some(Time(now));
+            self.group(index).settled_at = is_settled.then(|| Time(self.soak_began(snapshot, group, &tally.succeeded)));
         }
         self.status.completed_resources = Some(self.status.rollout_groups.iter().map(|group| group.succeeded).sum());
         is_settled

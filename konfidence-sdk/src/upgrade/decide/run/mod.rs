@@ -1,13 +1,16 @@
 //! The state machine of one run (section 13 of the specification).
 //!
 //! The rules fill a [`RunDraft`]: `begin` (turn and snapshot), `consistency` (a status that cannot be true), `groups`
-//! (counts and results), `starts` (gates and slots) and `fence`. `write` then turns the draft into steps.
+//! (counts and results), `left_out` (omissions and rollbacks), `soak`, `starts` (gates and slots) and `fence`.
+//! `write` then turns the draft into steps.
 
 mod begin;
 mod checkpoint;
 mod consistency;
 mod fence;
 mod groups;
+mod left_out;
+mod soak;
 mod starts;
 mod write;
 
@@ -100,7 +103,10 @@ impl<'a> Deciding<'a> {
                 draft.end(RunReason::RunCancelled, "Run deleted while in progress");
             }
             None if run.is_restored() => {
-                draft.end(RunReason::RunRestored, "This run is a restored copy; create a new run to continue");
+                draft.end(
+                    RunReason::RunRestored,
+                    "This run is a restored copy and does nothing; a new run upgrades what is left",
+                );
             }
             None if draft.adopt() => return Ok(()),
             None => draft.advance()?,

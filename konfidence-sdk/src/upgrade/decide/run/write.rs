@@ -1,14 +1,15 @@
-//! From a draft to steps: the terminal status, the condition `Waiting`, and the status write (U71, U87, U110).
+//! From a draft to steps: the terminal status, the summarizing conditions, and the status write (U71, U87, U110, U116).
 
 use std::fmt::Display;
 
 use konfidence_types::Time;
-use konfidence_types::upgrade::UpgradeCondition::{RunSucceeded, Stalled, Waiting};
+use konfidence_types::upgrade::UpgradeCondition::{Ready, Reconciling, RunSucceeded, Stalled, Waiting};
 use konfidence_types::upgrade::{GroupStatus, RunReason, RunState, UpgradeReason, WaitReason};
+use serde_json::Value;
 
 use super::RunDraft;
 use super::starts::MAX_LISTED;
-use crate::kernel::Write;
+use crate::kernel::{Op, Write};
 use crate::upgrade::affected::PACE;
 use crate::upgrade::decide::Checked;
 use crate::upgrade::run::{RunExt, Stored, superseded_message};
@@ -18,7 +19,7 @@ impl RunDraft<'_, '_> {
     /// Makes the run terminal.
     pub(super) fn end(&mut self, reason: RunReason, message: impl Display) {
         let state = match reason {
-            RunReason::RunCancelled => RunState::Cancelled,
+            RunReason::RunCancelled | RunReason::RunRestored => RunState::Cancelled,
             RunReason::RunCompleted => {
                 self.notes.normal(UpgradeReason::UpgradeRunCompleted, self.summary());
                 RunState::Completed
@@ -53,6 +54,7 @@ impl RunDraft<'_, '_> {
         let unlists = self.fence() || self.run.superseded_by().is_some();
         let is_from_memory = self.reports_own_failure();
         self.report_waiting();
+        self.report_readiness();
         self.status.conditions = std::mem::take(&mut self.notes.conditions);
         // Entries that were seen started leave the list with the next write, and are no reason for one (U99).
         let mut stored = self.run.stored().clone();
@@ -79,7 +81,11 @@ impl RunDraft<'_, '_> {
         }
         self.advance_checkpoint();
         let action = if self.evaluated.is_some() { UpgradeAction::Record } else { UpgradeAction::Report };
-        let write = Write::edit_status(self.run, |run| run.status = Some(self.status));
+        let mut write = Write::edit_status(self.run, |run| run.status = Some(self.status));
+        // Removes the default of the definition, which has made Helm and Flux wait for the first conditions (U116).
+        if let (Op::PatchStatus(patch), []) = (&mut write.op, &*self.run.stored().conditions) {
+            patch["status"]["observedGeneration"] = Value::Null;
+        }
         let write = steps::write(action(self.run.name().into()), write);
         self.deciding.plan.steps.extend(steps::announced(self.notes.events, write).chain(self.permitted));
         Ok(())
@@ -97,6 +103,35 @@ impl RunDraft<'_, '_> {
     fn reports_own_failure(&self) -> bool {
         self.notes.has_reason(Stalled, WaitReason::StartRefused)
             || [WaitReason::WriteRefused, WaitReason::FenceFailed].iter().any(|reason| self.waits.contains_key(reason))
+    }
+
+    /// Summarizes the run in the three conditions that Helm and Flux read (U116).
+    fn report_readiness(&mut self) {
+        let of = |type_| self.notes.get(type_).map(|it| (it.reason.clone(), it.message.clone()));
+        let (result, waiting) = (of(RunSucceeded).filter(|_| self.has_ended()), of(Waiting));
+        let is_stalled = self.notes.get(Stalled).is_some_and(|it| it.status == "True");
+        let is_superseded = self.run.superseded_by().is_some();
+        if self.has_ended() || is_stalled || is_superseded {
+            self.notes.remove(Reconciling);
+        } else {
+            let (reason, message) = waiting.unwrap_or((UpgradeReason::Progressing.into(), "Starting resources".into()));
+            self.notes.set(Reconciling, true, reason, message);
+        }
+        match result {
+            // Without these conditions the tools take a run for finished, and report no failure.
+            Some(_) if self.run.is_restored() => self.notes.remove(Ready),
+            Some((reason, message)) => {
+                let has_completed = reason == RunReason::RunCompleted.as_str();
+                if !has_completed {
+                    self.notes.set(Stalled, true, &*reason, &message);
+                }
+                self.notes.set(Ready, has_completed, reason, message);
+            }
+            None if is_superseded => {
+                _ = self.notes.set(Ready, false, WaitReason::Superseded, "The run starts nothing again");
+            }
+            None => _ = self.notes.set(Ready, false, UpgradeReason::Progressing, "The run has not ended"),
+        }
     }
 
     fn report_waiting(&mut self) {
