@@ -45,6 +45,11 @@ pub(crate) struct ResultArgs {
 }
 
 impl ResultArgs {
+    /// Returns whether a format was requested, so that stdout has room for nothing else.
+    pub(crate) fn prints_object(&self) -> bool {
+        self.output.is_some()
+    }
+
     /// Prints the object if a format was requested, else the message.
     pub(crate) fn report<K: Resource<DynamicType = ()> + Serialize>(
         &self,

@@ -76,13 +76,35 @@ fn a_failed_run_is_exit_code_6_and_its_cause_is_escaped() {
     let dev = bakery();
     let script = "simulated.konfidence.cloud/attempts=0s fails: cold\u{1b}[2J\nresult: fine";
     dev.kubectl(&["annotate", "resourcebinding", "-n", "test-kitchen", "bread", script]).ok();
-    start_monday(&dev);
-    let followed = upgrade(&dev, "status monday -w --timeout=1h");
+    let followed = upgrade(&dev, "start ovens --name monday --wait=1h");
     assert!(followed.code == Some(6) && followed.stderr.contains("run monday is Failed"), "{}", followed.stderr);
     for shown in [followed.stdout, upgrade(&dev, "explain monday").ok()] {
         assert!(shown.contains(r"cold\u{1b}[2J\nresult: fine") && !shown.contains('\u{1b}'), "{shown}");
     }
     upgrade(&dev, "resume monday").fails(3, &["already Failed"]);
+}
+
+#[test]
+fn u117_a_suspended_start_waits_for_the_snapshot() {
+    let dev = bakery();
+    let run: Value = upgrade(&dev, "start ovens --suspend --wait=1h -o json").ok().parse().expect("JSON");
+    assert_eq!([&run["status"]["state"], &run["status"]["totalResources"]], [&json!("Pending"), &json!(10)]);
+    let name = run["metadata"]["name"].as_str().expect("a name");
+    upgrade(&dev, &format!("start ovens --name {name}")).fails(3, &["already exists"]);
+    assert_eq!(upgrade(&dev, "start ovens --wait=100ms").code, Some(5));
+}
+
+#[test]
+fn u96_a_run_that_is_kept_in_git_outlives_the_history_limit() {
+    let dev = bakery();
+    let plan = json!({"spec": {"successfulRunsHistoryLimit": 0, "upgradePath": {"from": ["v0"]}}}).to_string();
+    dev.kubectl(&["patch", "upgradeplan", "ovens", "--type=merge", "-p", &plan]).ok();
+    dev.kubectl(&["apply", "--server-side", "-f", &format!("{EXAMPLE}/runs/monday.yaml")]).ok();
+    upgrade(&dev, "status monday -w --timeout=1h").ok();
+    upgrade(&dev, "start ovens --name tuesday").ok();
+    let runs = || dev.konfidence(&["get", "runs", "-o", "name"]).ok();
+    eventually("the limit is applied", || !runs().contains("tuesday"));
+    assert_eq!(runs(), "upgraderun.platform.syntasso.io/monday\n");
 }
 
 #[test]
@@ -114,6 +136,7 @@ fn u2_a_plan_in_a_file_is_validated_and_not_applied() {
     assert_eq!(dev.konfidence(&["get", "plans", "-o", "name"]).ok(), "upgradeplan.platform.syntasso.io/ovens\n");
 
     preview(&write(&dev, &plan.replace("maxConcurrent", "atOnce"))).fails(1, &["atOnce"]);
+    preview(&write(&dev, &plan.replace("5s", "2d"))).fails(1, &["waitAfter", "there is no unit for days; write 48h"]);
     preview(&format!("{EXAMPLE}/runs")).fails(1, &["0 upgrade plans"]);
     let invalid = write(&dev, &plan.replace(".*/", "(/"));
     preview(&invalid).fails(1, &["manifest.yaml", "spec.upgradePath.from[0]"]);
@@ -129,7 +152,9 @@ fn plans_and_runs_are_named_without_a_namespace() {
     assert_eq!(dev.konfidence(&["get", "runs"]).stderr, "no runs in the cluster\n");
     upgrade(&dev, "status ovens").fails(4, &["plan ovens has no run"]);
     upgrade(&dev, "suspend run/ovens").fails(4, &["run ovens does not exist"]);
-    for line in ["preview mixers", "status mixers", "explain plan/mixers", "approve mixers", "skip mixers a/b"] {
+    for line in
+        ["preview mixers", "start mixers", "status mixers", "explain plan/mixers", "approve mixers", "skip mixers a/b"]
+    {
         upgrade(&dev, line).fails(4, &["mixers does not exist"]);
     }
     for line in ["preview", "status config/a", "status a --timeout=1m", "approve plan/ovens", "skip monday rye"] {

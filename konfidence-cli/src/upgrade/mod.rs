@@ -1,9 +1,11 @@
 //! `konfidence upgrade`: the commands for upgrade plans and upgrade runs.
 //!
-//! [`preview`] and [`status`] only read; [`operations`] has the commands that write.
+//! [`preview`] and [`status`] only read; [`start`] and [`operations`] have the commands that write.
 
+mod draw;
 mod operations;
 mod preview;
+mod start;
 mod status;
 
 use clap::{Args, Subcommand};
@@ -19,7 +21,7 @@ use crate::format::{ObjectFormat, say_lines};
 use crate::kind::Kind;
 use crate::name;
 
-/// Preview, follow and steer upgrades of the resources of a Kratix Promise
+/// Preview, start, follow and steer upgrades of the resources of a Kratix Promise
 #[derive(Args)]
 pub(crate) struct Upgrade {
     #[command(subcommand)]
@@ -32,6 +34,7 @@ pub(crate) struct Upgrade {
 #[derive(Subcommand)]
 enum Command {
     Preview(preview::PreviewArgs),
+    Start(start::Start),
     Status(status::Status),
     /// Show what a run or a plan waits for, and what happens next
     Explain(ShowArgs),
@@ -49,6 +52,7 @@ impl Upgrade {
         let settings = &self.settings;
         match self.command {
             Command::Preview(command) => command.run(settings).await,
+            Command::Start(command) => command.run(settings).await,
             Command::Status(command) => command.run().await,
             Command::Explain(ShowArgs { subject, output, cluster }) => {
                 subject.explain(&cluster.connect().await?, settings, output).await

@@ -3,20 +3,18 @@
 use std::io::IsTerminal;
 
 use clap::Args;
-use konfidence_sdk::text::OneLine;
 use konfidence_types::GoDuration;
-use konfidence_types::upgrade::{GroupStatus, RunState, UpgradeCondition, UpgradePlan, UpgradeRun};
+use konfidence_types::upgrade::{RunState, UpgradeCondition, UpgradePlan, UpgradeRun};
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 
+use super::draw::draw;
 use super::{Found, ShowArgs, get};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
-use crate::format::{ObjectFormat, columns, data, say_lines};
+use crate::format::{ObjectFormat, data, say_lines};
 use crate::wait::{Watch, within};
 
-/// Number of cells of a progress bar.
-const BAR: usize = 20;
 /// Clears the screen. Moving up by the last drawing's lines instead would fail once a line wraps or scrolls out.
 const CLEAR: &str = "\u{1b}[H\u{1b}[2J";
 
@@ -38,28 +36,81 @@ pub(super) struct Status {
 impl Status {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let cluster = self.show.cluster.connect().await?;
-        let (mut run, follows_plan) = match self.show.subject.find(&cluster).await? {
-            Found::Run(run) => (*run, false),
-            Found::Plan(plan) => (current_run(&cluster, &plan).await?, true),
+        let (mut run, until) = match self.show.subject.find(&cluster).await? {
+            Found::Run(run) => (*run, Until::End),
+            Found::Plan(plan) => (current_run(&cluster, &plan).await?, Until::EndOfSuccessors),
         };
-        let redraws = self.watch && std::io::stdout().is_terminal() && std::env::var("TERM").as_deref() != Ok("dumb");
-        let mut screen = Screen { output: self.show.output, redraws, last: String::new() };
-        screen.show(&run)?;
-        if !self.watch {
-            return Ok(());
+        if self.watch {
+            Following { until, timeout: self.timeout }.show(&cluster, &mut run, self.show.output).await
+        } else {
+            Screen { output: self.show.output, redraws: false, last: String::new() }.show(&run)
         }
+    }
+}
+
+/// How far a run is followed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Until {
+    Snapshot,
+    End,
+    /// If it is superseded, the run that took its place is followed.
+    EndOfSuccessors,
+}
+
+/// A wait for a run. It fails if the run ends without completing, or after the timeout.
+pub(super) struct Following {
+    pub(super) until: Until,
+    pub(super) timeout: Option<GoDuration>,
+}
+
+impl Following {
+    /// Waits, and prints the run now and after each change.
+    pub(super) async fn show(
+        &self,
+        cluster: &Cluster,
+        run: &mut UpgradeRun,
+        output: Option<ObjectFormat>,
+    ) -> Result<(), Failure> {
+        let redraws = std::io::stdout().is_terminal() && std::env::var("TERM").as_deref() != Ok("dumb");
+        let mut screen = Screen { output, redraws, last: String::new() };
+        self.follow(cluster, run, |run| screen.show(run)).await
+    }
+
+    /// Waits, and prints nothing.
+    pub(super) async fn silently(&self, cluster: &Cluster, run: &mut UpgradeRun) -> Result<(), Failure> {
+        self.follow(cluster, run, |_| Ok(())).await
+    }
+
+    /// Keeps `run` up to date, and passes each of its states to `show`.
+    async fn follow(
+        &self,
+        cluster: &Cluster,
+        run: &mut UpgradeRun,
+        mut show: impl FnMut(&UpgradeRun) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let has_snapshot = |run: &UpgradeRun| run.status.as_ref().is_some_and(|status| status.snapshot_hash.is_some());
+        let is_enough = |run: &UpgradeRun| self.until == Until::Snapshot && has_snapshot(run) && !is_over(run);
         let mut watch = Watch::default();
         let following = async {
             loop {
-                follow(&cluster, &mut watch, &mut run, &mut screen).await?;
-                let Some(successor) = run.superseded_by().filter(|_| follows_plan && !run.is_terminal()) else { break };
-                let Some(successor) = successor_of(&cluster, &run, successor).await? else { break };
-                run = successor;
-                screen.show(&run)?;
+                show(run)?;
+                if !is_over(run) {
+                    let name = run.name_any();
+                    let is_done = |seen: Option<UpgradeRun>| {
+                        let Some(seen) = seen.filter(|it| it.metadata.uid == run.metadata.uid) else { return Ok(true) };
+                        *run = seen;
+                        show(run).map(|()| is_over(run) || is_enough(run))
+                    };
+                    watch.until(cluster, Api::all(cluster.client.clone()), &name, is_done).await?;
+                }
+                let moves_on = self.until == Until::EndOfSuccessors && !run.is_terminal();
+                let Some(successor) = run.superseded_by().filter(|_| moves_on) else { break };
+                let Some(successor) = successor_of(cluster, run, successor).await? else { break };
+                *run = successor;
             }
-            result(&run)
+            if is_enough(run) { Ok(()) } else { result(run) }
         };
-        within(&cluster, self.timeout, following).await.unwrap_or_else(|limit| {
+        within(cluster, self.timeout, following).await.unwrap_or_else(|limit| {
             let name = run.name_any();
             Err(watch.timed_out(&format!("run {name}"), limit, &format!("upgrade explain run/{name}")))
         })
@@ -82,7 +133,8 @@ async fn current_run(cluster: &Cluster, plan: &UpgradePlan) -> Result<UpgradeRun
     });
     current.ok_or_else(|| {
         Failure::NotFound(format!(
-            "plan {name} has no run: `konfidence upgrade explain plan/{name}` shows its next trigger"
+            "plan {name} has no run: `konfidence upgrade start {name}` creates one, and `konfidence upgrade explain \
+             plan/{name}` shows its next trigger"
         ))
     })
 }
@@ -97,25 +149,6 @@ async fn successor_of(cluster: &Cluster, run: &UpgradeRun, name: &str) -> Result
 /// Reports whether the run starts nothing again. A superseded one may never become terminal (U59).
 fn is_over(run: &UpgradeRun) -> bool {
     run.is_terminal() || run.superseded_by().is_some()
-}
-
-/// Updates and shows `run` until it is over or gone.
-async fn follow(
-    cluster: &Cluster,
-    watch: &mut Watch,
-    run: &mut UpgradeRun,
-    screen: &mut Screen,
-) -> Result<(), Failure> {
-    if is_over(run) {
-        return Ok(());
-    }
-    let name = run.name_any();
-    let is_done = |seen: Option<UpgradeRun>| {
-        let Some(seen) = seen.filter(|seen| seen.metadata.uid == run.metadata.uid) else { return Ok(true) };
-        *run = seen;
-        screen.show(run).map(|()| is_over(run))
-    };
-    watch.until(cluster, Api::all(cluster.client.clone()), &name, is_done).await
 }
 
 /// Returns a failure unless the run completed.
@@ -150,94 +183,5 @@ impl Screen {
             _ => {}
         }
         self.output.map_or_else(|| say_lines(&self.last), |format| format.print(run))
-    }
-}
-
-/// Returns the escaped lines that show a run.
-fn draw(run: &UpgradeRun) -> String {
-    let status = run.status.clone().unwrap_or_default();
-    let line = |text: String| OneLine(text).to_string();
-    let state = status.state.as_deref().filter(|state| !state.is_empty()).unwrap_or("not started");
-    let counts = status.total_resources.map_or_else(String::new, |total| {
-        format!(", {}/{total} upgraded", status.completed_resources.unwrap_or_default())
-    });
-    let mut lines =
-        vec![line(format!("run {} of plan {}: {state}{counts}", run.name_any(), run.spec.upgrade_plan_ref.name))];
-    if !status.rollout_groups.is_empty() {
-        let headers = ["group", "progress", "upgraded", "failed", "skipped", "awaiting health"].map(String::from);
-        lines.push(columns(&headers, &status.rollout_groups.iter().map(row).collect::<Vec<_>>()));
-    }
-    lines.extend(status.failures.iter().map(|failure| {
-        line(format!("failed: {}/{} ({}): {}", failure.namespace, failure.name, failure.reason, failure.message))
-    }));
-    let failed = status.rollout_groups.iter().map(|group| count(group.failed)).fold(0, usize::saturating_add);
-    if failed > status.failures.len() {
-        lines.push(format!("failed: {} more, which the status has no room for", failed - status.failures.len()));
-    }
-    let holds = |type_| run.condition(type_).filter(|condition| condition.status == "True");
-    for (label, condition) in [
-        ("stalled", holds(UpgradeCondition::Stalled)),
-        ("waiting", holds(UpgradeCondition::Waiting)),
-        ("result", run.condition(UpgradeCondition::RunSucceeded)),
-    ] {
-        lines.extend(condition.map(|it| line(format!("{label} ({}): {}", it.reason, it.message))));
-    }
-    lines.join("\n")
-}
-
-fn row(group: &GroupStatus) -> Vec<String> {
-    let GroupStatus { name, total, succeeded, failed, skipped, awaiting_health, .. } = group;
-    let health = awaiting_health.map_or_else(|| "-".into(), |count| count.to_string());
-    vec![name.clone(), bar(group), format!("{succeeded}/{total}"), failed.to_string(), skipped.to_string(), health]
-}
-
-fn count(stored: i64) -> usize {
-    usize::try_from(stored).unwrap_or_default()
-}
-
-/// Draws upgraded, failed, skipped and remaining resources. One resource among thousands still gets a cell.
-fn bar(group: &GroupStatus) -> String {
-    let counts =
-        [group.succeeded, group.failed, group.skipped, group.total.saturating_sub(group.accounted())].map(count);
-    let total = counts.into_iter().fold(0, usize::saturating_add).max(1);
-    let mut cells = counts.map(|count| (count.saturating_mul(BAR) / total).max(count.min(1)));
-    let used: usize = cells.iter().sum();
-    if let Some(widest) = cells.iter_mut().max().filter(|_| used > 0) {
-        *widest = *widest + BAR - used;
-    }
-    let cells: String = ["#", "x", "-", "."].iter().zip(cells).map(|(sign, cells)| sign.repeat(cells)).collect();
-    format!("[{cells:BAR$}]")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_forged_status_adds_no_line_and_no_escape() {
-        let drawn = |text: &str| {
-            let run = serde_json::json!({"metadata": {}, "spec": {"upgradePlanRef": {"name": text}}, "status": {
-                "state": text,
-                "rolloutGroups": [{"name": text, "total": 60, "failed": 60}],
-                "failures": [{"group": text, "namespace": text, "name": text, "reason": text, "message": text}],
-                "conditions": [{"type": "Waiting", "status": "True", "reason": text, "message": text,
-                    "lastTransitionTime": "2026-01-01T00:00:00Z"}],
-            }});
-            draw(&serde_json::from_value(run).expect("a run"))
-        };
-        let forged = drawn("\u{1b}[2J\nresult: fine");
-        assert_eq!(forged.lines().count(), drawn("rye").lines().count(), "{forged}");
-        assert!(!forged.contains('\u{1b}') && forged.contains("failed: 59 more"), "{forged}");
-    }
-
-    #[test]
-    fn a_bar_hides_no_failure_and_keeps_its_width() {
-        let bar = |total, succeeded, failed, skipped| {
-            bar(&GroupStatus { total, succeeded, failed, skipped, ..GroupStatus::default() })
-        };
-        assert_eq!(bar(4, 1, 1, 1), "[#####xxxxx-----.....]");
-        assert_eq!(bar(10_000, 9_998, 1, 0), "[##################x.]");
-        assert_eq!(bar(0, 0, 0, 0), "[                    ]");
-        assert_eq!(bar(-1, i64::MAX, i64::MAX, i64::MIN).len(), BAR + 2);
     }
 }
