@@ -80,6 +80,14 @@ pub enum AccessError {
     /// A proxy of the environment that cannot be used.
     #[error("{0}")]
     Proxy(String),
+    /// A client certificate or its key that TLS cannot use.
+    #[error("{origin}: {why}")]
+    Certificate {
+        /// Files, cluster and user.
+        origin: String,
+        /// What is wrong with it, and the remedy.
+        why: String,
+    },
     /// TLS or the authentication cannot be set up.
     #[error("{origin}: {source}{remedy}")]
     Client {
@@ -130,11 +138,14 @@ impl Access {
     /// Returns the client of `program`, built by [`client::connect_as`].
     ///
     /// # Errors
-    /// [`AccessError::Client`].
+    /// [`AccessError::Client`], or [`AccessError::Certificate`].
     pub fn connect(self, program: &str) -> Result<Client, AccessError> {
         let Self { config, origin } = self;
         let plugin = config.auth_info.exec.as_ref().and_then(|exec| exec.command.clone());
         client::connect_as(program, config).map_err(|source| {
+            if let Some(why) = credentials::unsupported(&source) {
+                return AccessError::Certificate { origin, why: why.to_owned() };
+            }
             let remedy = match (&source, plugin) {
                 (kube::Error::Auth(AuthError::AuthExecStart(_)), Some(plugin)) => {
                     format!(" ({plugin}); install the exec plugin, or correct its command")

@@ -1,5 +1,8 @@
 //! The client that controllers and tools share.
 
+mod bearer;
+mod plugin;
+
 use std::env::consts::{ARCH, OS};
 use std::panic::{self, AssertUnwindSafe};
 use std::time::Duration;
@@ -31,6 +34,9 @@ pub fn connect(config: Config) -> Result<Client, kube::Error> {
 /// may have happened: the repetition would conflict with it, and the transition would be attributed to another writer
 /// (P47). Also, a key that waits inside a write is out of reach of the queue's back-off and wake-ups.
 ///
+/// A `tokenFile` is read again every minute and after a 401, and takes precedence over `token`. An exec plugin runs once
+/// in this call, which blocks until it ends, and again when its token expires or is refused.
+///
 /// [`crate::access`] finds the configuration of a cluster.
 ///
 /// # Errors
@@ -42,10 +48,16 @@ pub fn connect_as(program: &str, mut config: Config) -> Result<Client, kube::Err
     {
         config.headers.push((USER_AGENT, agent));
     }
-    if config.auth_info.exec.is_none() && config.auth_info.auth_provider.is_none() {
-        return build(config);
+    if config.auth_info.auth_provider.is_none() {
+        let taken = bearer::take_over(&mut config.auth_info).map_err(kube::Error::Auth)?;
+        let client = build(config)?;
+        let client = match taken.bearer {
+            Some(bearer) => bearer.authorize(client),
+            None => client,
+        };
+        return Ok(client.with_valid_until(taken.valid_until));
     }
-    // kube runs the plugin here, and panics if its token is not valid in a header.
+    // kube runs the provider's command here, and panics if its token is not valid in a header.
     let hook = panic::take_hook();
     panic::set_hook(Box::new(|_| {}));
     let built = panic::catch_unwind(AssertUnwindSafe(|| build(config)));

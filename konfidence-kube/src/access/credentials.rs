@@ -1,6 +1,7 @@
 //! Validation of a kubeconfig's credentials and certificates.
 
 use http::HeaderValue;
+use kube::client::RustlsTlsError;
 use kube::config::{AuthInfo, Cluster, ExecAuthCluster, KubeconfigError};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
@@ -35,17 +36,14 @@ pub(super) fn checked(mut user: AuthInfo) -> Result<AuthInfo, String> {
 }
 
 fn token(user: &mut AuthInfo) -> Result<(), String> {
-    if let (None, Some(path)) = (&user.token, &user.token_file) {
-        let text = std::fs::read_to_string(path).map_err(|error| format!("tokenFile {path:?}: {error}"))?;
-        let trimmed = text.trim();
-        if trimmed.is_empty() {
-            return Err(format!("tokenFile {path:?} is empty"));
-        }
-        sendable(&format!("tokenFile {path:?}"), trimmed)?;
-        // Editors end a file with a line break, which kube would send. A file that has none is read again by kube when
-        // its token was replaced.
-        if trimmed.len() < text.len() {
-            user.token = Some(SecretString::from(trimmed));
+    if let Some(path) = &user.token_file {
+        match token_file(path) {
+            // The client reads the file itself. The token is set for a client that a program builds with kube, which
+            // would send the line break at the end of the file.
+            Ok(text) => user.token = (text.trim() != text).then(|| SecretString::from(text.trim())),
+            // As in client-go, `token` stands in while the file cannot be used.
+            Err(_) if user.token.is_some() => {}
+            Err(why) => return Err(why),
         }
     }
     if let Some(token) = &user.token {
@@ -56,6 +54,35 @@ fn token(user: &mut AuthInfo) -> Result<(), String> {
         sendable(&format!("auth-provider {name}"), token)?;
     }
     Ok(())
+}
+
+/// Returns the content of a token file, if it is a token that can be sent.
+fn token_file(path: &str) -> Result<String, String> {
+    let text = std::fs::read_to_string(path).map_err(|error| format!("tokenFile {path:?}: {error}"))?;
+    if text.trim().is_empty() {
+        return Err(format!("tokenFile {path:?} is empty"));
+    }
+    sendable(&format!("tokenFile {path:?}"), text.trim())?;
+    Ok(text)
+}
+
+/// Describes why TLS cannot use a client certificate, with the remedy. Returns `None` for any other error.
+pub(super) fn unsupported(error: &kube::Error) -> Option<&'static str> {
+    let kube::Error::RustlsTls(RustlsTlsError::InvalidPrivateKey(cause)) = error else { return None };
+    // rustls has no variant for the first cause, and reports it as an opaque error.
+    let cause = format!("{cause:?}");
+    Some(if cause.contains("UnsupportedCertVersion") {
+        "the client certificate is not of X.509 version 3; kubectl accepts version 1, but Konfidence cannot: have it \
+         issued again with an extension such as extendedKeyUsage=clientAuth (`openssl x509 -req -extfile FILE`) or by a \
+         CertificateSigningRequest, or use a token"
+    } else if cause.contains("KeyMismatch") {
+        "the client key does not belong to the client certificate: name the key that the certificate was issued for"
+    } else if cause.contains("InvalidCertificate") {
+        "the client certificate cannot be parsed: have it issued again, or use a token"
+    } else {
+        "the client key is damaged, or of a type that kubectl accepts but Konfidence cannot, such as ECDSA P-521: have a \
+         certificate issued for a key of ECDSA P-256 or P-384, Ed25519, or RSA with 2048 to 4096 bits, or use a token"
+    })
 }
 
 /// Rejects text that is not valid in a header.

@@ -110,3 +110,35 @@ fn the_line_break_at_the_end_of_a_token_file_is_not_sent() {
     let token = found.config.auth_info.token.as_ref().map(secrecy::ExposeSecret::expose_secret);
     assert_eq!(token, Some("abc"));
 }
+
+#[tokio::test]
+async fn an_unusable_client_certificate_names_the_remedy() {
+    let file = |name: &str| format!("{}/tests/certificates/{name}", env!("CARGO_MANIFEST_DIR"));
+    let connect = |user: &str| {
+        let (_folder, path) = kubeconfig(&format!("{HOT}, certificate-authority: '{}'", file("p256.crt")), user);
+        Access::find(&only(path)).and_then(|access| access.connect("test")).map(drop)
+    };
+    for (certificate, key, words) in [
+        ("p256.crt", "p256.key", None),
+        ("v1.crt", "p256.key", Some(["X.509 version 3", "-extfile"])),
+        ("p521.crt", "p521.key", Some(["P-521", "P-256 or P-384"])),
+        ("p521.crt", "p256.key", Some(["does not belong", "name the key"])),
+    ] {
+        let (certificate, key) = (file(certificate), file(key));
+        let [pem, key_pem] = [&certificate, &key].map(|path| fs::read_to_string(path).expect("a file"));
+        let printed = serde_json::json!({"status": {"clientCertificateData": pem, "clientKeyData": key_pem.trim()}});
+        for user in [
+            format!("client-certificate: '{certificate}', client-key: '{key}'"),
+            format!("exec: {{command: printf, args: ['%s', '{printed}']}}"),
+        ] {
+            match (connect(&user), words) {
+                (Ok(()), None) => {}
+                (Err(error), Some(words)) => {
+                    let message = error.to_string();
+                    assert!(words.iter().chain(&["user \"anna\""]).all(|word| message.contains(word)), "{message}");
+                }
+                (connected, _) => panic!("{user}: {connected:?}"),
+            }
+        }
+    }
+}
