@@ -28,7 +28,7 @@
 //! | `snapshot` | the reads of a decision, cached and live |
 //! | `decide` | the rules |
 //! | `steps`, `memory` | the writes, and the memory of refused ones |
-//! | `operations` | approve, reject, retry, promote, release, suspend and resume |
+//! | `operations` | publish, approve, reject, retry, promote, release, suspend and resume; the overview of a project |
 //! | `explain` | the decision as a tree of facts |
 //!
 //! # Example
@@ -118,7 +118,10 @@ pub use objects::overrule::Overrule;
 pub use objects::record::{Record, RecordedHold, Records};
 pub use objects::source_gate::awaits_source;
 pub use objects::state::{Phase, conditions_of, gate_is_open, needs_approval};
-pub use operations::Refusal;
+pub use operations::{
+    Chain, FlowOverview, Overview, PromotionOverview, Refusal, ResolvedVector, ServingOverview, StageNamespaces,
+    StageOverview, TemplateOverview, WaitOverview, is_version, split_vector,
+};
 #[cfg(any(test, feature = "mock"))]
 pub use overlay::PromotionOverlay;
 pub use snapshot::inbox::Inbox;

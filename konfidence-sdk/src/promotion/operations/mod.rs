@@ -2,21 +2,31 @@
 //!
 //! Each operation reads live, validates, and performs one conditional write, which the kernel repeats after a conflict.
 //! If validation fails it returns a [`Refusal`] and has written nothing. Authorization is the caller's responsibility:
-//! user names are recorded as given.
+//! user names are recorded as given. The overview of a project and the resolution of a version only read.
 
 mod approve;
+mod overview;
+mod project;
 mod promote;
+mod publish;
 mod refusal;
 mod reject;
 mod release;
+mod status;
 mod suspend;
+mod version;
 
 use std::sync::Arc;
 
 use konfidence_types::{EventReason, VectorPromotion, VectorPromotionConfig};
 use serde_json::Value;
 
+pub use overview::{
+    Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, TemplateOverview, WaitOverview,
+};
+pub use project::StageNamespaces;
 pub use refusal::Refusal;
+pub use version::{ResolvedVector, is_version, split_vector};
 
 use super::Promotions;
 use super::snapshot::Snapshot;

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use jiff::Timestamp;
-use konfidence_types::{Approval, PromotionState, VectorPromotion, VectorPromotionConfig};
+use konfidence_types::{Approval, PromotionState, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 use kube::core::Resource;
 
 use crate::kernel::{Classified, OperationError, RefusalClass};
@@ -28,6 +28,31 @@ pub enum Refusal {
     ConfigNotFound {
         /// The requested config, or the one that the requested promotion names.
         config: Key<VectorPromotionConfig>,
+    },
+    /// The template does not exist.
+    #[error("template {template} does not exist: create it, or check name and namespace")]
+    TemplateNotFound {
+        /// The requested template.
+        template: Key<VectorTemplate>,
+    },
+    /// No Stage could carry the vector that was to be published.
+    #[error(
+        "the vector for template {template} is blank, has a control character or has more than 4096 characters: name \
+         another, <repository>//<component>:<version>"
+    )]
+    InvalidVector {
+        /// Key of the template.
+        template: Key<VectorTemplate>,
+    },
+    /// A version alone stands for no vector, or for several.
+    #[error("version {version} does not identify a vector of config {config}: {}", candidates(vectors))]
+    AmbiguousVersion {
+        /// Key of the config.
+        config: Key<VectorPromotionConfig>,
+        /// The version that was named.
+        version: String,
+        /// The vectors that it may stand for; empty if the flow has carried none yet.
+        vectors: Vec<String>,
     },
     /// The user name is blank.
     #[error("no user is named for the operation on {object}: name one")]
@@ -240,12 +265,26 @@ fn granted(approval: Option<&Approval>) -> String {
     approval.map_or_else(String::new, |approval| format!(" by {} at {}", approval.approved_by, approval.approved_at.0))
 }
 
+fn candidates(vectors: &[String]) -> String {
+    if vectors.is_empty() {
+        "its flow has no vector yet, so name the whole one, <repository>//<component>:<version>".into()
+    } else {
+        format!("name one of {}", crate::text::list(vectors, ", "))
+    }
+}
+
 impl Classified for Refusal {
     fn class(&self) -> RefusalClass {
         match self {
             Self::Store(error) => error.class(),
-            Self::PromotionNotFound { .. } | Self::ConfigNotFound { .. } => RefusalClass::NotFound,
-            Self::Anonymous { .. } | Self::NoVector { .. } | Self::ControlCharacter { .. } => RefusalClass::BadRequest,
+            Self::PromotionNotFound { .. } | Self::ConfigNotFound { .. } | Self::TemplateNotFound { .. } => {
+                RefusalClass::NotFound
+            }
+            Self::Anonymous { .. }
+            | Self::NoVector { .. }
+            | Self::ControlCharacter { .. }
+            | Self::InvalidVector { .. }
+            | Self::AmbiguousVersion { .. } => RefusalClass::BadRequest,
             _ => RefusalClass::Refused,
         }
     }

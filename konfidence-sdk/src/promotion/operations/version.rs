@@ -1,0 +1,150 @@
+//! Versions: the part of a vector by which users know it, and the vector that a version alone stands for.
+
+use std::collections::BTreeSet;
+
+use konfidence_types::{SourceRef, TargetRef, VectorPromotion, VectorPromotionConfig, VectorTemplate};
+use kube::core::ResourceExt;
+
+use super::project::Project;
+use super::refusal::Refusal;
+use crate::kernel::{Reader, Reconciler};
+use crate::promotion::Promotions;
+use crate::promotion::objects::state::Phase;
+use crate::store::{Key, Query};
+
+/// Maximum length of a version alone, that of a tag in a registry.
+const MAX_VERSION: usize = 128;
+
+/// Splits a vector into its component, with the repository, and its version, with the digest if it has one. Returns
+/// `None` for a vector without either: to the rules a vector is any text.
+///
+/// ```
+/// use konfidence_sdk::promotion::split_vector;
+///
+/// assert_eq!(split_vector("registry.example:5000/bakery//menu:1.0.0"), Some(("registry.example:5000/bakery//menu", "1.0.0")));
+/// assert_eq!(split_vector("bakery//menu@sha256:0f"), Some(("bakery//menu", "sha256:0f")));
+/// assert_eq!(split_vector("registry.example:5000/menu"), None);
+/// ```
+pub fn split_vector(vector: &str) -> Option<(&str, &str)> {
+    let name = vector.rfind('/').map_or(0, |slash| slash + 1);
+    let separator = name + vector[name..].find([':', '@'])?;
+    Some((&vector[..separator], &vector[separator + 1..])).filter(|(_, version)| !version.is_empty())
+}
+
+/// Returns whether `text` is a version alone: up to 128 letters, digits and `._+-`, of which one is a digit. Without
+/// the digit, the name of a template or a stage in the wrong place would pass for a version.
+///
+/// ```
+/// use konfidence_sdk::promotion::is_version;
+///
+/// assert!(is_version("v1.0.0-rc.1") && !is_version("menu") && !is_version("menu:1"));
+/// ```
+pub fn is_version(text: &str) -> bool {
+    let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"._+-".contains(&byte);
+    text.len() <= MAX_VERSION && text.bytes().all(is_legal) && text.bytes().any(|byte| byte.is_ascii_digit())
+}
+
+/// The vector that a user means.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ResolvedVector {
+    /// The whole vector.
+    pub vector: String,
+    /// Whether a template, a Stage or a promotion of the project names it, as far as the caller may read them. If none
+    /// does, it may be mistyped: no registry is asked.
+    pub is_known: bool,
+}
+
+impl Reconciler<Promotions> {
+    /// Returns the vector that `text` stands for when it is [promoted](Self::promote) with `config`. Writes nothing.
+    ///
+    /// A vector stands for itself. A [version alone](is_version) is completed with the component that the flow
+    /// carries: that of the config's target, of its sources up to the template, and of its promotions that have
+    /// succeeded. If these differ, as after a move to another registry, the project must name the version for exactly
+    /// one of them. The vectors of the project's other applications are never chosen.
+    ///
+    /// # Errors
+    /// A [`Refusal`] if the config does not exist, or if a version alone stands for no vector or for several.
+    pub async fn resolve_vector(
+        &self,
+        config: &Key<VectorPromotionConfig>,
+        text: &str,
+    ) -> Result<ResolvedVector, Refusal> {
+        let found = self.store().get(config).await?;
+        let found = found.ok_or_else(|| Refusal::ConfigNotFound { config: config.clone() })?;
+        let project = self.read_project(config.namespace()).await?;
+        let promotions = Query::<VectorPromotion>::within(config.namespace());
+        let promotions = Reader::cached(self.store()).list(&promotions).await?.items;
+        let mut known = named_vectors(&project);
+        known.extend(promotions.iter().map(|promotion| &*promotion.spec.vector));
+        if !is_version(text) {
+            return Ok(ResolvedVector { vector: text.to_owned(), is_known: known.contains(text) });
+        }
+
+        // A promotion that has not succeeded may carry any vector that its creator chose.
+        let succeeded = promotions.iter().filter(|promotion| {
+            promotion.spec.vector_promotion_config_name == config.name()
+                && Phase::of_promotion(promotion) == Phase::Succeeded
+        });
+        let mut components = components_of_flow(&project, &found);
+        components.extend(succeeded.filter_map(|promotion| component(&promotion.spec.vector)));
+        let mut vectors: Vec<_> = components.iter().map(|component| format!("{component}:{text}")).collect();
+        let is_known = vectors.iter().any(|vector| known.contains(&**vector));
+        vectors.retain(|vector| !is_known || known.contains(&**vector));
+        match <[String; 1]>::try_from(vectors) {
+            Ok([vector]) => Ok(ResolvedVector { vector, is_known }),
+            Err(vectors) => {
+                Err(Refusal::AmbiguousVersion { config: config.clone(), version: text.to_owned(), vectors })
+            }
+        }
+    }
+}
+
+fn component(vector: &str) -> Option<&str> {
+    split_vector(vector).map(|(component, _)| component)
+}
+
+/// Returns the latest vector of a template, if it has one.
+pub(super) fn latest_vector(template: &VectorTemplate) -> Option<&str> {
+    template.status.as_ref()?.latest_vector.as_deref().filter(|vector| !vector.is_empty())
+}
+
+/// Returns the present and the earlier vectors that the templates and Stages name.
+fn named_vectors(project: &Project) -> BTreeSet<&str> {
+    let mut vectors = BTreeSet::new();
+    for template in &project.templates {
+        vectors.extend(latest_vector(template));
+        vectors.extend(template.status.iter().filter_map(|status| status.changes.as_ref()?.previous_vector.as_deref()));
+    }
+    for stage in project.stages.values() {
+        vectors.insert(&*stage.spec.vector);
+        if let Some(status) = &stage.status {
+            vectors.extend(status.vector_history.iter().map(String::as_str));
+            vectors.extend(status.active.iter().map(|active| &*active.vector));
+        }
+    }
+    vectors
+}
+
+/// Returns the components in the target of `config`, in its source, and in all that feeds that source.
+fn components_of_flow<'a>(project: &'a Project, config: &VectorPromotionConfig) -> BTreeSet<&'a str> {
+    let as_source = |target: &TargetRef| SourceRef::stage(&target.landscape, &target.name);
+    let in_stage = |landscape: &str, name: &str| {
+        project.stages.get(&(landscape.to_owned(), name.to_owned())).and_then(|stage| component(&stage.spec.vector))
+    };
+    let mut components = BTreeSet::from_iter(in_stage(&config.spec.target.landscape, &config.spec.target.name));
+    let (mut sources, mut visited) = (vec![config.spec.source.clone()], BTreeSet::new());
+    while let Some(source) = sources.pop() {
+        if !visited.insert(source.clone()) {
+            continue;
+        }
+        if let Some(landscape) = &source.landscape {
+            components.extend(in_stage(landscape, &source.name));
+            let feeders = project.configs.iter().filter(|feeder| as_source(&feeder.spec.target) == source);
+            sources.extend(feeders.map(|feeder| feeder.spec.source.clone()));
+        } else if let Some(template) = project.templates.iter().find(|template| template.name_any() == source.name) {
+            components.extend(latest_vector(template).map_or(Some(&*template.spec.upload_target), component));
+        }
+    }
+    components
+}
