@@ -31,7 +31,7 @@ pub(crate) struct Dev {
     #[arg(long, value_name = "REGEX", value_delimiter = ',', value_parser = host_pattern)]
     accept_hosts: Vec<HostPattern>,
 
-    /// Manifest, or folder of manifests, to apply at the start; may be repeated
+    /// Manifest, or folder of manifests, to apply at the start, or - for standard input; may be repeated
     #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::AnyPath)]
     apply: Vec<PathBuf>,
 

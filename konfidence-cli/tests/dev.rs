@@ -79,6 +79,16 @@ fn a_path_without_manifests_is_refused() {
 }
 
 #[test]
+fn manifests_are_read_from_standard_input() {
+    let file = folder().join("a.yaml");
+    fs::write(&file, "apiVersion: v1\nkind: Namespace\nmetadata: {name: north}\n").expect("a file");
+    let mut command = konfidence();
+    command.stdin(fs::File::open(file).expect("a file"));
+    Dev::start_by(command, &["--apply", "-"]).kubectl(&["get", "namespace", "north"]).ok();
+    run(konfidence().args(["dev", "--listen", "127.0.0.1:0", "--apply", "-"])).fails(1, &["standard input", "empty"]);
+}
+
+#[test]
 fn a_wait_for_a_namespace_is_reported_while_it_lasts() {
     let folder = folder();
     let (file, stderr) = (folder.join("a.yaml"), folder.join("stderr"));

@@ -20,7 +20,7 @@ pub(super) struct PreviewArgs {
     #[arg(value_parser = name::plan, required_unless_present = "filename", conflicts_with = "filename")]
     plan: Option<String>,
 
-    /// A file or folder of manifests with one plan, which need not be applied
+    /// A file or folder of manifests with one plan, which need not be applied; - is standard input
     #[arg(short, long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::AnyPath)]
     filename: Option<PathBuf>,
 
