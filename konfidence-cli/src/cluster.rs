@@ -13,12 +13,14 @@ use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::kernel::Reconciler;
 use konfidence_sdk::promotion::{Promotions, Refusal};
+use konfidence_sdk::store::StoreError;
 use kube::api::PostParams;
+use kube::config::AuthInfo;
 use kube::core::Status;
 use kube::{Api, Client};
 
 use crate::failure::{Failure, one_line};
-use crate::{clock, name};
+use crate::{clock, name, retry};
 
 /// Timeout for posting the events of a command.
 const LAST_EVENTS: Duration = Duration::from_secs(3);
@@ -26,36 +28,47 @@ const LAST_EVENTS: Duration = Duration::from_secs(3);
 /// Minimum to which a fast clock shortens a timeout: requests take real time.
 const MIN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Arguments that determine the cluster, the namespace and the user.
+/// Arguments that determine the cluster, the namespace and the user. As with kubectl, the last of a repeated one counts.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct ClusterArgs {
     /// Kubeconfig file [default: $KUBECONFIG, ~/.kube/config, or the service account of the pod]
     #[arg(long, value_name = "PATH", global = true, conflicts_with = "server", value_parser = name::path, value_hint = ValueHint::AnyPath)]
+    #[arg(overrides_with = "kubeconfig")]
     pub(crate) kubeconfig: Option<PathBuf>,
 
     /// Context of the kubeconfig [default: its current-context]
     #[arg(long, value_name = "NAME", global = true, conflicts_with = "server", value_parser = name::text)]
+    #[arg(overrides_with = "context")]
     pub(crate) context: Option<String>,
 
     /// Cluster of the kubeconfig [default: that of the context]
     #[arg(long, value_name = "NAME", global = true, conflicts_with = "server", value_parser = name::text)]
+    #[arg(overrides_with = "cluster")]
     pub(crate) cluster: Option<String>,
 
     /// User of the kubeconfig [default: that of the context]
     #[arg(long, value_name = "NAME", global = true, conflicts_with = "server", value_parser = name::text)]
+    #[arg(overrides_with = "user")]
     pub(crate) user: Option<String>,
 
     /// URL of an API server that asks for no credentials, as `konfidence dev` prints it
     #[arg(long, value_name = "URL", global = true, value_parser = name::text)]
+    #[arg(overrides_with = "server")]
     pub(crate) server: Option<String>,
 
     /// Namespace [default: that of the kubeconfig's context, or `default`]
     #[arg(short, long, value_name = "NAME", global = true, value_parser = name::namespace)]
+    #[arg(overrides_with = "namespace")]
     pub(crate) namespace: Option<String>,
 
     /// Act as this user, where the server lets you (impersonation)
     #[arg(long = "as", value_name = "NAME", global = true, value_parser = name::text)]
+    #[arg(overrides_with = "impersonated")]
     pub(crate) impersonated: Option<String>,
+
+    /// Act as a member of this group, together with --as; may be repeated
+    #[arg(long = "as-group", value_name = "NAME", global = true, value_parser = name::text)]
+    pub(crate) impersonated_groups: Vec<String>,
 }
 
 /// A connection to a cluster.
@@ -72,12 +85,7 @@ impl ClusterArgs {
     /// Creates a client from the configuration. It sends no request, but runs a credential plugin.
     pub(crate) async fn connect(&self) -> Result<Cluster, Failure> {
         let mut access = self.access()?;
-        if let Some(user) = &self.impersonated {
-            HeaderValue::from_str(user).map_err(|_| {
-                Failure::Usage(format!("--as {user:?} cannot be sent as a header: use printable characters"))
-            })?;
-            access.config.auth_info.impersonate = Some(user.clone());
-        }
+        self.impersonate(&mut access.config.auth_info)?;
         let namespace = self.namespace.clone().unwrap_or_else(|| access.config.default_namespace.clone());
         name::namespace(&namespace).map_err(|why| {
             Failure::Other(format!(
@@ -93,7 +101,30 @@ impl ClusterArgs {
         // A credential plugin may prompt the user, so it must not block the runtime.
         let connecting = tokio::task::spawn_blocking(|| access.connect("cli"));
         let client = connecting.await.map_err(Failure::other)?.map_err(|error| unusable(&error))?;
-        Ok(Cluster::new(client, namespace, url))
+        Ok(Cluster::new(retry::reads(client), namespace, url))
+    }
+
+    /// Returns whether an option, a kubeconfig or a pod names a cluster, usable or not.
+    pub(crate) fn names_a_cluster(&self) -> bool {
+        self.server.is_some() || !matches!(Access::find(&self.choice()), Err(AccessError::NoCluster { .. }))
+    }
+
+    /// Replaces the impersonated user and groups of the kubeconfig by those of the options.
+    fn impersonate(&self, user: &mut AuthInfo) -> Result<(), Failure> {
+        let groups = self.impersonated_groups.iter().map(|group| ("--as-group", group));
+        for (option, name) in self.impersonated.iter().map(|user| ("--as", user)).chain(groups) {
+            HeaderValue::from_str(name).map_err(|_| {
+                Failure::Usage(format!("{option} {name:?} cannot be sent as a header: use printable characters"))
+            })?;
+        }
+        user.impersonate = self.impersonated.clone().or(user.impersonate.take());
+        if !self.impersonated_groups.is_empty() {
+            if user.impersonate.is_none() {
+                return Err(Failure::Usage("--as-group needs a user who is in the group: add --as NAME".into()));
+            }
+            user.impersonate_groups = Some(self.impersonated_groups.clone());
+        }
+        Ok(())
     }
 
     fn access(&self) -> Result<Access, Failure> {
@@ -105,13 +136,16 @@ impl ClusterArgs {
             }
             return Access::to_server(url).map_err(|error| unusable(&error));
         }
-        let choice = Choice {
+        Access::find(&self.choice()).map_err(|error| unusable(&error))
+    }
+
+    fn choice(&self) -> Choice {
+        Choice {
             kubeconfig: self.kubeconfig.clone(),
             context: self.context.clone(),
             cluster: self.cluster.clone(),
             user: self.user.clone(),
-        };
-        Access::find(&choice).map_err(|error| unusable(&error))
+        }
     }
 }
 
@@ -144,6 +178,19 @@ impl Cluster {
             )),
             kube::Error::Api(_) => error.into(),
             other => Failure::Other(format!("{} does not respond as an API server: {}", self.url, one_line(&other))),
+        }
+    }
+
+    /// Converts an error of the store in a command that only reads, where nothing is left uncertain.
+    pub(crate) fn read_failure(&self, error: StoreError) -> Failure {
+        match error {
+            StoreError::Unavailable { message, source, .. } => {
+                // The outer errors name only the layers of the client.
+                let first = source.as_deref().map(|source| source as &dyn std::error::Error);
+                let cause = std::iter::successors(first, |error| error.source()).last().map_or(message, one_line);
+                Failure::Other(format!("cannot read from {}: {cause}", self.url))
+            }
+            other => other.into(),
         }
     }
 

@@ -70,6 +70,10 @@ impl Complete {
         if arguments.len() == 1 {
             arguments.push(OsString::new());
         }
+        // The word that is being typed keeps its place.
+        let typed = arguments.pop();
+        let mut arguments = crate::arguments::in_order(arguments);
+        arguments.extend(typed);
         let last = arguments.len() - 1;
         // It fails where no argument is allowed, hence there is no candidate.
         let candidates = engine::complete(&mut Cli::command(), arguments, last, None).unwrap_or_default();

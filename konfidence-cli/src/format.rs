@@ -5,6 +5,7 @@ use std::io::{ErrorKind, Write};
 
 use clap::ValueEnum;
 use comfy_table::{Table, presets};
+use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk::text::OneLine;
 use serde::Serialize;
 
@@ -64,6 +65,12 @@ pub(crate) fn columns(headers: &[String], rows: &[Vec<String>]) -> String {
         column.set_padding((0, 3));
     }
     table.trim_fmt()
+}
+
+/// Returns the version of `vector` if its component is `usual`, else the whole vector: a version alone would hide that
+/// it is of another application or registry.
+pub(crate) fn version<'a>(vector: &'a str, usual: Option<&str>) -> &'a str {
+    split_vector(vector).filter(|(component, _)| Some(*component) == usual).map_or(vector, |(_, version)| version)
 }
 
 /// Cuts a cell at its first line break, as kubectl does.

@@ -1,21 +1,22 @@
 //! `konfidence get`: tables and whole objects of every kind.
+//!
+//! [`source`] reads one namespace, [`table`] formats rows, and [`watch`] follows changes.
+
+mod source;
+mod table;
+mod watch;
 
 use clap::{Args, ValueEnum};
-use http::HeaderValue;
-use http::header::ACCEPT;
-use kube::core::Request;
-use kube::core::params::{GetParams, ListParams};
-use serde::Deserialize;
+use konfidence_sdk::store::StoreError;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
-use crate::format::{ObjectFormat, columns, complain, say, say_lines};
+use crate::format::{ObjectFormat, complain, data, say, say_lines};
 use crate::kind::{Kind, What, WhatParser};
 use crate::name;
-
-/// Requests a table from the server, so that its columns are those of the custom resource definitions and of kubectl.
-const TABLE: HeaderValue = HeaderValue::from_static("application/json;as=Table;v=v1;g=meta.k8s.io,application/json");
+use source::{Item, Listing, Source};
+use table::Table;
 
 /// Show promotions, configs, stages, templates, landscapes, or upgrade plans and runs
 #[derive(Args)]
@@ -35,6 +36,10 @@ pub(crate) struct Get {
     /// All namespaces
     #[arg(short = 'A', long, conflicts_with = "name")]
     all_namespaces: bool,
+
+    /// After the objects, show each change of them, until the command is interrupted
+    #[arg(short, long)]
+    watch: bool,
 
     /// Output format [default: a table]
     #[arg(short, long, value_enum)]
@@ -56,39 +61,17 @@ enum Output {
     Wide,
 }
 
-/// Table of the server, `meta.k8s.io/v1`.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct ServerTable {
-    column_definitions: Vec<Column>,
-    #[serde(default)]
-    rows: Vec<Row>,
-}
-
-#[derive(Deserialize)]
-struct Column {
-    name: String,
-    #[serde(default)]
-    priority: i32,
-}
-
-#[derive(Deserialize)]
-struct Row {
-    cells: Vec<Value>,
-    #[serde(default)]
-    object: RowObject,
-}
-
-#[derive(Default, Deserialize)]
-struct RowObject {
-    metadata: RowMetadata,
-}
-
-/// Only the namespace: the rest may be nested deeper than a `Value` can be, which would fail the whole table.
-#[derive(Default, Deserialize)]
-struct RowMetadata {
-    #[serde(default)]
-    namespace: String,
+/// Prints objects in the requested format: once, or again for each change.
+enum Printer {
+    Table(Table),
+    Names(Kind),
+    /// One `List` of all objects.
+    List(ObjectFormat),
+    /// Each object as a document of its own.
+    Each {
+        format: ObjectFormat,
+        has_printed: bool,
+    },
 }
 
 impl Get {
@@ -110,77 +93,98 @@ impl Get {
             )));
         }
         let cluster = self.cluster.connect().await?;
-        match self.output {
-            Some(Output::Json) => self.print_objects(&cluster, ObjectFormat::Json).await,
-            Some(Output::Yaml) => self.print_objects(&cluster, ObjectFormat::Yaml).await,
-            Some(Output::Name) => self.print_names(&cluster).await,
-            Some(Output::Wide) => self.print_table(&cluster, true).await,
-            None => self.print_table(&cluster, false).await,
+        let namespaces = self.namespaces(&cluster).await?;
+        let spans_namespaces = namespaces.len() > 1 || (self.all_namespaces && self.what.kind.is_namespaced());
+        let mut read = Vec::new();
+        for source in namespaces.into_iter().map(|namespace| self.source(namespace)) {
+            match source.list(&cluster).await {
+                // The object is in the namespace that was named, as kubectl would find it.
+                Ok(listing) if read.is_empty() && self.name.is_some() && !listing.items.is_empty() => {
+                    read.push((source, listing));
+                    break;
+                }
+                Ok(listing) => read.push((source, listing)),
+                Err(kube::Error::Api(denied)) if denied.code == 403 && !read.is_empty() => {
+                    complain(format!("warning: {}", denied.message));
+                }
+                Err(error) => return Err(cluster.failure(error)),
+            }
+        }
+        self.check_one(&cluster, &mut read)?;
+
+        let mut printer = self.printer(spans_namespaces);
+        let items: Vec<&Item> = read.iter().flat_map(|(_, listing)| &listing.items).collect();
+        if items.is_empty() && matches!(printer, Printer::Table(_)) {
+            complain(self.nothing(&cluster, spans_namespaces));
+        }
+        printer.print(&items)?;
+        if self.watch { watch::follow(&cluster, read, printer).await } else { Ok(()) }
+    }
+
+    /// Returns the namespaces to read, where `None` is all. For stages these include the namespaces of the project's
+    /// landscapes.
+    async fn namespaces(&self, cluster: &Cluster) -> Result<Vec<Option<String>>, Failure> {
+        if self.all_namespaces {
+            return Ok(vec![None]);
+        }
+        let mut namespaces = vec![Some(cluster.namespace.clone())];
+        if self.what.kind == Kind::Stages {
+            match cluster.promotions().stage_namespaces(&cluster.namespace).await {
+                Ok(found) => {
+                    found.problems.iter().for_each(|problem| complain(format!("warning: {problem}")));
+                    namespaces.extend(found.by_landscape.into_values().map(Some));
+                }
+                // The stages of the namespace itself need no right on landscapes.
+                Err(StoreError::Forbidden { .. } | StoreError::NotServed { .. }) => {}
+                Err(error) => return Err(cluster.read_failure(error)),
+            }
+        }
+        Ok(namespaces)
+    }
+
+    fn source(&self, namespace: Option<String>) -> Source {
+        let is_table = matches!(self.output, None | Some(Output::Wide));
+        Source { kind: self.what.kind, namespace, name: self.name.clone(), config: self.config.clone(), is_table }
+    }
+
+    /// Where one object was named, keeps only the source that has it, and fails unless there is exactly one.
+    fn check_one(&self, cluster: &Cluster, read: &mut Vec<(Source, Listing)>) -> Result<(), Failure> {
+        let Some(name) = &self.name else { return Ok(()) };
+        read.retain(|(_, listing)| !listing.items.is_empty());
+        let (kind, namespace) = (self.what.kind, &cluster.namespace);
+        match read.len() {
+            1 => Ok(()),
+            0 if kind.is_namespaced() => Err(Failure::NotFound(format!(
+                "{} does not exist in namespace {namespace}: check name and namespace",
+                kind.full_name(name)
+            ))),
+            0 => Err(Failure::NotFound(format!("{} does not exist: check its name", kind.full_name(name)))),
+            _ => {
+                let namespaces: Vec<_> = read.iter().filter_map(|(source, _)| source.namespace.as_deref()).collect();
+                Err(Failure::Usage(format!(
+                    "project {namespace} has several stages {name}: name one of the namespaces {} with -n",
+                    namespaces.join(", ")
+                )))
+            }
         }
     }
 
-    async fn print_objects(&self, cluster: &Cluster, format: ObjectFormat) -> Result<(), Failure> {
-        let mut objects = self.objects(cluster).await?;
-        match &self.name {
-            Some(_) => objects.pop().map_or(Ok(()), |mut object| {
-                without_managed_fields(&mut object);
-                format.print(&object)
-            }),
-            None => format.print(&list_of(objects)),
+    fn printer(&self, with_namespace: bool) -> Printer {
+        let format = match self.output {
+            Some(Output::Json) => ObjectFormat::Json,
+            Some(Output::Yaml) => ObjectFormat::Yaml,
+            Some(Output::Name) => return Printer::Names(self.what.kind),
+            wide => return Printer::Table(Table::new(self.what.kind, wide.is_some(), with_namespace)),
+        };
+        if self.watch || self.name.is_some() {
+            Printer::Each { format, has_printed: false }
+        } else {
+            Printer::List(format)
         }
-    }
-
-    async fn print_names(&self, cluster: &Cluster) -> Result<(), Failure> {
-        let objects = self.objects(cluster).await?;
-        objects.iter().try_for_each(|object| say(self.what.kind.full_name(&text(&object["metadata"]["name"]))))
-    }
-
-    /// Returns the named object, or all in the order in which they are shown.
-    async fn objects(&self, cluster: &Cluster) -> Result<Vec<Value>, Failure> {
-        let response = cluster.client.request(self.request(cluster)?).await;
-        let mut response: Value = response.map_err(|error| cluster.failure(error))?;
-        if self.name.is_some() {
-            return Ok(vec![response]);
-        }
-        let mut items = response.get_mut("items").and_then(Value::as_array_mut).map(std::mem::take).unwrap_or_default();
-        if self.what.kind == Kind::Promotions {
-            let field = |item: &Value, path: &str| item.pointer(path).map(text).unwrap_or_default();
-            items.sort_by_cached_key(|item| {
-                let sequence = item.pointer("/spec/sequence").and_then(Value::as_i64);
-                (field(item, "/metadata/namespace"), field(item, "/spec/vectorPromotionConfigName"), sequence)
-            });
-        }
-        Ok(items)
-    }
-
-    async fn print_table(&self, cluster: &Cluster, wide: bool) -> Result<(), Failure> {
-        let mut table = fetch(cluster, self.request(cluster)?).await?;
-        if table.rows.is_empty() {
-            complain(self.nothing(cluster));
-            return Ok(());
-        }
-        if self.what.kind == Kind::Promotions {
-            table.sort_promotions();
-        }
-        say_lines(&table.render(wide, self.all_namespaces && self.what.kind.is_namespaced()))
-    }
-
-    fn request(&self, cluster: &Cluster) -> Result<http::Request<Vec<u8>>, Failure> {
-        let namespace = (!self.all_namespaces).then_some(cluster.namespace.as_str());
-        let requests = Request::new(self.what.kind.path(namespace));
-        let mut all = ListParams::default();
-        if let Some(config) = &self.config {
-            all = all.fields(&format!("spec.vectorPromotionConfigName={config}"));
-        }
-        match &self.name {
-            Some(name) => requests.get(name, &GetParams::default()),
-            None => requests.list(&all),
-        }
-        .map_err(|error| Failure::Usage(error.to_string()))
     }
 
     /// Describes an empty result.
-    fn nothing(&self, cluster: &Cluster) -> String {
+    fn nothing(&self, cluster: &Cluster, spans_namespaces: bool) -> String {
         let kind = self.what.kind.plural();
         if !self.what.kind.is_namespaced() {
             return format!("no {kind} in the cluster");
@@ -189,87 +193,37 @@ impl Get {
         if self.all_namespaces {
             return format!("no {kind}{of} in any namespace");
         }
-        let hint = if self.what.kind == Kind::Stages { "; stages live in the namespaces of landscapes" } else { "" };
-        format!("no {kind}{of} in namespace {}{hint}; -A looks in all namespaces", cluster.namespace)
+        let more = if spans_namespaces { " or in those of its landscapes" } else { "" };
+        format!("no {kind}{of} in namespace {}{more}; -A looks in all namespaces", cluster.namespace)
+    }
+}
+
+impl Printer {
+    fn print(&mut self, items: &[&Item]) -> Result<(), Failure> {
+        match self {
+            Self::Table(_) if items.is_empty() => Ok(()),
+            Self::Table(table) => say_lines(&table.render(items)),
+            Self::Names(kind) => items.iter().try_for_each(|item| say(kind.full_name(&item.metadata.name))),
+            Self::List(format) => {
+                let items: Vec<&Value> = items.iter().map(|item| &item.object).collect();
+                format.print(
+                    &json!({"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": ""}, "items": items}),
+                )
+            }
+            Self::Each { format, has_printed } => items.iter().try_for_each(|item| {
+                if std::mem::replace(has_printed, true) && *format == ObjectFormat::Yaml {
+                    data("---")?;
+                }
+                format.print(&item.object)
+            }),
+        }
     }
 }
 
 /// Returns the wide table of all promotions in the cluster's namespace.
 pub(crate) async fn promotions(cluster: &Cluster) -> Result<String, Failure> {
-    let requests = Request::new(Kind::Promotions.path(Some(&cluster.namespace)));
-    Ok(fetch(cluster, requests.list(&ListParams::default()).map_err(Failure::other)?).await?.render(true, false))
-}
-
-async fn fetch(cluster: &Cluster, mut request: http::Request<Vec<u8>>) -> Result<ServerTable, Failure> {
-    request.headers_mut().insert(ACCEPT, TABLE);
-    cluster.client.request(request).await.map_err(|error| cluster.failure(error))
-}
-
-impl ServerTable {
-    /// Sorts by namespace, config and sequence. By name the tenth promotion would precede the second.
-    fn sort_promotions(&mut self) {
-        let at = |name: &str| self.column_definitions.iter().position(|column| column.name == name);
-        let (config, sequence) = (at("Config"), at("Sequence"));
-        let cell = |row: &Row, at: Option<usize>| at.and_then(|at| row.cells.get(at)).cloned().unwrap_or_default();
-        self.rows.sort_by_cached_key(|row| {
-            let namespace = row.object.metadata.namespace.clone();
-            (namespace, text(&cell(row, config)), cell(row, sequence).as_i64())
-        });
-    }
-
-    /// Formats the columns that the table shows, `wide` or not, after one with the namespace if that is requested.
-    fn render(&self, wide: bool, with_namespace: bool) -> String {
-        let shown = |at: usize| wide || self.column_definitions.get(at).is_none_or(|column| column.priority == 0);
-        let pick = |cells: &mut dyn Iterator<Item = String>| -> Vec<String> {
-            cells.enumerate().filter(|(at, _)| shown(*at)).map(|(_, cell)| cell).collect()
-        };
-        let with_first = |first: String, mut cells: Vec<String>| {
-            if with_namespace {
-                cells.insert(0, first);
-            }
-            cells
-        };
-        let headers = pick(&mut self.column_definitions.iter().map(|column| column.name.clone()));
-        let rows: Vec<Vec<String>> = self
-            .rows
-            .iter()
-            .map(|row| with_first(row.object.metadata.namespace.clone(), pick(&mut row.cells.iter().map(text))))
-            .collect();
-        columns(&with_first("namespace".into(), headers), &rows)
-    }
-}
-
-/// Returns objects as a `List`, as kubectl prints them.
-fn list_of(mut items: Vec<Value>) -> Value {
-    items.iter_mut().for_each(without_managed_fields);
-    json!({"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": ""}, "items": items})
-}
-
-/// Removes `managedFields`, as kubectl does: they are long and of no use to a reader.
-fn without_managed_fields(object: &mut Value) {
-    if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
-        metadata.remove("managedFields");
-    }
-}
-
-/// Formats a cell.
-fn text(cell: &Value) -> String {
-    match cell {
-        Value::Null => String::new(),
-        Value::String(text) => text.clone(),
-        other => other.to_string(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn deep_metadata_does_not_fail_a_row() {
-        let deep = format!("{}{}", "[".repeat(140), "]".repeat(140));
-        let row = r#"{"cells": [], "object": {"metadata": {"namespace": "bakery", "managedFields": DEEP}}}"#;
-        let row: Row = serde_json::from_str(&row.replace("DEEP", &deep)).expect("a row");
-        assert_eq!(row.object.metadata.namespace, "bakery");
-    }
+    let (kind, namespace) = (Kind::Promotions, Some(cluster.namespace.clone()));
+    let source = Source { kind, namespace, name: None, config: None, is_table: true };
+    let listing = source.list(cluster).await.map_err(|error| cluster.failure(error))?;
+    Ok(Table::new(kind, true, false).render(&listing.items.iter().collect::<Vec<_>>()))
 }

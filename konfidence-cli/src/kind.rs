@@ -20,6 +20,7 @@ impl Kind {
     pub(crate) const Promotions: Self = Self("VectorPromotion");
     pub(crate) const Configs: Self = Self("VectorPromotionConfig");
     pub(crate) const Stages: Self = Self("Stage");
+    pub(crate) const Templates: Self = Self("VectorTemplate");
     pub(crate) const Plans: Self = Self("UpgradePlan");
     pub(crate) const Runs: Self = Self("UpgradeRun");
 }

@@ -3,6 +3,7 @@
 //! Each command has a file, except that [`promotions`] and [`configs`] have the operations of a kind together. Commands
 //! on a cluster share [`cluster`]; all commands fail with a [`failure::Failure`], whose variants are the exit codes.
 
+mod arguments;
 mod clock;
 mod cluster;
 mod completion;
@@ -21,7 +22,11 @@ mod manifest;
 mod name;
 mod outcome;
 mod promotions;
+mod publish;
+mod retry;
+mod status;
 mod upgrade;
+mod version;
 mod wait;
 
 use std::ffi::OsString;
@@ -61,6 +66,8 @@ Exit codes:
   6    the promotion or upgrade run that was waited for ended without success
   141  the output was closed
 
+The options that choose the cluster, the namespace and the user, such as -n and --context, may also come before the command.
+
 Named kubectl-konfidence and found in $PATH, this program is the kubectl plugin `kubectl konfidence`.";
 
 /// Promotes application versions from stage to stage
@@ -75,8 +82,10 @@ struct Cli {
 enum Command {
     Dev(dev::Dev),
     Demo(demo::Demo),
+    Status(status::Status),
     Get(get::Get),
     Explain(explain::Explain),
+    Publish(publish::Publish),
     Approve(promotions::Approve),
     Reject(promotions::Reject),
     Retry(promotions::Retry),
@@ -90,6 +99,7 @@ enum Command {
     Upgrade(upgrade::Upgrade),
     /// Print the custom resource definitions
     Crds,
+    Version(version::Version),
     Completion(completion::Completion),
     #[command(name = "__complete", hide = true)]
     Complete(completion::Complete),
@@ -100,8 +110,10 @@ impl Command {
         match self {
             Self::Dev(command) => command.run().await,
             Self::Demo(command) => command.run().await,
+            Self::Status(command) => command.run().await,
             Self::Get(command) => command.run().await,
             Self::Explain(command) => command.run().await,
+            Self::Publish(command) => command.run().await,
             Self::Approve(command) => command.run().await,
             Self::Reject(command) => command.run().await,
             Self::Retry(command) => command.run().await,
@@ -111,6 +123,7 @@ impl Command {
             Self::Resume(command) => command.resume().await,
             Self::Upgrade(command) => command.run().await,
             Self::Crds => crds::run(),
+            Self::Version(command) => command.run().await,
             Self::Completion(command) => command.run(),
             Self::Complete(command) => command.run(),
         }
@@ -136,7 +149,8 @@ where
 
 fn main() -> ExitCode {
     // Exits with code 2 if the command line is wrong, and with 0 after help and version.
-    let cli = usage::parse::<Cli>();
+    let words = arguments::in_order(std::env::args_os());
+    let cli = Cli::try_parse_from(words).unwrap_or_else(|error| usage::escaped(error).exit());
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(LOGGED));
     let ansi = is_colored(std::io::stderr().is_terminal(), std::env::var_os("NO_COLOR"));
     log(std::io::stderr, filter, ansi).init();

@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use konfidence_sdk::promotion::is_version;
+
 use crate::kind::Kind;
 
 /// Accepts a text that is not blank. An unset variable in a script (`--as "$APPROVER"`) gives an empty text, which must
@@ -36,6 +38,11 @@ pub(crate) fn promotion(text: &str) -> Result<String, String> {
 /// Accepts the name of a config, alone or with its kind.
 pub(crate) fn config(text: &str) -> Result<String, String> {
     of_kind(text, Kind::Configs, "config/NAME")
+}
+
+/// Accepts the name of a template, alone or with its kind.
+pub(crate) fn template(text: &str) -> Result<String, String> {
+    of_kind(text, Kind::Templates, "template/NAME")
 }
 
 /// Accepts the name of an upgrade plan, alone or with its kind.
@@ -80,6 +87,14 @@ pub(crate) fn vector(text: &str) -> Result<String, String> {
              {MAX_BYTES} bytes"
         ))
     }
+}
+
+/// Accepts a text of the form of a vector, or a version alone.
+pub(crate) fn vector_or_version(text: &str) -> Result<String, String> {
+    if is_version(text) {
+        return Ok(text.to_owned());
+    }
+    vector(text).map_err(|why| format!("{why}; or a version alone that has a digit, such as 1.0.0"))
 }
 
 #[cfg(test)]

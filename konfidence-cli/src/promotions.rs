@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use clap::Args;
+use konfidence_sdk::promotion::is_version;
 use konfidence_sdk::store::Key;
 use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;
+use crate::format::complain;
 use crate::name;
 use crate::outcome::{OutcomeArgs, ResultArgs};
 
@@ -113,8 +115,8 @@ pub(crate) struct Promote {
     #[arg(value_parser = name::config)]
     config: String,
 
-    /// The vector, `<repository>//<component>:<version>`
-    #[arg(value_parser = name::vector)]
+    /// The vector, `<repository>//<component>:<version>`, or a version alone of the component that the flow carries
+    #[arg(value_parser = name::vector_or_version)]
     vector: String,
 
     #[command(flatten)]
@@ -126,8 +128,23 @@ impl Promote {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.outcome.result.cluster.connect().await?;
         let key = Key::new(&cluster.namespace, &self.config);
-        let (created, _) =
-            cluster.operate(async |caller, promotions| promotions.promote(&key, &self.vector, caller).await).await?;
+        let ((created, is_known), _) = cluster
+            .operate(async |caller, promotions| {
+                let (vector, is_known) = match promotions.resolve_vector(&key, &self.vector).await {
+                    Ok(resolved) => (resolved.vector, resolved.is_known),
+                    // A whole vector is promoted also by a user who may not read the rest of the project.
+                    Err(_) if !is_version(&self.vector) => (self.vector.clone(), true),
+                    Err(refusal) => return Err(refusal),
+                };
+                Ok((promotions.promote(&key, &vector, caller).await?, is_known))
+            })
+            .await?;
+        if !is_known {
+            complain(format!(
+                "warning: no template, stage or earlier promotion of project {} names vector {}: check its spelling",
+                cluster.namespace, created.spec.vector
+            ));
+        }
         self.outcome.report(&cluster, &created, creation(&created)).await
     }
 }

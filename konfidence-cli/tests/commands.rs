@@ -3,7 +3,7 @@
 mod support;
 
 use std::fs;
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -47,6 +47,8 @@ fn a_wrong_command_line_is_exit_code_2() {
         &["promote", "a/b", "bakery//menu:1"],
         &["promote", "menu-to-dev", "menu"],
         &["promote", "menu-to-dev", ""],
+        &["publish", "1.0.0", "menu"],
+        &["-n", "bakery", "dev"],
         &["dev", "--listen", "nonsense"],
         &["dev", "--listen", ":8420"],
         &["dev", "--listen", "127.0.0.1:70000"],
@@ -105,6 +107,8 @@ fn an_object_that_does_not_exist_is_exit_code_4() {
         &["reject", "nothing-1", "--reason", "why"],
         &["retry", "nothing-1"],
         &["promote", "nothing", "a//b:1"],
+        &["promote", "nothing", "1.0.0"],
+        &["publish", "nothing", "1.0.0"],
         &["release", "nothing"],
         &["suspend", "nothing"],
         &["resume", "nothing"],
@@ -276,15 +280,12 @@ fn get_shows_tables_and_whole_objects() {
     let dev = with_a_candidate();
     let table = dev.konfidence(&["get"]).ok();
     let header: Vec<&str> = table.lines().next().expect("a header").split_whitespace().collect();
-    assert_eq!(header, ["NAME", "CONFIG", "SOURCE", "TARGET", "STATE", "SEQUENCE", "REASON", "AGE"]);
+    assert_eq!(header, ["NAME", "CONFIG", "SOURCE", "TARGET", "STATE", "SEQUENCE", "REASON", "VERSION", "AGE"]);
+    assert_eq!(table.matches(" 1.0.0 ").count(), 2, "{table}");
     assert_eq!(table.lines().count(), 3, "{table}");
     let wide = dev.konfidence(&["get", "vp", "-o", "wide"]).ok();
     assert!(wide.contains("VECTOR") && wide.contains(&vector("1.0.0")), "{wide}");
 
-    // Stages live in other namespaces, which the message says.
-    let ended = dev.konfidence(&["get", "stages"]);
-    assert_eq!((ended.code, ended.stdout.as_str()), (Some(0), ""));
-    assert!(ended.stderr.contains("namespaces of landscapes"), "{}", ended.stderr);
     let all = dev.konfidence(&["get", "stages", "-A"]).ok();
     assert!(all.starts_with("NAMESPACE"), "{all}");
     assert_eq!(all.lines().count(), 4, "{all}");
@@ -489,4 +490,137 @@ fn text_of_objects_is_escaped_but_not_in_json_and_yaml() {
     assert_eq!(data["spec"]["displayName"], name, "programs get the text as it is");
     let data: Value = serde_saphyr::from_str(&object("promotions", "dev-to-test-1", "yaml")).expect("YAML");
     assert_eq!(data["status"]["rejection"]["reason"], reason);
+}
+
+#[test]
+fn get_finds_the_stages_of_a_project() {
+    let dev = Dev::with_three_stages();
+    let names = |table: &str| -> Vec<String> {
+        table.lines().map(|line| line.split_whitespace().take(2).collect::<Vec<_>>().join(" ")).collect()
+    };
+    dev.kubectl(&["wait", "-n", "bakery", "--for=condition=Ready", "landscape", "--all", support::TIMEOUT]).ok();
+    let table = dev.konfidence(&["get", "stages"]).ok();
+    assert_eq!(names(&table), ["NAMESPACE NAME", "bakery-eu prod", "bakery-lab dev", "bakery-lab test"]);
+    assert_eq!(names(&dev.konfidence(&["get", "stage/dev"]).ok()), ["NAMESPACE NAME", "bakery-lab dev"]);
+
+    let second = dev.folder.join("stage.yaml");
+    let stage = "apiVersion: konfidence.cloud/v1alpha1\nkind: Stage\nmetadata: {name: dev, namespace: bakery-eu}\n";
+    fs::write(&second, stage).expect("a file");
+    dev.kubectl(&["apply", "-f", &second.display().to_string()]).ok();
+    dev.konfidence(&["get", "stage/dev"]).fails(2, &["bakery-eu, bakery-lab", "-n"]);
+    // The options of the connection may come first, and the last of a repeated one counts.
+    let own = run(konfidence().args(["--server", &dev.url, "-n", "bakery", "get", "stages", "-n", "bakery-lab"])).ok();
+    assert!(own.starts_with("NAME ") && own.lines().count() == 3, "{own}");
+}
+
+#[test]
+fn get_watches_tables_and_objects() {
+    let dev = with_a_candidate();
+    let watch = |name: &str, arguments: &[&str]| {
+        let file = dev.folder.join(name);
+        let child = dev.command(arguments).stdout(fs::File::create(&file).expect("a file")).spawn().expect("it starts");
+        (child, move || fs::read_to_string(&file).expect("text"))
+    };
+    let (rows, table) = watch("table", &["get", "-w", "--config", "dev-to-test"]);
+    let (objects, yaml) = watch("yaml", &["get", "stage/test", "-w", "-o", "yaml"]);
+    support::eventually("both have listed", || table().contains("Waiting") && yaml().contains("name: test"));
+    dev.konfidence(&["approve", "dev-to-test-1"]).ok();
+    support::eventually("both show the change", || table().contains("Succeeded") && yaml().contains("menu:1.0.0"));
+    for mut child in [rows, objects] {
+        child.kill().expect("its own child");
+        child.wait().expect("its own child");
+    }
+    assert!(table().matches("NAME").count() == 1 && !table().contains("menu-to-dev"), "{}", table());
+    let stages: Vec<Value> = serde_saphyr::from_multiple(&yaml()).expect("YAML");
+    assert_eq!(stages.iter().map(|stage| &stage["spec"]["vector"]).collect::<Vec<_>>(), ["", &vector("1.0.0")]);
+}
+
+#[test]
+fn status_shows_what_stages_serve_once_one_reports_it() {
+    let dev = with_a_candidate();
+    assert!(!dev.konfidence(&["status"]).ok().contains("SERVING"));
+    let time = "2027-01-01T00:00:00Z";
+    let status = json!({"status": {
+        "active": {"stageVersion": "a", "vectorDeployment": "a", "vector": vector("0.9.0"), "stageGeneration": 1, "activatedAt": time},
+        "conditions": [{"type": "Serving", "status": "False", "reason": "RouteAltered", "message": "no\nroute", "lastTransitionTime": time}],
+    }});
+    let patch = ["patch", "stage", "dev", "-n", "bakery-lab", "--subresource=status", "--type=merge", "-p"];
+    dev.kubectl(&[&patch[..], &[&status.to_string()]].concat()).ok();
+    let shown = r"NAME            VERSION   SERVING                SOURCE          CONFIG         WAITING
+template menu   1.0.0
+lab/dev         1.0.0     0.9.0 (RouteAltered)   template menu   menu-to-dev
+lab/test        <none>                           lab/dev         dev-to-test    1.0.0
+eu/prod         <none>                           lab/test        test-to-prod
+
+lab/dev: Serving is False (RouteAltered): no\nroute
+lab/test: 1.0.0 waits for approval: konfidence approve dev-to-test-1 -n bakery
+";
+    dev.until_promotion_is("menu-to-dev-1", "Succeeded");
+    assert_eq!(dev.konfidence(&["status"]).ok(), shown);
+    let data: Value = serde_json::from_str(&dev.konfidence(&["status", "-o", "json"]).ok()).expect("JSON");
+    assert_eq!(data["chains"][0]["stages"][0]["serving"]["vector"], vector("0.9.0"));
+}
+
+#[test]
+fn a_vector_that_may_be_mistyped_is_warned_of() {
+    let dev = with_a_candidate();
+    for (arguments, warning) in [
+        (["promote", "test-to-prod", "1.0.0"], ""),
+        (["promote", "test-to-prod", "1.0.1"], "names vector registry.example/bakery//menu:1.0.1"),
+        (["promote", "test-to-prod", "registry.example/bakery//mneu:1.0.0"], "names vector"),
+        (["publish", "menu", "1.1.0"], ""),
+        (["publish", "menu", "registry.example/bakery//mneu:1.2.0"], "upload target registry.example/bakery//menu"),
+    ] {
+        let ended = dev.konfidence(&arguments);
+        assert!(ended.stderr.contains(warning) && ended.stderr.is_empty() == warning.is_empty(), "{}", ended.stderr);
+        ended.ok();
+    }
+}
+
+#[test]
+fn version_names_the_server_if_there_is_one() {
+    let own = run(konfidence().arg("--version")).ok();
+    assert_eq!(run(konfidence().arg("version").env_remove("KUBERNETES_SERVICE_HOST")).ok(), own);
+    let dev = Dev::start(&[]);
+    assert_eq!(dev.konfidence(&["version", "--client"]).ok(), own);
+    assert!(dev.konfidence(&["version"]).ok().starts_with(&format!("{own}API server v1.")));
+    let url = dev.url.clone();
+    drop(dev);
+    let ended = run(konfidence().args(["version", "--server", &url]));
+    assert_eq!((ended.code, ended.stdout), (Some(1), own));
+}
+
+#[test]
+fn a_command_runs_its_plugin_once_and_sends_the_groups() {
+    let (folder, listener) = (support::folder(), TcpListener::bind("127.0.0.1:0").expect("a port"));
+    let server = format!("http://{}", listener.local_addr().expect("an address"));
+    // The token has expired on arrival, which must not run the plugin for each request either.
+    let script = r#"echo "$KUBERNETES_EXEC_INFO" >> "$0"; echo '{"status": {"token": "rye", "expirationTimestamp": "2020-01-01T00:00:00Z"}}'"#;
+    let kubeconfig = json!({
+        "current-context": "a", "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
+        "clusters": [{"name": "a", "cluster": {"server": server}}],
+        "users": [{"name": "a", "user": {"exec": {"command": "sh", "args": ["-c", script, folder.join("runs")]}}}],
+    });
+    fs::write(folder.join("kubeconfig"), kubeconfig.to_string()).expect("a file");
+    let heads = thread::spawn(move || {
+        ["429 Too Many Requests\r\nRetry-After: 0", "200 OK"].map(|status| {
+            let (mut stream, _) = listener.accept().expect("a connection");
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
+            let head: Vec<String> = lines.collect();
+            let response = format!("HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{{}}");
+            stream.write_all(response.as_bytes()).expect("sent");
+            head
+        })
+    });
+    let get =
+        |options: &[&str]| run(konfidence().args(options).arg("get").env("KUBECONFIG", folder.join("kubeconfig")));
+    get(&["--as-group", "bakers"]).fails(2, &["--as NAME"]);
+    get(&["--as", "anna", "--as-group", "bakers", "--as-group", "tasters"]).ok();
+    for head in heads.join().expect("two requests") {
+        for header in ["authorization: Bearer rye", "impersonate-group: bakers", "impersonate-group: tasters"] {
+            assert!(head.iter().any(|line| line == header), "{header} in {head:?}");
+        }
+    }
+    let told: Value = serde_json::from_slice(&fs::read(folder.join("runs")).expect("it ran")).expect("one run");
+    assert_eq!(told["spec"], json!({"interactive": false}));
 }

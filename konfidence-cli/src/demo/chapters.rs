@@ -182,9 +182,7 @@ async fn the_end(project: &Project, narrator: &mut Narrator) -> Result<(), Failu
 
 /// Publishes a version of the menu, which assembly does outside of the demo.
 async fn publish(project: &Project, narrator: &Narrator, version: &str) -> Result<(), Failure> {
-    let status = format!(r#"{{"status":{{"latestVector":"{}"}}}}"#, menu(version));
-    let command = "kubectl patch vectortemplate menu -n bakery --subresource=status --type=merge -p";
-    narrator.act(&format!("{command} '{status}'")).await?;
+    narrator.act(&format!("konfidence publish menu {} -n bakery", menu(version))).await?;
     project.publish(&menu(version)).await
 }
 

@@ -3,7 +3,8 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
-use konfidence_types::{Stage, StageSpec, VectorPromotion, VectorPromotionConfig, VectorTemplate};
+use konfidence_sdk::store::Key;
+use konfidence_types::{Stage, StageSpec, VectorPromotion, VectorPromotionConfig};
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};
 use kube::core::NamespaceResourceScope;
 use kube::runtime::wait::await_condition;
@@ -55,9 +56,7 @@ impl Project {
 
     /// Publishes a vector as assembly does.
     pub(super) async fn publish(&self, vector: &str) -> Result<(), Failure> {
-        let templates: Api<VectorTemplate> = self.cluster.api();
-        let status = json!({"status": {"latestVector": vector}});
-        templates.patch_status("menu", &PatchParams::default(), &Patch::Merge(&status)).await?;
+        self.cluster.promotions().publish(&Key::new(&self.cluster.namespace, "menu"), vector).await?;
         Ok(())
     }
 

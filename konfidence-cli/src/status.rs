@@ -1,0 +1,163 @@
+//! `konfidence status`: the overview of a project, as a table of its stages and a line for each thing that waits.
+
+use clap::Args;
+use konfidence_sdk::promotion::{
+    Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, split_vector,
+};
+use konfidence_types::{Condition, SourceRef, condition, condition_type};
+
+use crate::cluster::ClusterArgs;
+use crate::failure::Failure;
+use crate::format::{ObjectFormat, columns, complain, say, say_lines, version};
+
+/// Maximum number of promotions that are shown for one config.
+const MAX_SHOWN: usize = 3;
+
+const HEADERS: [&str; 6] = ["name", "version", "serving", "source", "config", "waiting"];
+/// Position of the column that is left out while no stage reports what it serves.
+const SERVING: usize = 2;
+
+/// Show which version is in which stage of a project, and what waits for whom
+#[derive(Args)]
+pub(crate) struct Status {
+    /// Print the overview as data
+    #[arg(short, long, value_enum)]
+    output: Option<ObjectFormat>,
+
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+impl Status {
+    /// Runs the command.
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let cluster = self.cluster.connect().await?;
+        let overview = cluster.promotions().overview(&cluster.namespace).await;
+        let overview = overview.map_err(|error| cluster.read_failure(error))?;
+        if let Some(format) = self.output {
+            return format.print(&overview);
+        }
+        overview.problems.iter().for_each(|problem| complain(format!("warning: {problem}")));
+        if overview.chains.is_empty() {
+            let project = &overview.project;
+            complain(format!(
+                "namespace {project} has no templates, configs or stages: name that of a project with -n"
+            ));
+            return Ok(());
+        }
+        say_lines(&table(&overview))?;
+        let notes: Vec<_> = overview.chains.iter().flat_map(|chain| notes(chain, &overview.project)).collect();
+        if !notes.is_empty() {
+            say("")?;
+        }
+        notes.iter().try_for_each(say)
+    }
+}
+
+fn table(overview: &Overview) -> String {
+    let mut rows = vec![HEADERS.map(str::to_owned).to_vec()];
+    rows.extend(overview.chains.iter().flat_map(rows_of));
+    if overview.chains.iter().flat_map(|chain| &chain.stages).all(|stage| stage.serving.is_none()) {
+        for row in &mut rows {
+            row.remove(SERVING);
+        }
+    }
+    columns(&rows[0], &rows[1..])
+}
+
+/// Returns a row for the template, and one for each config of each stage.
+fn rows_of(chain: &Chain) -> Vec<Vec<String>> {
+    let usual = component(chain);
+    let content = |found: bool, vector: Option<&str>| match vector {
+        Some(vector) => version(vector, usual).to_owned(),
+        None if found => "<none>".to_owned(),
+        None => "<not found>".to_owned(),
+    };
+    let mut rows = Vec::new();
+    if let Some(template) = &chain.template {
+        rows.push(vec![
+            name(&SourceRef::template(&template.name)),
+            content(template.found, template.vector.as_deref()),
+        ]);
+    }
+    for stage in &chain.stages {
+        let serving = stage.serving.as_ref().map_or_else(String::new, |serving| {
+            let fault = unmet(serving, condition_type::SERVING).map(|unmet| format!(" ({})", unmet.reason));
+            content(true, serving.vector.as_deref()) + &fault.unwrap_or_default()
+        });
+        let own = vec![stage_name(stage), content(stage.found, stage.vector.as_deref()), serving];
+        let flows = stage.flows.iter().map(|flow| vec![name(&flow.source), flow.config.clone(), waiting(flow, usual)]);
+        rows.extend(flows.map(|flow| [own.clone(), flow].concat()));
+        rows.extend(stage.flows.is_empty().then_some(own));
+    }
+    for row in &mut rows {
+        row.resize(HEADERS.len(), String::new());
+    }
+    rows
+}
+
+/// Lists the versions on their way into a stage, newest first.
+fn waiting(flow: &FlowOverview, usual: Option<&str>) -> String {
+    let versions: Vec<_> = shown(flow).map(|promotion| version(&promotion.vector, usual)).collect();
+    match flow.live.saturating_sub(versions.len() as u64) {
+        0 => versions.join(", "),
+        more => format!("{} and {more} more", versions.join(", ")),
+    }
+}
+
+/// Returns the newest promotions, and any other that does not wait for approval, since that one runs or starts next.
+fn shown(flow: &FlowOverview) -> impl Iterator<Item = &PromotionOverview> {
+    let promotions = flow.promotions.iter().enumerate();
+    promotions.filter(|(place, promotion)| *place < MAX_SHOWN || !needs_approval(promotion)).map(|(_, it)| it)
+}
+
+fn needs_approval(promotion: &PromotionOverview) -> bool {
+    promotion.waits.iter().any(|wait| wait.reason == "Approval")
+}
+
+/// Returns a line for each thing that waits or is wrong, which begins with its stage.
+fn notes(chain: &Chain, project: &str) -> Vec<String> {
+    let (usual, mut notes) = (component(chain), Vec::new());
+    for stage in &chain.stages {
+        let mut note = |text: String| notes.push(format!("{}: {text}", stage_name(stage)));
+        for type_ in [condition_type::READY, condition_type::SERVING] {
+            if let Some(unmet) = stage.serving.as_ref().and_then(|serving| unmet(serving, type_)) {
+                note(format!("{type_} is {} ({}): {}", unmet.status, unmet.reason, unmet.message));
+            }
+        }
+        for flow in &stage.flows {
+            flow.waits.iter().for_each(|wait| note(format!("config {}: {}", flow.config, wait.text)));
+            for promotion @ PromotionOverview { name, vector, state, waits, .. } in shown(flow) {
+                let waits: Vec<_> = waits.iter().map(|wait| wait.text.as_str()).collect();
+                let waits = if waits.is_empty() { format!("is {state}") } else { waits.join(", and ") };
+                let command = needs_approval(promotion).then(|| format!(": konfidence approve {name} -n {project}"));
+                note(format!("{} {waits}{}", version(vector, usual), command.unwrap_or_else(|| format!(" ({name})"))));
+            }
+        }
+    }
+    notes
+}
+
+/// Returns the condition of `type_` unless it is true.
+fn unmet<'a>(serving: &'a ServingOverview, type_: &str) -> Option<&'a Condition> {
+    condition(&serving.conditions, type_).filter(|condition| condition.status != "True")
+}
+
+/// Returns the component of the first vector in a chain. Vectors of any other are shown whole.
+fn component(chain: &Chain) -> Option<&str> {
+    let of_stages = chain.stages.iter().map(|stage| &stage.vector);
+    let first = chain.template.iter().map(|template| &template.vector).chain(of_stages).flatten().next()?;
+    split_vector(first).map(|(component, _)| component)
+}
+
+fn stage_name(stage: &StageOverview) -> String {
+    name(&SourceRef::stage(&stage.landscape, &stage.name))
+}
+
+/// Returns `LANDSCAPE/NAME` for a stage, and `template NAME` for a template.
+fn name(source: &SourceRef) -> String {
+    match &source.landscape {
+        Some(landscape) => format!("{landscape}/{}", source.name),
+        None => format!("template {}", source.name),
+    }
+}
