@@ -141,8 +141,11 @@ async fn a_foreign_page_can_neither_read_nor_write() {
     });
 
     let Some(browser) = Browser::open(&format!("http://evil.example:{port}/")) else {
-        assert!(std::env::var("CI").is_err(), "no Chromium in $PATH: install the package chromium");
-        eprintln!("skipped: there is no Chromium in $PATH");
+        assert!(
+            std::env::var_os("CI").is_none_or(|ci| ci != "true"),
+            "no Chromium in $PATH: install the package chromium"
+        );
+        eprintln!("SKIPPED: the requests from other web sites: needs chromium");
         return;
     };
     let mut tried = Vec::new();

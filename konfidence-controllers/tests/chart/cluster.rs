@@ -1,12 +1,12 @@
 //! A real API server, a shell to operate it, and processes that stand in for pods.
 
-use std::process::{Command, Stdio};
+use std::fs;
+use std::process::Stdio;
 use std::time::Duration;
-use std::{env, fs};
 
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
-use real_apiserver::{Disk, Role, Server};
+use real_apiserver::{Disk, Role, Server, tools};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -17,11 +17,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Returns whether `programs` are installed. If not, the test is skipped, or fails with `CI=true`.
 pub(crate) fn has(programs: &[&str]) -> bool {
-    let missing = programs.iter().find(|program| Command::new(program).arg("--help").output().is_err());
-    let Some(missing) = missing else { return true };
-    assert!(env::var_os("CI").is_none_or(|ci| ci != "true"), "{missing} is missing");
-    eprintln!("SKIPPED: {missing} is missing");
-    false
+    tools::has(programs, "tests of the chart")
 }
 
 /// Runs scripts in the repository, with a folder `$T` of their own that also holds the kubeconfig.
@@ -34,7 +30,7 @@ impl Shell {
 
     /// Returns the standard output, or after a failure all output.
     pub(crate) fn attempt(&self, script: &str) -> Result<String, String> {
-        let (mut bash, folder) = (Command::new("bash"), self.0.path());
+        let (mut bash, folder) = (tools::command("bash"), self.0.path());
         bash.current_dir("..").env("T", folder).env("KUBECACHEDIR", folder).env("KUBECONFIG", folder.join("admin"));
         let output = bash.args(["-eo", "pipefail", "-c", script]).output().unwrap();
         let [out, err] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
@@ -77,7 +73,7 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) fn start() -> Option<Self> {
-        has(&["go", "helm", "kubectl"]).then(|| {
+        (has(&["helm", "kubectl"]) && real_apiserver::is_available()).then(|| {
             let (server, shell) = (Server::start(Disk::Unsynced).unwrap(), Shell::new());
             fs::copy(server.kubeconfig(Role::Admin), shell.0.path().join("admin")).unwrap();
             Self { server, shell }

@@ -1,82 +1,112 @@
 //! The build of the binaries, cached by a hash of their sources.
 
-use std::env;
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::Error;
+use crate::{Error, tools};
 
 /// The paths of the built binaries.
 #[derive(Clone, Debug)]
 pub struct Binaries {
-    directory: PathBuf,
+    /// The folders of kube-apiserver and kube-controller-manager, of kubectl, and of etcd.
+    servers: PathBuf,
+    client: PathBuf,
+    etcd: PathBuf,
     version: String,
 }
 
 impl Binaries {
     /// Returns the path of etcd.
     pub fn etcd(&self) -> PathBuf {
-        self.directory.join("etcd")
+        self.etcd.join("etcd")
     }
 
     /// Returns the path of kube-apiserver.
     pub fn kube_apiserver(&self) -> PathBuf {
-        self.directory.join("kube-apiserver")
+        self.servers.join("kube-apiserver")
     }
 
     /// Returns the path of kube-controller-manager, which collects garbage and finalizes namespaces.
     pub fn kube_controller_manager(&self) -> PathBuf {
-        self.directory.join("kube-controller-manager")
+        self.servers.join("kube-controller-manager")
     }
 
-    /// Returns the path of the `kubectl` of the server's version.
+    /// Returns the path of a `kubectl` that works with the server.
     pub fn kubectl(&self) -> PathBuf {
-        self.directory.join("kubectl")
+        self.client.join("kubectl")
     }
 
     /// Returns the Kubernetes version, such as `v1.36.1`.
     pub fn version(&self) -> &str {
         &self.version
     }
+
+    fn is_complete(&self) -> bool {
+        [self.etcd(), self.kube_apiserver(), self.kube_controller_manager(), self.kubectl()]
+            .iter()
+            .all(|it| it.exists())
+    }
 }
+
+/// The folder of the Go modules.
+const MODULES: &str = env!("CARGO_MANIFEST_DIR");
+
+/// The packages of conda-forge with the servers, with kubectl and with etcd.
+const READY_MADE: [&str; 3] = ["kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "etcd=3.4.16"];
 
 /// Commands of the module `kubernetes/`.
 const COMMANDS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kubectl"];
 
 /// Returns whether a Go toolchain is installed.
-pub fn has_go() -> bool {
+fn has_go() -> bool {
     Command::new("go").arg("version").output().is_ok_and(|output| output.status.success())
 }
 
+/// Returns whether [`build`] returns the release that the Go modules pin, which the embedded API is compared with.
+pub fn has_pinned() -> bool {
+    pinned().is_ok_and(|binaries| binaries.is_complete()) || has_go()
+}
+
+/// Returns whether [`build`] has the means to return any server.
+pub(crate) fn has_any() -> bool {
+    has_pinned() || READY_MADE.iter().all(|package| tools::installed(package).is_some()) || tools::has_micromamba()
+}
+
 /// Builds what is not yet in the cache: `$XDG_CACHE_HOME/konfidence/apiserver/<hash>`, or the same under `~/.cache`.
+/// Without Go it fetches the older release that conda-forge has.
 ///
 /// # Errors
-/// [`Error::Build`] with the compiler's output, [`Error::File`] when the cache cannot be written.
+/// [`Error::Build`] with the output of Go or micromamba, [`Error::File`] when the cache cannot be written.
 pub fn build() -> Result<Binaries, Error> {
-    let modules = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let version = kubernetes_version(&modules.join("kubernetes/go.mod"))?;
-    let cache = cache_directory()?;
-    fs::create_dir_all(&cache).map_err(Error::file(format!("create {}", cache.display())))?;
-    // One build at a time, across processes.
-    let lock = cache.join("lock");
-    let lock = fs::File::create(&lock).map_err(Error::file(format!("create {}", lock.display())))?;
-    lock.lock().map_err(Error::file("lock the cache of binaries"))?;
-    let directory = cache.join(hash_of(modules)?);
-    let binaries = Binaries { directory, version };
-    fs::create_dir_all(&binaries.directory).map_err(Error::file(format!("create {}", binaries.directory.display())))?;
+    if has_any() && !has_pinned() {
+        let [servers, client, etcd] = READY_MADE.map(tools::install);
+        let version = format!("v{}", READY_MADE[0].rsplit('=').next().unwrap_or_default());
+        return Ok(Binaries { servers: servers?, client: client?, etcd: etcd?, version });
+    }
+    let (modules, binaries) = (Path::new(MODULES), pinned()?);
+    let _lock = tools::lock(&tools::cache("apiserver")?)?;
+    fs::create_dir_all(&binaries.servers).map_err(Error::file(format!("create {}", binaries.servers.display())))?;
     if !binaries.etcd().exists() {
         go_build(&modules.join("etcd"), ".", "-s -w", &binaries.etcd())?;
     }
     for command in COMMANDS {
-        let binary = binaries.directory.join(command);
+        let binary = binaries.servers.join(command);
         if !binary.exists() {
             let package = format!("k8s.io/kubernetes/cmd/{command}");
             go_build(&modules.join("kubernetes"), &package, &stamp(&binaries.version), &binary)?;
         }
     }
     Ok(binaries)
+}
+
+/// Returns the paths that the binaries of the Go modules have once they are built.
+fn pinned() -> Result<Binaries, Error> {
+    let modules = Path::new(MODULES);
+    let version = kubernetes_version(&modules.join("kubernetes/go.mod"))?;
+    let directory = tools::cache("apiserver")?.join(hash_of(modules)?);
+    Ok(Binaries { servers: directory.clone(), client: directory.clone(), etcd: directory, version })
 }
 
 /// Returns the linker flags that set the version. Without them a server reports v0.0.0 and disables newer features.
@@ -105,15 +135,6 @@ fn go_build(module: &Path, package: &str, ldflags: &str, binary: &Path) -> Resul
         return Err(Error::Build(format!("`go build {package}` failed: {}", message.trim())));
     }
     fs::rename(&unfinished, binary).map_err(Error::file(format!("name {}", binary.display())))
-}
-
-fn cache_directory() -> Result<PathBuf, Error> {
-    let base = match (env::var_os("XDG_CACHE_HOME"), env::var_os("HOME")) {
-        (Some(cache), _) if !cache.is_empty() => PathBuf::from(cache),
-        (_, Some(home)) => PathBuf::from(home).join(".cache"),
-        _ => return Err(Error::Build("neither XDG_CACHE_HOME nor HOME says where to cache binaries".to_owned())),
-    };
-    Ok(base.join("konfidence/apiserver"))
 }
 
 fn hash_of(modules: &Path) -> Result<String, Error> {

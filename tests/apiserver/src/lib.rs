@@ -11,17 +11,19 @@
 //!
 //! Nothing of Kubernetes is in this repository: exact versions in `go.mod`, checksums in `go.sum`, and a file of
 //! imports. The ordinary `go` client fetches and builds them; the first build takes several minutes, later ones none.
+//! Without Go, an older release comes ready-made from conda-forge. [`tools`] has the other programs that tests need.
 
 mod build;
 mod process;
 mod role;
 mod server;
+pub mod tools;
 mod wanted;
 
-pub use build::{Binaries, build, has_go};
+pub use build::{Binaries, build, has_pinned};
 pub use role::Role;
 pub use server::{Disk, Server, down, up};
-pub use wanted::{Real, is_available, real};
+pub use wanted::{Real, is_available, real, real_pinned, users_cluster};
 
 /// A failure to build, start or stop a real API server.
 #[derive(Debug, thiserror::Error)]

@@ -4,14 +4,15 @@ use std::env;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
-use crate::{Disk, Role, Server, has_go};
+use crate::build::has_any;
+use crate::{Disk, Role, Server, has_pinned, tools};
 
 /// The real API server of a test process.
 #[derive(Clone, Debug)]
 pub enum Real {
     /// One that was started for this process alone.
     Own(&'static Server),
-    /// A user's cluster, named by `KUBECONFIG`: only namespaces of the suite's own may be touched.
+    /// A user's cluster, named by `KONFIDENCE_TEST_KUBECONFIG`: only namespaces of the suite's own may be touched.
     Users(PathBuf),
 }
 
@@ -25,11 +26,11 @@ impl Real {
     }
 }
 
-/// Returns the real server of this process, starting it at the first call. Without a Go toolchain it prints a notice
-/// and returns `None`.
+/// Returns the real server of this process, starting it at the first call. Without the means to get one it
+/// reports a skip and returns `None`.
 ///
 /// # Panics
-/// If the server does not start, or if Go is missing and `CI=true`.
+/// If the server does not start, or if there is none and `CI=true`.
 pub fn real() -> Option<Real> {
     static STARTED: Mutex<Option<Real>> = Mutex::new(None);
     let mut started = STARTED.lock().unwrap_or_else(PoisonError::into_inner);
@@ -39,23 +40,40 @@ pub fn real() -> Option<Real> {
     started.clone()
 }
 
-/// Returns whether a server can be built, and prints the notice of a skip if not.
+/// Returns [`real`] for a test that needs the release which the Go modules pin.
 ///
 /// # Panics
-/// If Go is missing and `CI=true`.
-pub fn is_available() -> bool {
-    if has_go() {
-        return true;
+/// As [`real`].
+pub fn real_pinned() -> Option<Real> {
+    if users_cluster().is_none() && !has_pinned() {
+        tools::skip("the comparisons with kube-apiserver 1.36: install Go 1.26, which builds it");
+        return None;
     }
-    assert!(env::var_os("CI").is_none_or(|ci| ci != "true"), "no Go toolchain: the real API server cannot be built");
-    eprintln!("SKIPPED on the real API server: no Go toolchain builds it");
-    false
+    real()
+}
+
+/// Returns whether there are the means to get a server, and reports a skip if not.
+///
+/// # Panics
+/// If there are none and `CI=true`.
+pub fn is_available() -> bool {
+    let is_available = has_any();
+    if !is_available {
+        tools::skip("the tests on a real API server: install Go 1.26 or micromamba");
+    }
+    is_available
+}
+
+/// Returns the kubeconfig of the cluster that the user chose for the tests. `KUBECONFIG` chooses none, since for most
+/// engineers it names a cluster that is in use.
+pub fn users_cluster() -> Option<PathBuf> {
+    env::var_os("KONFIDENCE_TEST_KUBECONFIG").filter(|path| !path.is_empty()).map(PathBuf::from)
 }
 
 #[allow(clippy::panic, reason = "how a test fails that has no server")]
 fn start() -> Option<Real> {
-    if let Some(users) = env::var_os("KUBECONFIG").filter(|path| !path.is_empty()) {
-        return Some(Real::Users(users.into()));
+    if let Some(users) = users_cluster() {
+        return Some(Real::Users(users));
     }
     if !is_available() {
         return None;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use clap::ValueEnum;
 use kube::client::ConfigExt;
-use real_apiserver::{Disk, Role, Server, has_go};
+use real_apiserver::{Disk, Role, Server, has_pinned};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 
@@ -84,7 +84,7 @@ impl Target {
     pub(crate) async fn start(kind: Kind) -> BenchResult<Option<Self>> {
         let broken = failed(kind.name());
         if kind == Kind::Real {
-            if !has_go() {
+            if !has_pinned() {
                 return Ok(None);
             }
             let server = tokio::task::spawn_blocking(|| Server::start(Disk::Synced)).await;

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use differential::case::{self, Case};
 use differential::client::Server;
 use differential::generate::{self, STEPS};
-use real_apiserver::{Role, real};
+use real_apiserver::{Role, real_pinned};
 
 /// Fails with every unexpected result. On a user's cluster, the namespaces `case-*` are left behind.
 async fn assert_no_difference(cases: &[Case]) {
     assert!(!cases.is_empty(), "no cases");
-    let Some(real) = real() else { return };
+    let Some(real) = real_pinned() else { return };
     let real = Server::at("real", &real.kubeconfig(Role::Admin)).await.expect("a kubeconfig");
     let servers = [Server::embedded().await.expect("an embedded server"), real];
     let found = differential::differences(&servers, cases).await.expect("definitions");

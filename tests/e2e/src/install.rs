@@ -133,7 +133,7 @@ pub(crate) async fn await_policy(controllers: &Client) {
 /// Panics where the tests would act on objects that are not theirs.
 pub(crate) async fn check_users_cluster(client: &Client) {
     let one = ListParams::default().limit(1);
-    let remedy = "install deploy/crds, and name a cluster without objects of Konfidence in KUBECONFIG";
+    let remedy = "install deploy/crds, and name a cluster without objects of Konfidence in KONFIDENCE_TEST_KUBECONFIG";
     let configs = Api::<VectorPromotionConfig>::all(client.clone()).list(&one).await;
     let landscapes = Api::<Landscape>::all(client.clone()).list(&one).await;
     match (configs, landscapes) {

@@ -14,9 +14,9 @@
 //! whole cluster. The crate `real-apiserver` builds them; if it cannot, tests are skipped, or fail with `CI=true`.
 //! There the controllers run as the service account of `deploy/manifests`, and the user has a role of their own.
 //!
-//! `KUBECONFIG` may name an existing cluster instead. It needs the CRDs of `deploy/crds` and must hold no Konfidence
-//! objects. The tests create only namespaces of their own, delete them afterwards, and use the kubeconfig's
-//! permissions.
+//! `KONFIDENCE_TEST_KUBECONFIG` may name an existing cluster instead; `KUBECONFIG` is ignored. That cluster needs the
+//! CRDs of `deploy/crds` and must hold no Konfidence objects. The tests create only namespaces of their own, delete them
+//! afterwards, and use the kubeconfig's permissions.
 //!
 //! # What is not shown here
 //!

@@ -23,7 +23,7 @@ pub enum Kind {
     InProcess,
     /// The embedded one on a loopback port.
     OverTcp,
-    /// kube-apiserver with etcd and kube-controller-manager, or the cluster that `KUBECONFIG` names.
+    /// kube-apiserver with etcd and kube-controller-manager, or the cluster that `KONFIDENCE_TEST_KUBECONFIG` names.
     Real,
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
-use real_apiserver::{Disk, Real, Server, real};
+use real_apiserver::{Disk, Real, Server, real, users_cluster};
 
 use crate::Kind;
 
@@ -33,17 +33,13 @@ fn places() -> MutexGuard<'static, Option<Places>> {
     PLACES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn is_users_cluster() -> bool {
-    std::env::var_os("KUBECONFIG").is_some_and(|path| !path.is_empty())
-}
-
 impl Turn {
     /// Waits for a permit.
     pub fn take(kind: Kind) -> Self {
         let mut guard = places();
         loop {
             let places = guard.get_or_insert_with(|| {
-                let real = if is_users_cluster() { 1 } else { REAL };
+                let real = if users_cluster().is_some() { 1 } else { REAL };
                 Places { embedded: EMBEDDED, real: (0..real).rev().collect() }
             });
             let place = match kind {

@@ -68,7 +68,7 @@ async fn conforms(kind: Kind) {
         let definitions = [crds::all(), conformance::definitions()].concat();
         let Some(server) = Server::with_crds(&turn, definitions).await else { return };
         if server.embedded.is_none() && !server.enforces_rights {
-            eprintln!("SKIPPED: the probe kinds are not installed on the cluster of KUBECONFIG");
+            eprintln!("SKIPPED: the probe kinds are not installed on the cluster of KONFIDENCE_TEST_KUBECONFIG");
             return;
         }
         let report = conformance::run(&OnAServer { server, cached, sites: AtomicUsize::new(0) }).await;

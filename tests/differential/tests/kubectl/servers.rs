@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use konfidence_apiserver::ApiServer;
-use real_apiserver::{Real, Role, Server, real};
+use real_apiserver::{Real, Role, Server, real_pinned, tools};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -28,13 +28,10 @@ pub(crate) struct Servers {
 impl Servers {
     /// Starts both servers; prints why and returns `None` if kubectl or the real server is unavailable.
     pub(crate) fn start() -> Option<Self> {
-        let found = Command::new("kubectl").args(["version", "--client"]).output();
-        if !found.is_ok_and(|found| found.status.success()) {
-            assert!(std::env::var_os("CI").is_none_or(|ci| ci != "true"), "kubectl is not on the PATH");
-            eprintln!("SKIPPED: kubectl is not on the PATH");
+        if !tools::has(&["kubectl"], "the comparison of kubectl's output") {
             return None;
         }
-        let real = match real()? {
+        let real = match real_pinned()? {
             Real::Own(server) => server,
             Real::Users(_) => {
                 eprintln!("SKIPPED on a user's cluster: the cases make namespaces and definitions of their own");
@@ -98,7 +95,7 @@ impl Servers {
         let mut config = self.configs[server].clone();
         config["contexts"][0]["context"]["namespace"] = namespace.into();
         fs::write(home.join("config"), config.to_string()).expect("written");
-        let mut path = std::env::var("PATH").unwrap_or_default();
+        let mut path = tools::path().display().to_string();
         if newest {
             path = format!("{}:{path}", self.real.binaries().kubectl().parent().expect("a directory").display());
         }

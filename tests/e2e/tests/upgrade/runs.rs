@@ -8,6 +8,7 @@ use konfidence_types::kratix::ResourceBinding;
 use konfidence_types::upgrade::{UpgradePlan, UpgradeRun};
 use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt};
+use real_apiserver::tools;
 use serde_json::{Value, json};
 use tokio::process::Command;
 
@@ -25,13 +26,12 @@ async fn events(fleet: &Fleet, run: &UpgradeRun) -> Vec<String> {
 async fn describe(fleet: &Fleet) -> Option<Vec<String>> {
     let flag = fleet.server.kubectl_flag.as_ref().unwrap();
     let home = tempfile::tempdir().unwrap();
-    let mut kubectl = Command::new("kubectl");
-    kubectl.env_remove("KUBECONFIG").env("HOME", home.path()).args([flag, "describe", "upgraderun", RUN]);
-    let Ok(output) = kubectl.output().await else {
-        assert!(std::env::var_os("CI").is_none_or(|ci| ci != "true"), "kubectl is not on the PATH");
-        eprintln!("SKIPPED in part: kubectl is not on the PATH");
+    if !tools::has(&["kubectl"], "the description of a run") {
         return None;
-    };
+    }
+    let mut kubectl = Command::from(tools::command("kubectl"));
+    kubectl.env_remove("KUBECONFIG").env("HOME", home.path()).args([flag, "describe", "upgraderun", RUN]);
+    let output = kubectl.output().await.unwrap();
     assert!(output.status.success(), "{output:?}");
     let text = String::from_utf8(output.stdout).unwrap();
     Some(text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect())

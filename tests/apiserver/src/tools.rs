@@ -1,0 +1,182 @@
+//! The programs that tests need, where each comes from, and the skip of a test that lacks one.
+//!
+//! A program of conda-forge is pinned, and [`fetch`] installs it into the cache unless `$PATH` has a version that does
+//! as well. To add one, add a row to [`TOOLS`].
+
+use std::ffi::{OsStr, OsString};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::sync::{Mutex, PoisonError};
+use std::{env, fs};
+
+use crate::Error;
+
+/// A program that some test runs.
+#[derive(Debug)]
+pub struct Tool {
+    /// The name of its file.
+    pub name: &'static str,
+    /// Arguments with which it succeeds and prints `prints`.
+    probe: &'static str,
+    /// The part of that output which shows a version that the tests work with.
+    prints: &'static str,
+    source: Source,
+}
+
+#[derive(Debug)]
+enum Source {
+    /// A package of conda-forge, as `NAME=VERSION`.
+    Conda(&'static str),
+    /// A package of the system, by its name in Debian.
+    System(&'static str),
+}
+
+use Source::{Conda, System};
+
+const fn tool(name: &'static str, probe: &'static str, prints: &'static str, source: Source) -> Tool {
+    Tool { name, probe, prints, source }
+}
+
+/// All programs that tests need, apart from the API server.
+pub const TOOLS: &[Tool] = &[
+    tool("kubectl", "version --client", "Version: v1.32.", Conda("kubernetes-client=1.32.3")),
+    tool("helm", "version --short", "v4.", Conda("kubernetes-helm=4.2.0")),
+    tool("mdbook", "--version", "v0.5.", Conda("mdbook=0.5.2")),
+    tool("promtool", "--version", "", Conda("prometheus=2.34.0")),
+    tool("traefik", "version", " 3.7.1", Conda("traefik=3.7.1")),
+    tool("skopeo", "--version", "", System("skopeo")),
+    tool("docker-registry", "--version", "", System("docker-registry")),
+    tool("chromium", "--version", "", System("chromium")),
+    tool("ip", "-V", "", System("iproute2")),
+    tool("unshare", "--version", "", System("util-linux")),
+    tool("prlimit", "--version", "", System("util-linux")),
+];
+
+/// Begins a line that reports a skip. `cargo xtask test` collects these lines from the output of all tests.
+pub const SKIPPED: &str = "SKIPPED";
+
+static SKIPS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+impl Tool {
+    /// Returns whether it is in the cache or in `$PATH`, in a version that the tests work with.
+    pub fn is_present(&self) -> bool {
+        let output = command(self.name).args(self.probe.split(' ')).stdin(Stdio::null()).output();
+        output.is_ok_and(|it| it.status.success() && String::from_utf8_lossy(&it.stdout).contains(self.prints))
+    }
+
+    /// Returns how to get it.
+    pub fn remedy(&self) -> String {
+        match self.source {
+            Conda(package) => format!("install micromamba, and `cargo xtask tools` fetches {package} from conda-forge"),
+            System(package) => format!("install the system package {package}"),
+        }
+    }
+}
+
+/// Installs the pinned programs that are missing, if there is a micromamba. Returns the failures.
+pub fn fetch() -> Vec<Error> {
+    let missing = TOOLS.iter().filter_map(|tool| match tool.source {
+        Conda(package) if has_micromamba() && !tool.is_present() => Some(package),
+        _ => None,
+    });
+    missing.filter_map(|package| install(package).err()).collect()
+}
+
+/// Returns whether all these programs of [`TOOLS`] are present. If not, reports that `what` is skipped.
+///
+/// # Panics
+/// If one is missing and `CI=true`.
+pub fn has(names: &[&str], what: &str) -> bool {
+    let missing = names.iter().find(|name| !TOOLS.iter().any(|tool| tool.name == **name && tool.is_present()));
+    missing.inspect(|name| skip(&format!("{what}: needs {name}"))).is_none()
+}
+
+/// Reports a skip.
+///
+/// # Panics
+/// If `CI=true`.
+pub fn skip(why: &str) {
+    assert!(!is_ci(), "with CI=true nothing may be skipped: {why}");
+    eprintln!("{SKIPPED}: {why}");
+    SKIPS.lock().unwrap_or_else(PoisonError::into_inner).push(why.to_owned());
+}
+
+/// Returns what this process has skipped.
+pub fn skips() -> Vec<String> {
+    SKIPS.lock().unwrap_or_else(PoisonError::into_inner).clone()
+}
+
+/// Returns whether a skip is a failure.
+pub fn is_ci() -> bool {
+    env::var_os("CI").is_some_and(|ci| ci == "true")
+}
+
+/// Returns a command that finds `program`, and the programs that it starts, by [`path`].
+pub fn command(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    command.env("PATH", path());
+    command
+}
+
+/// Returns `$PATH` with the fetched programs in front. Debian keeps `ip` in a folder that only root's path has.
+pub fn path() -> OsString {
+    let own = env::var_os("PATH").unwrap_or_default();
+    let fetched = TOOLS.iter().filter_map(|tool| match tool.source {
+        Conda(package) => installed(package),
+        System(_) => None,
+    });
+    env::join_paths(fetched.chain(env::split_paths(&own)).chain(["/usr/sbin".into()])).unwrap_or(own)
+}
+
+pub(crate) fn has_micromamba() -> bool {
+    Command::new("micromamba").arg("--version").output().is_ok_and(|output| output.status.success())
+}
+
+/// Returns the folder of a package's programs, if it is in the cache.
+pub(crate) fn installed(package: &str) -> Option<PathBuf> {
+    prefix(package).ok().filter(|prefix| prefix.join(COMPLETE).exists()).map(|prefix| prefix.join("bin"))
+}
+
+/// Marks a finished installation. A package knows its own path, so it cannot be installed aside and then renamed.
+const COMPLETE: &str = "complete";
+
+/// Installs a package of conda-forge unless it is in the cache, and returns the folder of its programs.
+pub(crate) fn install(package: &str) -> Result<PathBuf, Error> {
+    let prefix = prefix(package)?;
+    let _lock = lock(&cache("tools")?)?;
+    if installed(package).is_none() {
+        eprintln!("fetching {package} into {}", prefix.display());
+        if prefix.exists() {
+            fs::remove_dir_all(&prefix).map_err(Error::file(format!("remove {}", prefix.display())))?;
+        }
+        let mut create = Command::new("micromamba");
+        create.args(["create", "--yes", "--quiet", "--override-channels", "--channel=conda-forge", "--prefix"]);
+        let output = create.arg(&prefix).arg(package).output().map_err(Error::file("run micromamba"))?;
+        if !output.status.success() {
+            let message = String::from_utf8_lossy(&output.stderr);
+            return Err(Error::Build(format!("micromamba did not install {package}: {}", message.trim())));
+        }
+        fs::write(prefix.join(COMPLETE), "").map_err(Error::file(format!("write into {}", prefix.display())))?;
+    }
+    Ok(prefix.join("bin"))
+}
+
+fn prefix(package: &str) -> Result<PathBuf, Error> {
+    Ok(cache("tools")?.join(package.replace('=', "-")))
+}
+
+/// Returns `$XDG_CACHE_HOME/konfidence/NAME`, or the same under `~/.cache`.
+pub(crate) fn cache(name: &str) -> Result<PathBuf, Error> {
+    let base = match (env::var_os("XDG_CACHE_HOME"), env::var_os("HOME")) {
+        (Some(cache), _) if !cache.is_empty() => PathBuf::from(cache),
+        (_, Some(home)) => PathBuf::from(home).join(".cache"),
+        _ => return Err(Error::Build("neither XDG_CACHE_HOME nor HOME says where to cache binaries".to_owned())),
+    };
+    Ok(base.join("konfidence").join(name))
+}
+
+/// Creates a folder of the cache, and locks it against other processes until the result is dropped.
+pub(crate) fn lock(folder: &std::path::Path) -> Result<fs::File, Error> {
+    let lock = fs::create_dir_all(folder).and_then(|()| fs::File::create(folder.join("lock")));
+    lock.and_then(|lock| lock.lock().map(|()| lock)).map_err(Error::file(format!("lock {}", folder.display())))
+}
