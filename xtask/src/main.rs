@@ -19,27 +19,36 @@
 //! | `cargo xtask bench [--rows R] [--shrink N]` | measures the cost of promotions on a real API server |
 //! | `cargo xtask bench apiserver` | measures the embedded API server and a real one |
 //! | `cargo xtask bench upgrade [--server real]` | measures the upgrade of 10,000 resources |
-//! | `cargo xtask test` | runs all checks and searches above, format, lints, docs, tests, the demo and the examples |
+//! | `cargo xtask compat` | checks that nothing breaks a program written against the last release |
+//! | `cargo xtask release NAME` | records the work tree as a release in `tests/released/` |
+//! | `cargo xtask packages [--check] [--install]` | writes the copies that packages hold and checks their files; with `--install` builds from them |
+//! | `cargo xtask tools` | fetches the pinned tools, and prints a `PATH` that has them |
+//! | `cargo xtask test [--full]` | runs all checks, format, lints, docs, tests, the demo and the examples; with `--full` also the long searches and the builds from packages |
 
 mod ablation;
 mod api;
 mod apiserver;
 mod book;
+mod compat;
 mod crds;
+mod files;
 mod generated;
 mod layering;
 mod manifests;
 mod mutants;
+mod packages;
 mod program;
 mod rbac;
 mod statements;
 mod test;
+mod workspace;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use clap::{Parser, Subcommand};
+use regex::Regex;
 
 /// Message of a task that failed.
 #[derive(Debug, thiserror::Error)]
@@ -149,8 +158,37 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<OsString>,
     },
+    /// Check that nothing breaks a program written against the last release
+    Compat {
+        /// Use the programs and the documentation that are built already
+        #[arg(long)]
+        no_build: bool,
+    },
+    /// Record the work tree as a release in tests/released
+    Release {
+        /// Its version
+        name: String,
+        /// Use the programs and the documentation that are built already
+        #[arg(long)]
+        no_build: bool,
+    },
+    /// Write the copies of files that the published crates hold, and check their packages
+    Packages {
+        /// Write nothing; fail if a copy is stale
+        #[arg(long)]
+        check: bool,
+        /// Also install from the packages and from the last commit, and run the demo
+        #[arg(long)]
+        install: bool,
+    },
+    /// Fetch the pinned tools, and print a PATH that has them
+    Tools,
     /// Run every check and every test
-    Test,
+    Test {
+        /// Also run the long searches, and build from the packages
+        #[arg(long)]
+        full: bool,
+    },
 }
 
 fn main() -> ExitCode {
@@ -175,7 +213,13 @@ fn main() -> ExitCode {
         Task::Faults => test::faults(&root),
         Task::Explore { arguments } => program::run(&root, "search", "exhaustive", &arguments),
         Task::Bench { arguments } => bench(&root, &arguments),
-        Task::Test => test::run(&root),
+        Task::Compat { no_build } => compat::run(&root, !no_build),
+        Task::Release { name, no_build } => compat::release(&root, &name, !no_build),
+        Task::Packages { check, install } => {
+            packages::run(&root, check).and_then(|()| if install { packages::install(&root) } else { Ok(()) })
+        }
+        Task::Tools => test::fetch().map(|()| println!("{}", real_apiserver::tools::path().display())),
+        Task::Test { full } => test::run(&root, full),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
@@ -195,6 +239,11 @@ fn bench(root: &Path, arguments: &[OsString]) -> TaskResult {
         "--bin=konfidence-controllers",
     ]))?;
     program::succeed(Command::new(program::target_directory()?.join("release/bench")).current_dir(root).args(arguments))
+}
+
+#[expect(clippy::expect_used, reason = "patterns are literals, and the test command compiles all of them")]
+fn pattern(pattern: &'static str) -> Regex {
+    Regex::new(pattern).expect("a valid pattern")
 }
 
 /// Returns the root of the workspace.

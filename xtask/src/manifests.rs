@@ -1,9 +1,7 @@
 //! Plain manifests: the chart, rendered with the values of `deploy/chart/ci/manifests-values.yaml`.
 
 use std::fs;
-use std::io::ErrorKind;
 use std::path::Path;
-use std::process::Command;
 
 use crate::generated::{Files, bring_up_to_date, header};
 use crate::{TaskError, TaskResult, crds, program};
@@ -15,14 +13,13 @@ const OPTIONAL: [(&str, &str); 2] = [("local-roles.yaml", "kratix"), ("monitorin
 
 /// Writes `deploy/manifests` and `deploy/kustomization.yaml`, or with `check` fails if they are stale.
 pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
-    let mut helm = Command::new("helm");
-    helm.current_dir(root.join("deploy/chart")).args(["template", "konfidence", ".", "--namespace", NAMESPACE]);
-    let output = match helm.arg("--values=ci/manifests-values.yaml").output() {
-        Err(error) if check && error.kind() == ErrorKind::NotFound => {
-            return program::skip("the check of deploy/manifests needs helm");
-        }
-        output => output.map_err(|error| TaskError::new(format!("helm: {error}; install Helm 4")))?,
-    };
+    if check && !program::has("helm", "the check of deploy/manifests")? {
+        return Ok(());
+    }
+    let mut helm = program::command("helm", &root.join("deploy/chart"));
+    helm.args(["template", "konfidence", ".", "--namespace", NAMESPACE]);
+    let output = helm.arg("--values=ci/manifests-values.yaml").output();
+    let output = output.map_err(|error| TaskError::new(format!("helm: {error}; run `cargo xtask tools`")))?;
     if !output.status.success() {
         return Err(TaskError::new(String::from_utf8_lossy(&output.stderr)));
     }

@@ -8,14 +8,13 @@ mod kinds;
 mod links;
 
 use std::fs;
-use std::io::{self, ErrorKind};
+use std::io;
 use std::path::Path;
-use std::process::Command;
 
 use regex::Regex;
 
 use crate::generated::{self, Files};
-use crate::{TaskError, TaskResult, program};
+use crate::{TaskError, TaskResult, pattern as regex, program};
 
 pub(crate) use links::preprocess;
 
@@ -36,15 +35,15 @@ pub(crate) fn build(root: &Path, check: bool) -> TaskResult {
             .concat(),
     )?;
 
+    if !program::has("mdbook", "the build of the book")? {
+        return Ok(());
+    }
     // The command in `book.toml` would start cargo again.
     let preprocessor = format!("'{}' book-links", program::own_path()?.display());
-    let mut mdbook = Command::new("mdbook");
+    let mut mdbook = program::command("mdbook", root);
     mdbook.arg("build").arg(root.join("docs"));
     mdbook.env("MDBOOK_LOG", "warn").env("MDBOOK_PREPROCESSOR__REPOSITORY__COMMAND", preprocessor);
-    let output = match mdbook.output() {
-        Err(error) if error.kind() == ErrorKind::NotFound => return program::skip("the book needs mdbook 0.5"),
-        output => output.map_err(|error| TaskError::new(format!("mdbook: {error}")))?,
-    };
+    let output = mdbook.output().map_err(|error| TaskError::new(format!("mdbook: {error}")))?;
     // A warning means lost text, such as a `<name>` that is read as HTML.
     if !output.status.success() || !output.stderr.is_empty() {
         return Err(TaskError::new(format!("mdbook: {}", String::from_utf8_lossy(&output.stderr))));
@@ -89,11 +88,6 @@ fn select<'a>(files: &'a Files, pattern: &'static str) -> impl Iterator<Item = (
 /// Returns the first group of each match that has it.
 fn captures<'a>(pattern: &Regex, text: &'a str) -> Vec<&'a str> {
     pattern.captures_iter(text).filter_map(|found| Some(found.get(1)?.as_str())).collect()
-}
-
-#[expect(clippy::expect_used, reason = "patterns are literals, and every run compiles all of them")]
-fn regex(pattern: &'static str) -> Regex {
-    Regex::new(pattern).expect("a valid pattern")
 }
 
 #[cfg(test)]

@@ -1,0 +1,52 @@
+//! The packages of the workspace, as cargo describes them.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::{TaskError, TaskResult, program};
+
+#[derive(Deserialize)]
+pub(crate) struct Package {
+    pub(crate) name: String,
+    pub(crate) manifest_path: PathBuf,
+    pub(crate) features: BTreeMap<String, Vec<String>>,
+    pub(crate) targets: Vec<Target>,
+    pub(crate) metadata: Value,
+    /// The registries that it may be published to; `None` for all.
+    publish: Option<Vec<String>>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Target {
+    pub(crate) name: String,
+    pub(crate) kind: Vec<String>,
+}
+
+impl Package {
+    pub(crate) fn folder(&self) -> &Path {
+        self.manifest_path.parent().unwrap_or(&self.manifest_path)
+    }
+
+    /// Returns the names of its targets of a kind, such as `lib` or `bin`.
+    pub(crate) fn targets<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a str> {
+        self.targets.iter().filter(move |it| it.kind.iter().any(|it| it == kind)).map(|it| it.name.as_str())
+    }
+}
+
+pub(crate) fn packages(root: &Path) -> TaskResult<Vec<Package>> {
+    #[derive(Deserialize)]
+    struct Metadata {
+        packages: Vec<Package>,
+    }
+    let text = program::output(&mut program::cargo(root, &["metadata", "--no-deps", "--format-version=1"]))?;
+    let metadata: Metadata =
+        serde_json::from_str(&text).map_err(|error| TaskError::new(format!("cargo metadata: {error}")))?;
+    Ok(metadata.packages)
+}
+
+pub(crate) fn published(root: &Path) -> TaskResult<Vec<Package>> {
+    Ok(packages(root)?.into_iter().filter(|package| package.publish.is_none()).collect())
+}
