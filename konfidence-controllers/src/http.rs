@@ -11,22 +11,24 @@ use http::{StatusCode, header};
 use hyper::server::conn::http1;
 use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
-use konfidence_kube::health::Health;
+use konfidence_kube::health;
 use tokio::net::TcpListener;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::metrics::Metrics;
+
+pub use crate::deprecated::http::*;
 
 /// Maximum number of open connections. Beyond it the oldest is closed, so that idle ones neither use up the file
 /// descriptors nor keep a probe out.
 const MAX_CONNECTIONS: usize = 128;
 
 /// Returns the router of the endpoints.
-fn router(health: Health, metrics: Metrics) -> Router {
+fn router(health: health::Health, metrics: Metrics) -> Router {
     Router::new()
-        .route("/healthz", get(|State(health): State<Health>| async move { checked(health.is_alive()) }))
-        .route("/readyz", get(|State(health): State<Health>| async move { checked(health.is_ready()) }))
-        .route("/metrics", get(move |State(health): State<Health>| async move { exposed(&metrics, &health) }))
+        .route("/healthz", get(|State(health): State<health::Health>| async move { checked(health.is_alive()) }))
+        .route("/readyz", get(|State(health): State<health::Health>| async move { checked(health.is_ready()) }))
+        .route("/metrics", get(move |State(health): State<health::Health>| async move { exposed(&metrics, &health) }))
         .with_state(health)
 }
 
@@ -34,7 +36,7 @@ fn checked((passes, text): (bool, String)) -> (StatusCode, String) {
     (if passes { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, text)
 }
 
-fn exposed(metrics: &Metrics, health: &Health) -> Response {
+fn exposed(metrics: &Metrics, health: &health::Health) -> Response {
     metrics.sample(health);
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     match metrics.text() {
@@ -44,7 +46,7 @@ fn exposed(metrics: &Metrics, health: &Health) -> Response {
 }
 
 /// Serves the endpoints until the handle is dropped, which closes all connections: a client must not delay the exit.
-pub(crate) fn serve(mut listener: TcpListener, health: Health, metrics: Metrics) -> AbortOnDropHandle<()> {
+pub(crate) fn serve(mut listener: TcpListener, health: health::Health, metrics: Metrics) -> AbortOnDropHandle<()> {
     let service = TowerToHyperService::new(router(health, metrics));
     AbortOnDropHandle::new(tokio::spawn(async move {
         let mut open = VecDeque::<AbortOnDropHandle<_>>::new();
@@ -79,13 +81,13 @@ mod tests {
 
     #[tokio::test]
     async fn a_process_is_not_ready_before_its_first_check() {
-        let router = router(Health::default(), Metrics::default());
+        let router = router(health::Health::default(), Metrics::default());
         assert_eq!(ask(&router, "/readyz").await.0, StatusCode::SERVICE_UNAVAILABLE);
     }
 
     #[tokio::test]
     async fn readiness_lists_its_checks_and_fails_with_any() {
-        let health = Health::default();
+        let health = health::Health::default();
         let crds = health.latch("promotion/crds", "not looked at yet");
         health.gate("promotion/caches", || Ok(()));
         let router = router(health, Metrics::default());
@@ -99,7 +101,7 @@ mod tests {
 
     #[tokio::test]
     async fn health_is_about_progress_and_not_about_readiness() {
-        let health = Health::default();
+        let health = health::Health::default();
         health.gate("promotion/crds", || Err("missing".into()));
         let stuck = Arc::new(Mutex::new(false));
         let state = stuck.clone();
@@ -114,7 +116,7 @@ mod tests {
 
     #[tokio::test]
     async fn metrics_are_served_as_openmetrics() {
-        let (status, text) = ask(&router(Health::default(), Metrics::default()), "/metrics").await;
+        let (status, text) = ask(&router(health::Health::default(), Metrics::default()), "/metrics").await;
         assert_eq!(status, StatusCode::OK);
         assert!(text.ends_with("# EOF\n"));
     }

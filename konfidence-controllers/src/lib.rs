@@ -11,8 +11,11 @@
 //! ```
 
 pub mod arguments;
+mod deprecated;
 pub mod domains;
-mod http;
+pub mod http;
 pub mod metrics;
 pub mod text;
 pub mod usage;
+
+pub use deprecated::{client, events, runtime, store, wiring};

@@ -24,6 +24,7 @@ mod ablation;
 
 pub mod clock;
 pub mod condition;
+mod deprecated;
 pub mod event;
 pub mod indexes;
 pub mod kernel;

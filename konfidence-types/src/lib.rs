@@ -39,6 +39,7 @@
 #![allow(clippy::duplicated_attributes)]
 
 mod condition;
+mod deprecated;
 mod go_duration;
 mod landscape;
 mod reason;
@@ -59,6 +60,7 @@ pub mod label;
 pub mod upgrade;
 
 pub use condition::{Condition, Time, condition, condition_type};
+pub use deprecated::*;
 pub use go_duration::{GoDuration, ParseGoDurationError};
 pub use landscape::{LANDSCAPE_FINALIZER, Landscape, LandscapeSpec, LandscapeStatus, MAX_LANDSCAPE_NAME};
 pub use reason::{

@@ -73,6 +73,8 @@ pub use proof::MANAGER;
 pub use snapshot::{LandscapeSnapshot, LandscapeView, Rival};
 pub use steps::LandscapeAction;
 
+pub use crate::deprecated::landscape::*;
+
 domain_store! {
     /// The kinds that this domain reads and writes.
     pub trait LandscapeStore: Landscape, Namespace

@@ -132,6 +132,8 @@ pub use snapshot::verify::Check;
 pub use snapshot::{Snapshot, controller_uid};
 pub use steps::{Act, Action};
 
+pub use crate::deprecated::promotion::*;
+
 use k8s_openapi::api::core::v1::Namespace;
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 

@@ -49,3 +49,5 @@ pub mod upgrade;
 #[doc(hidden)]
 pub use audit::Audit;
 pub use kernel::*;
+
+pub use crate::deprecated::sim::*;

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod approving;
+mod deprecated;
 mod explaining;
 mod fixture;
 mod holding;
