@@ -1,10 +1,14 @@
-//! Layering: types and rules depend on no network crate, no domain of the SDK imports another, and imports inside the
-//! API server point down.
+//! Layering: crates depend on each other along the arrows of the architecture, types and rules depend on no network
+//! crate, no domain of the SDK imports another, and imports inside the API server point down.
+
+mod domains;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use serde_json::Value;
 
 use crate::{TaskError, TaskResult};
 
@@ -26,6 +30,16 @@ const NETWORK: [&str; 11] = [
 /// Crates that programs choose: `konfidence-kube`, the library for clusters, depends on none of them.
 const CHOSEN: [&str; 5] = ["axum", "clap", "prometheus-client", "tracing-subscriber", "mimalloc"];
 
+/// The arrows of `docs/architecture.md`: each crate, and those directly below it.
+const ARROWS: [(&str, &[&str]); 6] = [
+    ("konfidence-types", &[]),
+    ("konfidence-sdk", &["konfidence-types"]),
+    ("konfidence-kube", &["konfidence-sdk"]),
+    ("konfidence-apiserver", &["konfidence-sdk"]),
+    ("konfidence-controllers", &["konfidence-kube"]),
+    ("konfidence-cli", &["konfidence-controllers", "konfidence-apiserver"]),
+];
+
 /// Packages whose dependencies are checked, without features and with these.
 const PURE: [(&str, &[&str]); 3] =
     [("konfidence-types", &["cel"]), ("konfidence-sdk", &["sim", "mock"]), ("embedded-tool", &[])];
@@ -39,10 +53,14 @@ pub(crate) fn check(root: &Path) -> TaskResult {
         }
     }
     violations.extend(chosen_in("konfidence-kube", &tree(root, "konfidence-kube", &[])?));
-    violations.extend(imports_across(&root.join("konfidence-sdk/src"))?);
+    violations.extend(against_arrows(&metadata(root)?));
+    let sdk = read_sources(&root.join("konfidence-sdk/src"))?;
+    let domains = domains::discover(&sdk);
+    violations.extend(imports_across(&sdk, &domains));
+    violations.extend(domains::omissions(root, &domains));
     violations.extend(upward_imports(&read_sources(&root.join("konfidence-apiserver/src"))?));
     if violations.is_empty() {
-        println!("the layers are kept");
+        println!("the layers are kept; the domains are {}", domains.join(", "));
         return Ok(());
     }
     Err(TaskError::new(violations.join("\nerror: ")))
@@ -59,6 +77,39 @@ fn tree(root: &Path, package: &str, features: &[&str]) -> TaskResult<String> {
         return Err(TaskError::new(format!("cargo tree of {package}: {}", message.trim())));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Returns the packages of the workspace, as `cargo metadata` describes them.
+fn metadata(root: &Path) -> TaskResult<Value> {
+    let failed = |error: &dyn std::fmt::Display| TaskError::new(format!("cargo metadata: {error}"));
+    let mut command = Command::new(env!("CARGO"));
+    command.current_dir(root).args(["metadata", "--no-deps", "--format-version", "1"]);
+    let output = command.output().map_err(|error| failed(&error))?;
+    serde_json::from_slice(&output.stdout).map_err(|_| failed(&String::from_utf8_lossy(&output.stderr).trim()))
+}
+
+/// Returns the dependencies of the product's crates on others of the workspace that no arrow allows. Tests may use any.
+fn against_arrows(metadata: &Value) -> Vec<String> {
+    let mut violations = Vec::new();
+    for package in metadata["packages"].as_array().into_iter().flatten() {
+        let Some(name) = package["name"].as_str().filter(|name| name.starts_with("konfidence-")) else { continue };
+        if !ARROWS.iter().any(|(known, _)| *known == name) {
+            violations.push(format!("add {name} to docs/architecture.md and to ARROWS in xtask/src/layering.rs"));
+            continue;
+        }
+        let dependencies = package["dependencies"].as_array().into_iter().flatten();
+        let own = dependencies.filter(|it| it["kind"] != "dev" && it["path"].is_string());
+        let forbidden = own.filter_map(|it| it["name"].as_str()).filter(|other| !leads_to(name, other));
+        violations
+            .extend(forbidden.map(|other| format!("{name} must not depend on {other}; see docs/architecture.md")));
+    }
+    violations
+}
+
+/// Returns whether arrows lead from one crate to another.
+fn leads_to(from: &str, to: &str) -> bool {
+    let mut below = ARROWS.iter().filter(|(name, _)| *name == from).flat_map(|(_, below)| *below);
+    below.any(|next| *next == to || leads_to(next, to))
 }
 
 fn network_in(package: &str, tree: &str) -> BTreeSet<String> {
@@ -86,29 +137,23 @@ fn features(line: &str) -> impl Iterator<Item = &str> {
     list.split(']').next().unwrap_or_default().split(',').filter(|feature| !feature.is_empty())
 }
 
-/// Returns the files of a domain that name another domain of the SDK, and those of the kernels that name any.
-fn imports_across(source: &Path) -> TaskResult<Vec<String>> {
-    let domains: Vec<&str> = ["landscape", "pipeline", "promotion", "routing", "upgrade"]
-        .into_iter()
-        .filter(|name| source.join(name).is_dir())
-        .collect();
+/// Returns the files of a domain that name another domain of the SDK, and those of the kernels and the store that name
+/// any.
+fn imports_across(sdk: &BTreeMap<PathBuf, String>, domains: &[&str]) -> Vec<String> {
     let mut violations = Vec::new();
-    for room in domains.iter().copied().chain(["kernel", "sim/kernel"]) {
-        for (path, text) in read_sources(&source.join(room))? {
-            let path = source.join(room).join(path);
-            let others = domains.iter().filter(|other| **other != room);
+    for room in domains.iter().copied().chain(["kernel", "sim/kernel", "store"]) {
+        for (path, text) in sdk.iter().filter(|(path, _)| path.starts_with(room)) {
             // The simulator's plugs are siblings of its kernel, and kinds are strings there: the mere word counts.
             let is_named =
-                |other: &str| names(&text, other) || (room == "sim/kernel" && text.to_lowercase().contains(other));
-            violations.extend(
-                others
-                    .filter(|other| is_named(other))
-                    .map(|other| format!("{} names the domain {other}; domains share the kernel only", path.display())),
-            );
+                |other: &str| names(text, other) || (room == "sim/kernel" && text.to_lowercase().contains(other));
+            let named = domains.iter().filter(|other| **other != room && is_named(other));
+            violations.extend(named.map(|other| {
+                format!("konfidence-sdk/src/{} names the domain {other}; domains share the kernel only", path.display())
+            }));
         }
     }
     violations.sort();
-    Ok(violations)
+    violations
 }
 
 /// Returns every file below a folder: its relative path and its text.
@@ -187,6 +232,21 @@ mod tests {
         assert_eq!(network_in("konfidence-sdk", tree).len(), 1);
         assert_eq!(network_in("konfidence-types", tree).len(), 2);
         assert_eq!(network_in("konfidence-sdk", "tokio v1.54.1 [net,sync]").len(), 1);
+    }
+
+    #[test]
+    fn crates_depend_on_each_other_only_along_arrows() {
+        for (name, dependency, kind, violations) in [
+            ("konfidence-cli", "konfidence-types", None, 0),
+            ("konfidence-kube", "konfidence-apiserver", Some("dev"), 0),
+            ("konfidence-kube", "konfidence-apiserver", None, 1),
+            ("konfidence-sdk", "wire", Some("build"), 1),
+            ("konfidence-oven", "konfidence-types", None, 1),
+        ] {
+            let dependencies = serde_json::json!([{"name": dependency, "kind": kind, "path": "."}, {"name": "serde"}]);
+            let metadata = serde_json::json!({"packages": [{"name": name, "dependencies": dependencies}]});
+            assert_eq!(against_arrows(&metadata).len(), violations, "{name} on {dependency}");
+        }
     }
 
     #[test]

@@ -5,8 +5,9 @@
 //! that begins with it (`R7 *Handshake.* …`), or in the first cell of a table (`| T1 … |`). A test names it in its own
 //! name (`p24_nothing_else_starts`) or in the doc comment right above it (`/// P24, P25`).
 //!
-//! Pages may share a code. Then a test whose path contains `upgrade` or `kratix` names the statement of `upgrade.md`, and
-//! any other test that of the other page.
+//! Pages may share a code, so a statement belongs to a subject: the name of its page up to the first hyphen. A page may
+//! add words in a line `<!-- subjects: delivery deployer -->`. A test names a shared code for the subject that has a word
+//! in the test's path, and for [`DEFAULT`] if there is none. `<!-- untestable: I J -->` exempts letters of a page.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -16,8 +17,8 @@ use crate::{TaskError, TaskResult};
 
 /// Folder of the pages, relative to the root.
 const PAGES: &str = "docs/spec";
-/// Letters of statements that no test can show: the promotion protocol's impossibilities and traces.
-const UNTESTABLE: [char; 2] = ['I', 'J'];
+/// The subject of a shared code in a test whose path names no page that defines it.
+const DEFAULT: &str = "promotion";
 
 /// Code of a statement, ordered by letter, number and suffix.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,41 +44,64 @@ impl std::fmt::Display for Statement {
     }
 }
 
-/// The subject of a page or a test, which distinguishes statements with the same code.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Subject {
-    Upgrade,
-    Other,
+/// One page of the specification.
+struct Page {
+    /// Its subject first, then the other words that mark the paths of its tests.
+    words: Vec<String>,
+    statements: BTreeSet<Statement>,
+    untestable: Vec<char>,
 }
 
-impl Subject {
-    fn of(path: &Path) -> Self {
-        let path = path.to_string_lossy();
-        if path.contains("upgrade") || path.contains("kratix") { Self::Upgrade } else { Self::Other }
+impl Page {
+    fn parse(path: &Path, text: &str) -> Self {
+        let name = path.file_stem().unwrap_or_default().to_string_lossy();
+        let listed = |key: &str| {
+            let list = text.lines().find_map(|line| line.strip_prefix("<!-- ")?.strip_prefix(key));
+            words(list.unwrap_or_default())
+        };
+        Self {
+            words: words(&name).take(1).chain(listed("subjects:")).map(str::to_owned).collect(),
+            statements: definitions(text).collect(),
+            untestable: listed("untestable:").filter_map(|word| word.chars().next()).collect(),
+        }
     }
+
+    fn subject(&self) -> &str {
+        self.words.first().map_or("", String::as_str)
+    }
+}
+
+/// Returns the subject whose `statement` a test in the file at `path` names.
+fn subject_of<'a>(pages: &'a [Page], statement: &Statement, path: &str) -> &'a str {
+    let defining: Vec<_> = pages.iter().filter(|page| page.statements.contains(statement)).collect();
+    // The first word decides: `promotion/tests/delivery.rs` tests promotion.
+    let by_path = words(path).find_map(|word| {
+        let word = word.trim_end_matches('s');
+        defining.iter().find(|page| page.words.iter().any(|known| known.trim_end_matches('s') == word))
+    });
+    let only = defining.first().filter(|first| defining.iter().all(|page| page.subject() == first.subject()));
+    by_path.or(only).map_or(DEFAULT, |page| page.subject())
 }
 
 /// Fails if no test names a statement, or if a comment names a statement that no page defines.
 pub(crate) fn check(root: &Path) -> TaskResult {
-    let relative = |path: &Path| Subject::of(path.strip_prefix(root).unwrap_or(path));
-    let mut stated = BTreeSet::new();
-    visit(&root.join(PAGES), "md", &mut |path, text| {
-        stated.extend(definitions(text).map(|statement| (statement, relative(path))));
-    })?;
-    let defined: BTreeSet<&Statement> = stated.iter().map(|(statement, _)| statement).collect();
+    let mut pages = Vec::new();
+    visit(&root.join(PAGES), "md", &mut |path, text| pages.push(Page::parse(path, text)))?;
+    let defined: BTreeSet<&Statement> = pages.iter().flat_map(|page| &page.statements).collect();
     let letters: BTreeSet<char> = defined.iter().map(|statement| statement.0).collect();
 
-    let mut named = BTreeSet::new();
+    let mut named = Vec::new();
     let mut undefined: BTreeMap<Statement, String> = BTreeMap::new();
     visit(root, "rs", &mut |path, text| {
-        named.extend(in_tests(text).into_iter().map(|statement| (statement, relative(path))));
+        let path = path.strip_prefix(root).unwrap_or(path).display().to_string();
+        named.extend(in_tests(text).into_iter().map(|statement| (statement, path.clone())));
         for statement in in_comments(text).filter(|statement| letters.contains(&statement.0)) {
             if !defined.contains(&statement) {
-                undefined.insert(statement, path.display().to_string());
+                undefined.insert(statement, path.clone());
             }
         }
     })?;
-    let missing = untested(&stated, &named);
+    let missing = untested(&pages, &named);
     if !missing.is_empty() {
         return Err(TaskError::new(format!("no test names these statements of {PAGES}: {}", missing.join(", "))));
     }
@@ -85,21 +109,23 @@ pub(crate) fn check(root: &Path) -> TaskResult {
         let places: Vec<String> = undefined.iter().map(|(statement, path)| format!("{statement} ({path})")).collect();
         return Err(TaskError::new(format!("no page of {PAGES} defines these statements: {}", places.join(", "))));
     }
+    let stated: BTreeSet<_> =
+        pages.iter().flat_map(|page| page.statements.iter().map(|it| (it, page.subject()))).collect();
     println!("every statement of {PAGES} is named by a test ({} statements)", stated.len());
     Ok(())
 }
 
-/// Returns the statements that need a test and have none.
-fn untested(stated: &BTreeSet<(Statement, Subject)>, named: &BTreeSet<(Statement, Subject)>) -> Vec<String> {
-    let unshared: BTreeSet<_> = named.difference(stated).map(|(statement, _)| statement).collect();
-    stated
-        .difference(named)
-        .filter(|(statement, _)| !unshared.contains(statement))
-        .filter_map(|(statement, subject)| match subject {
-            Subject::Upgrade => Some(format!("{statement} (upgrade)")),
-            Subject::Other => (!UNTESTABLE.contains(&statement.0)).then(|| statement.to_string()),
+/// Returns the statements that need a test and have none. `named` has those of the tests, each with its path.
+fn untested(pages: &[Page], named: &[(Statement, String)]) -> Vec<String> {
+    let tested: BTreeSet<_> =
+        named.iter().map(|(statement, path)| (statement, subject_of(pages, statement, path))).collect();
+    let needed: BTreeSet<_> = pages
+        .iter()
+        .flat_map(|page| {
+            page.statements.iter().filter(|it| !page.untestable.contains(&it.0)).map(|it| (it, page.subject()))
         })
-        .collect()
+        .collect();
+    needed.difference(&tested).map(|(statement, subject)| format!("{statement} ({subject})")).collect()
 }
 
 /// Calls `look` with every file of an extension below `folder`, except in build output, this crate and hidden folders.
@@ -201,13 +227,24 @@ mod tests {
 
     #[test]
     fn a_shared_code_needs_a_test_for_each_page() {
-        let set = |files: [(&str, &str); 2]| {
-            let found = files.into_iter().flat_map(|(path, codes)| words(codes).map(move |code| (code, path)));
-            found.map(|(code, path)| (Statement::parse(code).unwrap(), Subject::of(Path::new(path)))).collect()
-        };
-        let stated = set([("promotion.md", "I1 S1 S2"), ("upgrade.md", "I1 S1 S2 U1")]);
-        let named = set([("sim/kratix.rs", "S1"), ("crds.rs", "S2 U1")]);
-        assert_eq!(untested(&stated, &named), ["I1 (upgrade)", "S1", "S2 (upgrade)"]);
+        let pages = [
+            ("promotion.md", "- S1 a\n- S2 b"),
+            ("promotion-protocol.md", "<!-- untestable: I -->\n- I1 a\n- R1 b\n- R2 c"),
+            ("routing.md", "<!-- subjects: delivery -->\n- I1 a\n- I2 b\n- R1 c\n- R2 d\n- R70 e"),
+            ("upgrade.md", "<!-- subjects: kratix -->\n- S1 a\n- S2 b\n- U1 c"),
+        ];
+        let tests = [
+            ("sim/kratix.rs", "S1"),
+            ("crds.rs", "S2 U1"),
+            ("sim/delivery/tests.rs", "I2 R1"),
+            ("promotion/tests/delivery.rs", "R2 R70"),
+        ];
+        let named = tests.into_iter().flat_map(|(path, codes)| words(codes).map(move |code| (code, path)));
+        let named: Vec<_> = named.map(|(code, path)| (Statement::parse(code).unwrap(), path.to_owned())).collect();
+        assert_eq!(
+            untested(&pages.map(|(path, text)| Page::parse(Path::new(path), text)), &named),
+            ["I1 (routing)", "R1 (promotion)", "R2 (routing)", "S1 (promotion)", "S2 (upgrade)"]
+        );
     }
 
     #[test]

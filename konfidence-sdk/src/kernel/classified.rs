@@ -28,12 +28,9 @@ pub enum RefusalClass {
 ///
 /// ```
 /// use konfidence_sdk::kernel::{Classified, RefusalClass};
-/// use konfidence_sdk::promotion::Refusal;
-/// use konfidence_sdk::store::{Key, ObjectRef, StoreError};
+/// use konfidence_sdk::store::{ObjectRef, StoreError};
 ///
-/// let suspended = Refusal::Suspended { config: Key::new("bakery", "menu-to-dev") };
-/// assert_eq!((suspended.class(), suspended.code()), (RefusalClass::Refused, "Suspended"));
-/// let conflict = Refusal::from(StoreError::Conflict { object: ObjectRef::default() });
+/// let conflict = StoreError::Conflict { object: ObjectRef::default() };
 /// assert_eq!((conflict.class(), conflict.code()), (RefusalClass::Contended, "Conflict"));
 /// ```
 pub trait Classified: Error + Send + Sync + 'static {

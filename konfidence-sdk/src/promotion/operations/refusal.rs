@@ -14,6 +14,14 @@ use crate::promotion::snapshot::missing::Missing;
 use crate::store::{Key, ObjectRef, StoreError};
 
 /// Error of a user operation.
+///
+/// ```
+/// use konfidence_sdk::kernel::{Classified, RefusalClass};
+/// use konfidence_sdk::{promotion::Refusal, store::Key};
+///
+/// let suspended = Refusal::Suspended { config: Key::new("bakery", "menu-to-dev") };
+/// assert_eq!((suspended.class(), suspended.code()), (RefusalClass::Refused, "Suspended"));
+/// ```
 #[derive(Debug, thiserror::Error, strum::IntoStaticStr)]
 #[non_exhaustive]
 pub enum Refusal {

@@ -1,0 +1,88 @@
+//! The domains of the SDK, found in its sources, and the shared files in which each has to be entered.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use konfidence_controllers::domains::{ALL, Context, Flags};
+
+/// Domains that were released without a cargo feature. One would remove them for `default-features = false`.
+const WITHOUT_FEATURE: [&str; 3] = ["landscape", "promotion", "upgrade"];
+
+/// Returns the folders of the SDK that implement `Domain`, given its sources. The kernel's tests and the simulator's
+/// doubles do so too, and are no domains.
+pub(crate) fn discover(sdk: &BTreeMap<PathBuf, String>) -> Vec<&str> {
+    let implements = |text: &str| text.lines().any(|line| line.starts_with("impl") && line.contains("Domain for "));
+    let files = sdk.iter().filter(|(path, text)| path.iter().count() > 1 && implements(text));
+    let mut folders: Vec<_> = files.filter_map(|(path, _)| path.iter().next()?.to_str()).collect();
+    folders.dedup();
+    folders.retain(|folder| !["kernel", "sim"].contains(folder));
+    folders
+}
+
+/// Returns a message for each place where one of `domains` is missing, and for each mistake in a table of kinds.
+pub(crate) fn omissions(root: &Path, domains: &[&str]) -> Vec<String> {
+    let read = |path: &str| fs::read_to_string(root.join(path)).ok();
+    let mut omissions: Vec<_> = domains.iter().flat_map(|domain| omissions_of(domain, &read)).collect();
+    omissions.extend(Flags::default().assemble(ALL.iter().copied(), &Context::default()).mistakes());
+    omissions
+}
+
+/// Returns the omissions that the compiler does not report. `read` returns a file of the repository.
+fn omissions_of(domain: &str, read: &dyn Fn(&str) -> Option<String>) -> Vec<String> {
+    let mut lines = vec![
+        ("konfidence-sdk/src/lib.rs", format!("pub mod {domain};")),
+        ("deploy/chart/values.yaml", format!("  {domain}:")),
+    ];
+    if read(&format!("konfidence-sdk/src/sim/{domain}/mod.rs")).is_some() {
+        lines.push(("konfidence-sdk/src/sim/mod.rs", format!("mod {domain};")));
+    }
+    if !WITHOUT_FEATURE.contains(&domain) {
+        lines.push(("konfidence-sdk/Cargo.toml", format!("{domain} = [")));
+        lines.push(("konfidence-sdk/src/lib.rs", format!("#[cfg(feature = \"{domain}\")]")));
+    }
+    lines.retain(|(path, line)| !read(path).is_some_and(|text| text.contains(line)));
+    let mut omissions: Vec<_> = lines.iter().map(|(path, line)| format!("{path} lacks `{line}`")).collect();
+    if !ALL.iter().any(|entry| entry.name == domain) {
+        omissions.push(format!("konfidence-controllers/src/domains/mod.rs lacks `{domain}::ENTRY`"));
+    }
+    let chart = format!("deploy/chart/domains/{domain}/domain.yaml");
+    if read(&chart).is_none() {
+        omissions.push(format!("{chart} is missing"));
+    }
+    omissions
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_that_implements_the_trait_is_a_domain() {
+        let sources = [
+            ("kernel/tests.rs", "impl Domain for Oven {"),
+            ("oven/domain.rs", "impl Domain for Ovens {"),
+            ("oven/timer.rs", "impl kernel::Domain for Timers {"),
+            ("project/mod.rs", "//! impl Domain for Nothing"),
+            ("sim/kratix/mod.rs", "impl Domain for Kratix {"),
+        ];
+        assert_eq!(discover(&sources.map(|(path, text)| (path.into(), text.into())).into()), ["oven"]);
+    }
+
+    #[test]
+    fn every_place_that_lacks_a_domain_is_named() {
+        let read = |path: &str| path.ends_with("sim/oven/mod.rs").then(String::new);
+        assert_eq!(
+            omissions_of("oven", &read),
+            [
+                "konfidence-sdk/src/lib.rs lacks `pub mod oven;`",
+                "deploy/chart/values.yaml lacks `  oven:`",
+                "konfidence-sdk/src/sim/mod.rs lacks `mod oven;`",
+                "konfidence-sdk/Cargo.toml lacks `oven = [`",
+                "konfidence-sdk/src/lib.rs lacks `#[cfg(feature = \"oven\")]`",
+                "konfidence-controllers/src/domains/mod.rs lacks `oven::ENTRY`",
+                "deploy/chart/domains/oven/domain.yaml is missing",
+            ]
+        );
+    }
+}
