@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use clap::Args;
 use futures::StreamExt;
+use konfidence_sdk::SignedDuration;
+use konfidence_sdk::kernel::BackOff;
 use konfidence_sdk::promotion::{Phase, conditions_of};
 use konfidence_sdk::store::Object;
 use konfidence_types::{GoDuration, VectorPromotion, condition, condition_type};
@@ -17,10 +19,10 @@ use crate::format::complain;
 /// Default timeout. Longer than the five minutes after which a promotion in progress is retired.
 const DEFAULT_TIMEOUT: &str = "10m";
 
-/// Pause after the first error of the watch; each further error doubles it.
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
-/// Maximum pause between two attempts.
-const MAX_PAUSE: Duration = Duration::from_secs(5);
+/// Pause after consecutive errors of the watch.
+const PAUSE: BackOff = BackOff::new(SignedDuration::from_millis(250), SignedDuration::from_secs(5));
+/// Number of consecutive errors at which the outage is reported: about four seconds after the first.
+const REPORTED_AT: u32 = 5;
 
 /// Argument that requests a wait, with its timeout.
 #[derive(Args, Clone, Debug)]
@@ -95,13 +97,13 @@ impl Watch {
         mut is_done: impl FnMut(Option<K>) -> Result<bool, Failure>,
     ) -> Result<(), Failure> {
         let mut watched = Box::pin(watch_object(api, name));
-        let mut pause = FIRST_PAUSE;
+        let mut errors = 0_u32;
         let mut has_responded = false;
         // After an error the stream resumes where it was, with a list if necessary.
         while let Some(seen) = watched.next().await {
             match seen {
                 Ok(seen) => {
-                    (has_responded, self.error, pause) = (true, None, FIRST_PAUSE);
+                    (has_responded, self.error, errors) = (true, None, 0);
                     if is_done(seen)? {
                         return Ok(());
                     }
@@ -114,13 +116,13 @@ impl Watch {
                     return Err(cluster.failure(kube::Error::Api(status)));
                 }
                 Err(error) => {
+                    errors = errors.saturating_add(1);
                     // Once per outage: a wait without a timeout would otherwise look as if nothing changed.
-                    if pause < MAX_PAUSE && MAX_PAUSE <= pause * 2 {
+                    if errors == REPORTED_AT {
                         complain(format!("cannot watch {name}, still trying: {}", one_line(&error)));
                     }
                     self.error = Some(one_line(&error));
-                    tokio::time::sleep(pause).await;
-                    pause = MAX_PAUSE.min(pause * 2);
+                    tokio::time::sleep(PAUSE.delay(errors).unsigned_abs()).await;
                 }
             }
         }

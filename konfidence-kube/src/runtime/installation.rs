@@ -10,13 +10,14 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, CustomResourceDefinitionVersion, JSONSchemaProps, JSONSchemaPropsOrArray,
     JSONSchemaPropsOrBool,
 };
+use konfidence_sdk::SignedDuration;
+use konfidence_sdk::kernel::BackOff;
 use konfidence_sdk::types::crds;
 use kube::{Api, Client, ResourceExt};
 use tracing::{info, warn};
 
-/// Initial and maximum interval between checks.
-const FIRST_INTERVAL: Duration = Duration::from_secs(1);
-const MAX_INTERVAL: Duration = Duration::from_secs(30);
+/// Interval between checks.
+const INTERVAL: BackOff = BackOff::new(SignedDuration::from_secs(1), SignedDuration::from_secs(30));
 
 /// Timeout for one request.
 const REQUEST: Duration = Duration::from_secs(10);
@@ -44,7 +45,7 @@ impl Wanted {
 
 /// Waits until the cluster serves `wanted`. Calls `report` whenever the problems change, and with `None` at the end.
 pub(crate) async fn wait_until_installed(client: &Client, wanted: &[Wanted], report: impl Fn(Option<String>)) {
-    let mut pause = FIRST_INTERVAL;
+    let mut checks = 0_u32;
     let mut last = None;
     loop {
         let mut problems = Vec::new();
@@ -63,10 +64,10 @@ pub(crate) async fn wait_until_installed(client: &Client, wanted: &[Wanted], rep
             warn!(%problem, "waiting for the CRDs");
             report(Some(problem.clone()));
             last = Some(problem);
-            pause = FIRST_INTERVAL;
+            checks = 0;
         }
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(MAX_INTERVAL);
+        checks = checks.saturating_add(1);
+        tokio::time::sleep(INTERVAL.delay(checks).unsigned_abs()).await;
     }
 }
 

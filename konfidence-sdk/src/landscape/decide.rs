@@ -7,12 +7,12 @@ use serde_json::{Map, Value, json};
 
 use super::proof::{Proof, labels_of};
 use super::steps::{
-    LandscapeAction, Step, add_finalizer, create_namespace, delete_namespace, describe, label_namespace,
+    LandscapeAction, STYLE, Step, add_finalizer, create_namespace, delete_namespace, describe, label_namespace,
     remove_finalizer, write_status,
 };
 use super::{LandscapeCheck, LandscapeSnapshot, LandscapeView, Landscapes, Rival, unreadable};
-use crate::condition::{Moves, foreign, merge, with};
-use crate::kernel::{Decision, Facts, Failure, Plan};
+use crate::condition::foreign;
+use crate::kernel::{Decision, Facts, Failure, Notes, Plan};
 
 /// Decides the steps for a Landscape.
 ///
@@ -269,14 +269,10 @@ fn status_step(
         other => other,
     };
     let before = snapshot.landscape.status.as_ref().map(|status| &*status.conditions).unwrap_or_default();
-    let generation = snapshot.landscape.metadata.generation;
-    let verdict = if is_ready { "True" } else { "False" };
-    let of_type = |type_, reason: LandscapeReason| -> Condition {
-        let verdict = (verdict, reason.as_str());
-        merge(condition(before, type_), type_, verdict, message, generation, Moves::OnReason, now)
-    };
-    let after = with(before, of_type(condition_type::READY, reason));
-    let after = with(&after, of_type(condition_type::NAMESPACE_READY, of_namespace));
+    let mut notes = Notes::new(STYLE, &*snapshot.landscape, before, now);
+    notes.set(condition_type::READY, is_ready, reason, message);
+    notes.set(condition_type::NAMESPACE_READY, is_ready, of_namespace, message);
+    let after = notes.conditions;
 
     let mut status = Map::new();
     if after != before {

@@ -8,10 +8,13 @@ use kube::core::ObjectMeta;
 use serde_json::{Map, Value, json};
 
 use super::{LandscapeSnapshot, LandscapeView, Landscapes};
-use crate::condition::foreign;
+use crate::condition::{Moves, foreign};
 use crate::event::{Event, Severity};
-use crate::kernel::{self, OnFailure, Op, Report, Task, Then, Write};
+use crate::kernel::{self, NoteStyle, OnFailure, Op, Report, Task, Then, Write};
 use crate::store::{Key, ObjectRef, Version};
+
+/// The style of conditions and events.
+pub(super) const STYLE: NoteStyle = NoteStyle::new("ManageNamespace", Moves::OnReason);
 
 /// One step of this domain.
 pub(super) type Step = kernel::Step<Landscapes>;
@@ -108,14 +111,7 @@ pub(super) fn failure_event(view: &LandscapeView, report: &Report<Landscapes>) -
 }
 
 fn event(snapshot: &LandscapeSnapshot, severity: Severity, reason: &'static str, note: String) -> Event {
-    Event {
-        regarding: ObjectRef::of(&*snapshot.landscape),
-        severity,
-        reason,
-        action: "ManageNamespace",
-        note,
-        identity: None,
-    }
+    STYLE.event(ObjectRef::of(&*snapshot.landscape), severity, reason, note)
 }
 
 /// Describes a planned step.

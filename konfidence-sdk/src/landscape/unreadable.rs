@@ -1,13 +1,12 @@
 //! The conditions of a Landscape that depends on an object that does not parse, or does not parse itself.
 
 use jiff::Timestamp;
-use konfidence_types::{Condition, Landscape, LandscapeReason, condition, condition_type};
+use konfidence_types::{Condition, Landscape, LandscapeReason, condition_type};
 use serde_json::{Value, json};
 
-use super::steps::{LandscapeAction, Step};
-use crate::condition::{Moves, merge, with};
-use crate::kernel::Write;
-use crate::store::{Key, Unreadable, Version};
+use super::steps::{LandscapeAction, STYLE, Step};
+use crate::kernel::{Notes, Write};
+use crate::store::{Key, ObjectRef, Unreadable, Version};
 
 /// Returns the step that reports `cause` in both conditions of the Landscape `key`, unless they already do.
 pub(super) fn report(key: &Key<Landscape>, landscape: &Value, cause: &Unreadable, now: Timestamp) -> Option<Step> {
@@ -17,11 +16,11 @@ pub(super) fn report(key: &Key<Landscape>, landscape: &Value, cause: &Unreadable
         .unwrap_or_default();
     let message = message(cause);
     let generation = landscape.pointer("/metadata/generation").and_then(Value::as_i64);
-    let after =
-        [condition_type::READY, condition_type::NAMESPACE_READY].into_iter().fold(before.clone(), |all, type_| {
-            let verdict = ("False", LandscapeReason::ObjectUnreadable.as_str());
-            with(&all, merge(condition(&all, type_), type_, verdict, &*message, generation, Moves::OnReason, now))
-        });
+    let mut notes = Notes::about(STYLE, ObjectRef::named(key), generation, &before, now);
+    for type_ in [condition_type::READY, condition_type::NAMESPACE_READY] {
+        notes.set(type_, false, LandscapeReason::ObjectUnreadable, &message);
+    }
+    let after = notes.conditions;
     let status = || json!({ "status": { "conditions": after } });
     (after != before).then(|| {
         Step::write(

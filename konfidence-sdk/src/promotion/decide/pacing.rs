@@ -5,6 +5,8 @@ use konfidence_types::{Stage, annotation};
 
 use super::Deciding;
 use super::member::Member;
+use crate::clock::after;
+use crate::kernel::BackOff;
 use crate::promotion::objects::state::Phase;
 use crate::promotion::snapshot::source::{SourceView, source_version_of};
 
@@ -13,8 +15,7 @@ const HOUR: SignedDuration = SignedDuration::from_hours(1);
 
 /// Returns the delay after `times` consecutive failures: 1 minute, 2, 4, … up to 1 hour.
 pub(crate) fn delay_after(times: u32) -> SignedDuration {
-    let minutes = 1_i64.checked_shl(times.saturating_sub(1)).filter(|minutes| (1..=60).contains(minutes)).unwrap_or(60);
-    SignedDuration::from_mins(minutes)
+    BackOff::PATIENT.delay(times)
 }
 
 impl Deciding<'_> {
@@ -66,8 +67,4 @@ impl Deciding<'_> {
 fn count_expiry(since: Timestamp, corrections: u32) -> Timestamp {
     let until = after(since, HOUR);
     if delay_after(corrections) < HOUR { until } else { after(until, SignedDuration::from_mins(5)) }
-}
-
-fn after(instant: Timestamp, wait: SignedDuration) -> Timestamp {
-    instant.saturating_add(wait).unwrap_or(Timestamp::MAX)
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::Deciding;
 use super::stage_failure::StageWriteFailure;
 use super::write::{Transition, stage_write};
-use crate::clock::MAX_CLOCK_SKEW;
+use crate::clock::trusted;
 use crate::event::Severity;
 #[cfg(test)]
 use crate::promotion::ablation;
@@ -107,7 +107,7 @@ impl Deciding<'_> {
             attempt
         };
         // If its time is too far ahead to be trusted (P55), the back-off counts from now.
-        let is_trusted = noted.at.duration_since(self.now) <= MAX_CLOCK_SKEW;
+        let is_trusted = trusted(noted.at, self.now).is_some();
         let due = if is_trusted { noted } else { Attempt { at: self.now, ..noted } };
         self.plan.wake_at(due.next_not_before());
         let prefix = "cannot be retired yet: the API server";

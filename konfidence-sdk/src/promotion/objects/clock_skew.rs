@@ -7,11 +7,10 @@
 use jiff::Timestamp;
 use konfidence_types::VectorPromotion;
 
-use crate::clock::MAX_CLOCK_SKEW;
+use crate::clock::trusted;
 
 /// Returns the time to use at `now` for `stored`, a time on `promotion`.
 pub(crate) fn trusted_time(stored: Timestamp, promotion: &VectorPromotion, now: Timestamp) -> Timestamp {
-    let is_possible = |time: &Timestamp| time.duration_since(now) <= MAX_CLOCK_SKEW;
     let created = || promotion.metadata.creation_timestamp.as_ref().map(|created| created.0);
-    Some(stored).filter(is_possible).or_else(|| created().filter(is_possible)).unwrap_or(Timestamp::UNIX_EPOCH)
+    trusted(stored, now).or_else(|| trusted(created()?, now)).unwrap_or(Timestamp::UNIX_EPOCH)
 }
