@@ -71,6 +71,7 @@ pub(crate) use operation::{OperationError, edit, ensure_stored, found};
 pub use read::{Reader, Seen};
 pub use reading::check_reading;
 pub use reconcile::{Budget, Interrupted, NoObserver, Observer, Outcome, Reconciler, reconcile};
+pub(crate) use refused::fingerprint;
 pub use refused::{RefusedWrite, RefusedWrites, WriteId};
 pub use runner::{Runner, WatchOver};
 pub use step::{Answered, Step, Task};

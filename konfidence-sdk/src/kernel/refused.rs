@@ -54,6 +54,13 @@ pub struct RefusedWrite<Detail = ()> {
 
 impl<Id, Detail> Default for RefusedWrites<Id, Detail> {
     fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl<Id, Detail> RefusedWrites<Id, Detail> {
+    /// Returns an empty memory.
+    pub const fn new() -> Self {
         Self(BTreeMap::new())
     }
 }
@@ -162,7 +169,7 @@ impl WriteId {
 }
 
 /// Returns a hash of `salt` and of `body` without its `volatile` fields.
-fn fingerprint(body: &Value, volatile: &[&str], salt: impl Hash) -> u64 {
+pub(crate) fn fingerprint(body: &Value, volatile: &[&str], salt: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     (without(body, volatile).to_string(), salt).hash(&mut hasher);
     hasher.finish()

@@ -8,25 +8,19 @@
 //! A write that keeps failing with transient errors, as behind an admission webhook that is down, is treated the same
 //! way, but with a short, constant delay.
 
-use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
-
 use jiff::{SignedDuration, Timestamp};
 use konfidence_types::{Condition, EventReason, ReadyReason, VectorPromotionConfig, condition, condition_type};
 use serde_json::Value;
 
 use super::Promotions;
-use super::decide::delay_after;
 use super::decide::stage_failure::StageWriteFailure;
 use super::snapshot::Snapshot;
 use super::steps::{Act, Action, Step, Write};
+use crate::clock::after;
 use crate::condition::foreign;
 use crate::event::{Event, Severity};
-use crate::kernel::{Failure, Op, Plan, Report, Task, Then};
+use crate::kernel::{Failure, Op, Plan, RefusedWrites, Report, Task, Then, fingerprint};
 use crate::store::ObjectRef;
-
-/// Time after its due date at which a refused write that no plan has repeated is forgotten.
-const FORGOTTEN_AFTER: SignedDuration = SignedDuration::from_hours(2);
 
 /// Duration of transient failures after which a write is reported, and from then on the delay between its attempts.
 const OUTAGE: SignedDuration = SignedDuration::from_secs(30);
@@ -46,18 +40,14 @@ impl WriteId {
     /// Identifies the write of `step` for this generation of the config.
     pub(super) fn new(step: &Step, generation: Option<i64>) -> Self {
         let Act { kind, subject } = &step.action;
-        let (subject, content) = match &step.task {
+        let (subject, content, volatile) = match &step.task {
             // Name and sequence are left out: a creation that admission rewrote has used them up, and the next one
             // would not be delayed.
-            Task::Write(Write { op: Op::Create(promotion), .. }) => ("", without(&promotion["spec"], "sequence")),
-            Task::Write(Write { op: Op::PatchStatus(merge), .. }) => {
-                (&*subject.name, without(merge, "lastTransitionTime"))
-            }
-            _ => (&*subject.name, Value::Null),
+            Task::Write(Write { op: Op::Create(promotion), .. }) => ("", &promotion["spec"], "sequence"),
+            Task::Write(Write { op: Op::PatchStatus(merge), .. }) => (&*subject.name, merge, "lastTransitionTime"),
+            _ => (&*subject.name, &Value::Null, ""),
         };
-        let mut hasher = DefaultHasher::new();
-        (content.to_string(), generation).hash(&mut hasher);
-        Self { action: *kind, subject: subject.to_owned(), content: hasher.finish() }
+        Self { action: *kind, subject: subject.to_owned(), content: fingerprint(content, &[volatile], generation) }
     }
 }
 
@@ -75,35 +65,11 @@ fn describe_action(action: Action, subject: &str, message: &str) -> String {
     }
 }
 
-/// Returns `value` without `field`, at any depth.
-fn without(value: &Value, field: &str) -> Value {
-    match value {
-        Value::Object(fields) => fields
-            .iter()
-            .filter(|(name, _)| *name != field)
-            .map(|(name, it)| (name.clone(), without(it, field)))
-            .collect(),
-        Value::Array(items) => items.iter().map(|it| without(it, field)).collect(),
-        other => other.clone(),
-    }
-}
-
-/// The last refusal of one write.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct RefusedWrite {
-    /// The server's message, truncated.
-    pub(super) message: String,
-    /// Number of consecutive permanent refusals; 0 if all failures were transient.
-    pub(super) times: u32,
-    /// Earliest time of the next attempt.
-    pub(super) until: Timestamp,
-}
-
 /// The state that a process keeps for a config between passes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Memory {
     /// The refused writes, and when each may be retried.
-    pub(super) refused: BTreeMap<WriteId, RefusedWrite>,
+    pub(super) refused: RefusedWrites<WriteId>,
     /// The step whose transient failure ended the last passes, and the time of the first one.
     pub(super) failing: Option<(Act, Timestamp)>,
 }
@@ -117,10 +83,9 @@ impl Memory {
             let id = snapshot.write_id(step);
             let message = reported_message(config, step)?.to_owned();
             // `Ready` does not say whether the failure is permanent, so no candidate is shown to pass this write.
-            Some(Self {
-                refused: [(id, RefusedWrite { message, times: 0, until: Timestamp::MAX })].into(),
-                failing: None,
-            })
+            let mut recovered = Self::default();
+            recovered.refused.postpone(id, message, Timestamp::MAX, ());
+            Some(recovered)
         })
     }
 
@@ -150,7 +115,7 @@ impl Memory {
             _ => {
                 self.failing.take_if(|(failing, _)| failing == act);
                 if report.then == Then::Accept && !self.refused.is_empty() {
-                    self.refused.remove(&snapshot.write_id(&report.step));
+                    self.refused.forget(&snapshot.write_id(&report.step));
                 }
                 return None;
             }
@@ -178,16 +143,13 @@ impl Memory {
 
     /// Counts a failure of `write` and returns whether it is the first.
     fn refuse(&mut self, write: WriteId, failure: &Failure, now: Timestamp) -> bool {
-        self.refused.retain(|_, refused| refused.until.saturating_add(FORGOTTEN_AFTER).is_ok_and(|at| at > now));
-        let before = self.refused.get(&write).map_or(0, |refused| refused.times);
-        let times = before.saturating_add(failure.is_refusal().into());
-        let delay = match write.action {
-            _ if failure.is_refusal() => delay_after(times),
-            Action::ReportReady => REPORT_DELAY,
-            _ => OUTAGE,
-        };
-        let until = now.saturating_add(delay).unwrap_or(Timestamp::MAX);
-        self.refused.insert(write, RefusedWrite { message: foreign(&failure.to_string()), times, until }).is_none()
+        self.refused.forget_abandoned(now);
+        let message = foreign(&failure.to_string());
+        if failure.is_refusal() {
+            return self.refused.refuse(write, message, now, ());
+        }
+        let delay = if write.action == Action::ReportReady { REPORT_DELAY } else { OUTAGE };
+        self.refused.postpone(write, message, after(now, delay), ())
     }
 }
 

@@ -42,7 +42,6 @@ use konfidence_types::VectorPromotionConfig;
 pub(super) use creation::Creation;
 pub(super) use execute::{deadline, off_target_message};
 pub(super) use hold::active_holds;
-pub(super) use pacing::delay_after;
 
 use self::member::Member;
 use self::stage_failure::StageWriteFailure;

@@ -14,7 +14,7 @@ use crate::promotion::snapshot::source::{SourceView, source_version_of};
 const HOUR: SignedDuration = SignedDuration::from_hours(1);
 
 /// Returns the delay after `times` consecutive failures: 1 minute, 2, 4, … up to 1 hour.
-pub(crate) fn delay_after(times: u32) -> SignedDuration {
+fn delay_after(times: u32) -> SignedDuration {
     BackOff::PATIENT.delay(times)
 }
 

@@ -30,7 +30,7 @@ use super::ablation;
 use super::memory::{Memory, WriteId};
 use super::objects::record::{Record, RecordMemo};
 use super::steps::Step;
-use crate::kernel::{CheckResult, Facts, Seen};
+use crate::kernel::{CheckResult, Facts, RefusedWrites, Seen};
 use crate::naming;
 use crate::store::{Key, Unreadable};
 
@@ -90,7 +90,7 @@ impl Snapshot {
 
     /// Returns the facts of a decision at `now` without checks, failures or memory.
     pub fn facts(&self, now: Timestamp) -> Facts<'_, Promotions> {
-        static MEMORY: Memory = Memory { refused: BTreeMap::new(), failing: None };
+        static MEMORY: Memory = Memory { refused: RefusedWrites::new(), failing: None };
         static CHECKS: BTreeMap<Check, CheckResult> = BTreeMap::new();
         Facts { key: &self.key, snapshot: self, memory: &MEMORY, checks: &CHECKS, failures: &[], now }
     }

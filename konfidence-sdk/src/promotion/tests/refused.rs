@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 
 use super::fixture::{AUTO, Fixture, GATED, PROJECT, known, named, noon, promotion};
 use crate::condition::{FOREIGN_MESSAGE, Moves, foreign, merge};
-use crate::promotion::memory::RefusedWrite;
 use crate::promotion::{Action, Phase};
 use crate::store::{Fault, Object, Verb};
 
@@ -177,7 +176,7 @@ fn p58_a_refused_write_stops_only_the_steps_that_need_it() {
         let step = plan.steps.iter().find(|step| step.action.kind == action).unwrap();
         let id = known.snapshot.write_id(step);
         let until = noon() + SignedDuration::from_mins(1);
-        known.memory.refused.insert(id, RefusedWrite { message: "no".into(), times: 1, until });
+        known.memory.refused.refuse(id, "no", noon(), ());
         let plan = known.plan(noon());
         assert_eq!(plan.wake_up, Some(until), "{action:?}");
         named(&plan).into_iter().map(|(action, _)| action).collect::<Vec<_>>()
