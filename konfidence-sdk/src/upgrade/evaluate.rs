@@ -11,7 +11,7 @@ use super::after;
 use super::fleet::{Binding, acted};
 use super::run::{RunExt, Stored};
 use super::snapshot::Entry;
-use crate::clock::MAX_CLOCK_SKEW;
+use crate::clock::trusted;
 
 /// Timeout for Kratix to take up a retry (E8a).
 const RETRY_TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
@@ -167,7 +167,7 @@ impl Evaluation<'_> {
 
     /// Returns what a time on a binding counts as: a time far ahead must not postpone a timeout (U108).
     fn trusted(&self, time: Timestamp, otherwise: Timestamp) -> Timestamp {
-        if time > after(self.now, MAX_CLOCK_SKEW) { otherwise } else { time.min(self.now) }
+        trusted(time, self.now).map_or(otherwise, |time| time.min(self.now))
     }
 }
 

@@ -18,14 +18,11 @@ use super::view::Validated;
 use super::{UpgradeAction, UpgradeView, Upgrades, after, steps};
 use crate::condition::to_the_second;
 use crate::event::Event;
-use crate::kernel::{Failure, Report, Task};
+use crate::kernel::{Failure, RefusedWrite, RefusedWrites, Report, Task};
 use crate::store::{Key, ObjectRef};
 
 /// Minimum time between two live lists that confirm absences in the same scope (U31).
 const LIST_INTERVAL: SignedDuration = SignedDuration::from_secs(10);
-/// Delay before a refused write is tried again; it doubles with each refusal (U85).
-const FIRST_DELAY: SignedDuration = SignedDuration::from_mins(1);
-const MAX_DELAY: SignedDuration = SignedDuration::from_hours(1);
 /// Delay before a refused start is tried again (U101).
 const START_DELAY: SignedDuration = SignedDuration::from_mins(5);
 /// The least such delay, after failures that may have been a short outage of the server (U101).
@@ -50,7 +47,7 @@ pub struct UpgradeMemory {
     /// Recent live lists, each with the time from which it may be repeated.
     pub(super) listings: BTreeMap<BindingScope, (Timestamp, Fleet)>,
     runs: BTreeMap<String, RunMemory>,
-    refusals: BTreeMap<Subject, Refusal>,
+    refusals: RefusedWrites<Subject, RefusedStep>,
 }
 
 #[derive(Debug, Default)]
@@ -105,12 +102,12 @@ pub(super) enum Subject {
     Run(String),
 }
 
+/// A refused write, which is repeated with a growing delay (U85).
+pub(super) type Refusal = RefusedWrite<RefusedStep>;
+
 #[derive(Debug)]
-pub(super) struct Refusal {
+pub(super) struct RefusedStep {
     action: UpgradeAction,
-    pub(super) message: String,
-    pub(super) until: Timestamp,
-    delay: SignedDuration,
     /// Whether the report of the refusal was refused too.
     pub(super) is_unreportable: bool,
     inputs: [Option<ObjectMeta>; 2],
@@ -124,7 +121,7 @@ impl UpgradeMemory {
 
     /// Returns the refusal that stops `subject` at `now`. A change of the plan or the run lifts it.
     pub(super) fn refusal(&self, subject: &Subject, view: &UpgradeView, now: Timestamp) -> Option<&Refusal> {
-        self.refusals.get(subject).filter(|refusal| now < refusal.until && refusal.inputs == inputs(subject, view))
+        self.refusals.delaying(subject, now).filter(|refusal| refusal.detail.inputs == inputs(subject, view))
     }
 
     pub(super) fn keep(&mut self, view: &UpgradeView, now: Timestamp) {
@@ -132,7 +129,7 @@ impl UpgradeMemory {
         self.snapshots.clone_from(&view.snapshots);
         self.unreadable = view.unreadable.iter().map(|unreadable| unreadable.object.clone()).collect();
         self.runs.retain(|uid, _| view.runs.iter().any(|run| run.id() == uid && !run.is_terminal()));
-        self.refusals.retain(|subject, _| !matches!(subject, Subject::Run(name) if view.run(name).is_none()));
+        self.refusals.retain(|subject| !matches!(subject, Subject::Run(name) if view.run(name).is_none()));
         self.listings.retain(|_, (until, _)| now < *until && !view.snapshots.is_empty());
         if view.not_served.is_some() {
             return;
@@ -193,26 +190,28 @@ impl UpgradeMemory {
     fn note_write(&mut self, subject: Subject, view: &UpgradeView, report: &Report<Upgrades>) -> Option<Event> {
         let (action, now) = (&report.step.action, to_the_second(report.at));
         if self.refusal(&subject, view, now).is_some() {
-            self.refusals.get_mut(&subject)?.is_unreportable = report.failure().is_some_and(Failure::is_refusal);
+            self.refusals.get_mut(&subject)?.detail.is_unreportable = report.failure().is_some_and(Failure::is_refusal);
             return None;
         }
-        let earlier = self.refusals.get(&subject).filter(|earlier| earlier.action == *action);
+        let is_repeated = self.refusals.get(&subject).is_some_and(|earlier| earlier.detail.action == *action);
         let message = match report.failure() {
             Some(Failure::Refused { message, .. }) => message,
-            None if earlier.is_some() => return self.refusals.remove(&subject).and(None),
+            None if is_repeated => {
+                self.refusals.forget(&subject);
+                return None;
+            }
             _ => return None,
         };
-        let is_new = earlier.is_none();
-        let delay = earlier.map_or(FIRST_DELAY, |earlier| (earlier.delay * 2).min(MAX_DELAY));
+        if !is_repeated {
+            // Another write of the subject starts from the first delay.
+            self.refusals.forget(&subject);
+        }
         let object = match &subject {
             Subject::Run(name) => view.run(name).map(ObjectRef::of),
             Subject::Triggers | Subject::PlanStatus => view.plan.as_deref().map(ObjectRef::of),
         };
-        let (action, until, inputs) = (action.clone(), after(now, delay), inputs(&subject, view));
-        self.refusals.insert(
-            subject,
-            Refusal { action, message: message.clone(), until, delay, is_unreportable: false, inputs },
-        );
+        let step = RefusedStep { action: action.clone(), is_unreportable: false, inputs: inputs(&subject, view) };
+        let is_new = self.refusals.refuse(subject, message, now, step);
         Some(steps::warning(object.filter(|_| is_new)?, WaitReason::WriteRefused.as_str(), message))
     }
 }

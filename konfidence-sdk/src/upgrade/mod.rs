@@ -41,7 +41,7 @@ use konfidence_types::kratix::{PromiseRevision, ResourceBinding};
 use konfidence_types::upgrade::{UpgradePlan, UpgradeRun};
 use kube::core::PartialObjectMeta;
 
-use crate::clock::SystemClock;
+use crate::clock::{SystemClock, after};
 use crate::event::{Event, NoEvents};
 use crate::kernel::{
     Budget, CheckResult, Decision, Domain, Facts, KindVisitor, NoEffect, Reader, Reconciler, Report, domain_store,
@@ -199,11 +199,6 @@ impl Domain for Upgrades {
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
         affected::kinds(kinds);
     }
-}
-
-/// Returns `time + duration`, or the end of representable time.
-fn after(time: Timestamp, duration: SignedDuration) -> Timestamp {
-    time.checked_add(duration).unwrap_or(Timestamp::MAX)
 }
 
 /// Converts a length to the type of the counts in a status.

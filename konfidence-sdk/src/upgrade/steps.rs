@@ -10,11 +10,11 @@ use serde_json::json;
 
 use super::evaluate::{Start, failure, transition_time};
 use super::run::Stored;
-use super::{UpgradeStore, Upgrades, after};
-use crate::clock::MAX_CLOCK_SKEW;
-use crate::condition::cut;
-use crate::event::Event;
-use crate::kernel::{self, Guard, OnFailure, Op, Then, Write, Written};
+use super::{UpgradeStore, Upgrades};
+use crate::clock::{MAX_CLOCK_SKEW, after};
+use crate::condition::{Moves, cut};
+use crate::event::{Event, Severity};
+use crate::kernel::{self, Guard, NoteStyle, OnFailure, Op, Then, Write, Written};
 use crate::store::{Key, ObjectRef, StoreError, Version};
 use crate::text::{OneLine, first_of};
 
@@ -22,6 +22,9 @@ pub(super) type Step = kernel::Step<Upgrades>;
 
 /// Maximum length of the message of a condition or an event, in bytes (U74).
 pub(super) const MAX_MESSAGE: usize = 1000;
+
+/// The style of conditions (U72) and events. An event is stored once, however often a decision repeats it (U74).
+pub(super) const STYLE: NoteStyle = NoteStyle::new("Upgrade", Moves::OnStatus).one_line(MAX_MESSAGE).identified();
 
 /// Meaning of a step. The first value of a variant is the name of its run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -133,15 +136,12 @@ pub(super) fn fence(run: &UpgradeRun, resource: &ResourceRef, binding: &Resource
         .continuing()
 }
 
-/// Returns an event that is stored once, however often a decision repeats it (U74).
 pub(super) fn normal(object: ObjectRef, reason: &'static str, note: impl Display) -> Event {
-    let note = one_line(note, MAX_MESSAGE);
-    let identity = format!("{}/{note}", object.uid);
-    Event::normal(object, reason, "Upgrade", note).identified(identity)
+    STYLE.event(object, Severity::Normal, reason, note)
 }
 
 pub(super) fn warning(object: ObjectRef, reason: &'static str, note: impl Display) -> Event {
-    Event { severity: crate::event::Severity::Warning, ..normal(object, reason, note) }
+    STYLE.event(object, Severity::Warning, reason, note)
 }
 
 /// Returns `text` escaped and cut to `bytes`.

@@ -11,7 +11,6 @@
 //! A step of the first two ends the decision, so the later rules always see its result as stored.
 
 mod cleanup;
-mod notes;
 mod plan_status;
 mod run;
 mod schedule;

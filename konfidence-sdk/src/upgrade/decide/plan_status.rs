@@ -9,11 +9,10 @@ use konfidence_types::upgrade::{
 };
 use kube::core::ResourceExt;
 
-use super::notes::Notes;
 use super::run::RESYNC;
 use super::{Checked, Deciding};
-use crate::clock::MAX_CLOCK_SKEW;
-use crate::kernel::Write;
+use crate::clock::trusted;
+use crate::kernel::{Notes, Write};
 use crate::upgrade::fleet::Binding;
 use crate::upgrade::memory::Subject;
 use crate::upgrade::run::{RunExt, Stored};
@@ -29,7 +28,7 @@ pub(super) struct PlanDraft<'a> {
 impl<'a> PlanDraft<'a> {
     pub(super) fn new(plan: &'a UpgradePlan, now: Timestamp) -> Self {
         let status = plan.status.clone().unwrap_or_default();
-        Self { plan, notes: Notes::new(plan, &status.conditions, now), status }
+        Self { plan, notes: Notes::new(steps::STYLE, plan, &status.conditions, now), status }
     }
 }
 
@@ -94,7 +93,7 @@ impl Deciding<'_> {
         results.max_by_key(|result| {
             let finished = result.finished_at.as_ref().map(|time| time.0);
             // Within the skew, two controllers would otherwise overwrite each other's choice.
-            (finished.filter(|finished| *finished <= after(self.now, MAX_CLOCK_SKEW)), result.name.clone())
+            (finished.filter(|finished| trusted(*finished, self.now).is_some()), result.name.clone())
         })
     }
 }

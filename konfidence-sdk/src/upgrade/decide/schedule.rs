@@ -158,8 +158,11 @@ fn timetable(
     }
     status.observed_policy = Some(hash);
     let effective = status.policy_effective_from.get_or_insert(Time(plan.created().min(now)));
-    let effective = notes.reset("policyEffectiveFrom", &mut effective.0);
-    let serviced = status.last_scheduled_at.as_mut().map(|time| notes.reset("lastScheduledAt", &mut time.0));
+    let effective = notes.reset(UpgradeReason::StampInFuture, "policyEffectiveFrom", &mut effective.0);
+    let serviced = status
+        .last_scheduled_at
+        .as_mut()
+        .map(|time| notes.reset(UpgradeReason::StampInFuture, "lastScheduledAt", &mut time.0));
     // A plan that is restored with its status must not make up for the triggers since the backup.
     let floor = Some(plan.created()).filter(|created| *created <= now).max(Some(effective));
 

@@ -18,7 +18,7 @@ use super::evaluate::{failure, transition_time};
 use super::fleet::{Binding, Fleet, acted};
 use super::plan::{GroupRules, ValidPlan};
 use super::run::Stored;
-use crate::clock::MAX_CLOCK_SKEW;
+use crate::clock::trusted;
 
 /// The newest format of a frozen plan that this version understands (U109).
 const FORMAT: u64 = 1;
@@ -192,6 +192,6 @@ fn is_verified(rules: &GroupRules, binding: &ResourceBinding, to: &str) -> bool 
 fn is_soaking(rules: &GroupRules, binding: &ResourceBinding, to: &str, now: Timestamp) -> bool {
     let (Some(wait), Some(started)) = (rules.wait_after, acted(binding, to)) else { return false };
     let times = binding.condition(UPGRADE_SUCCEEDED).map(transition_time).into_iter().chain([started]);
-    let finished = times.filter(|time| *time <= after(now, MAX_CLOCK_SKEW)).max();
+    let finished = times.filter_map(|time| trusted(time, now)).max();
     binding.applied_version() == to && binding.spec.version == to && finished.is_some_and(|at| now < after(at, wait))
 }

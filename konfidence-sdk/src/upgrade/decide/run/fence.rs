@@ -12,9 +12,8 @@ use konfidence_types::upgrade::{GroupStatus, ResourceRef, WaitReason};
 use super::RunDraft;
 use super::starts::MAX_LISTED;
 use crate::condition::to_the_second;
-use crate::kernel::Failure;
+use crate::kernel::{Failure, Notes};
 use crate::upgrade::decide::Checked;
-use crate::upgrade::decide::notes::Notes;
 use crate::upgrade::evaluate::{Outcome, failure, was_started_by};
 use crate::upgrade::fleet::Binding;
 use crate::upgrade::memory::{FailedFence, MAX_CONFLICTS};
@@ -114,7 +113,7 @@ impl<'a> RunDraft<'a, '_> {
             if self.has_ended() || self.group(first.group).is_closed() {
                 // The end of the group or the run has to wait for the list to be empty.
                 self.status = self.run.stored().clone();
-                self.notes = Notes::new(self.run, &self.status.conditions, self.now);
+                self.notes = Notes::new(steps::STYLE, self.run, &self.status.conditions, self.now);
                 self.permitted.clear();
                 self.group(first.group).starting.clear();
             }

@@ -73,8 +73,12 @@ impl<'a> RunDraft<'a, '_> {
         let (group, to) = (&snapshot.groups[index], &snapshot.plan.to);
         let before = self.group(index).clone();
         let status = &mut self.status.rollout_groups[index];
-        self.notes.reset("startedAt", &mut status.started_at.get_or_insert(Time(now)).0);
-        self.notes.reset("lastProgressAt", &mut status.last_progress_at.get_or_insert(Time(now)).0);
+        self.notes.reset(UpgradeReason::StampInFuture, "startedAt", &mut status.started_at.get_or_insert(Time(now)).0);
+        self.notes.reset(
+            UpgradeReason::StampInFuture,
+            "lastProgressAt",
+            &mut status.last_progress_at.get_or_insert(Time(now)).0,
+        );
         (status.finished_at, status.next_window_at) = (None, None);
 
         let tally = self.tally(snapshot, index)?;

@@ -28,9 +28,8 @@ use kube::core::{Resource, ResourceExt};
 
 use self::checkpoint::Checkpoint;
 use self::fence::Unstarted;
-use super::notes::Notes;
 use super::{Checked, Deciding};
-use crate::kernel::Write;
+use crate::kernel::{Notes, Write};
 use crate::upgrade::memory::{RunMemory, Subject};
 use crate::upgrade::plan::ValidPlan;
 use crate::upgrade::run::{RunExt, Stored, revision_name};
@@ -86,7 +85,7 @@ impl<'a> Deciding<'a> {
             now: self.now,
             run,
             status: run.stored().clone(),
-            notes: Notes::new(run, &run.stored().conditions, self.now),
+            notes: Notes::new(steps::STYLE, run, &run.stored().conditions, self.now),
             waits: BTreeMap::new(),
             unstarted: Vec::new(),
             evaluated: None,
@@ -94,7 +93,7 @@ impl<'a> Deciding<'a> {
             deciding: self,
         };
         match refusal {
-            Some(refusal) if refusal.is_unreportable => return Ok(()),
+            Some(refusal) if refusal.detail.is_unreportable => return Ok(()),
             Some(refusal) => {
                 draft.wait(WaitReason::WriteRefused, format!("Next attempt at {}: {}", refusal.until, refusal.message));
             }

@@ -3,10 +3,10 @@
 use jiff::Timestamp;
 use konfidence_types::Time;
 use konfidence_types::kratix::{HEALTH_CHECKS_SUCCEEDED, UPGRADE_SUCCEEDED};
-use konfidence_types::upgrade::{ResourceRef, WaitReason};
+use konfidence_types::upgrade::{ResourceRef, UpgradeReason, WaitReason};
 
 use super::RunDraft;
-use crate::clock::MAX_CLOCK_SKEW;
+use crate::clock::trusted;
 use crate::upgrade::after;
 use crate::upgrade::evaluate::transition_time;
 use crate::upgrade::fleet::acted;
@@ -26,7 +26,7 @@ impl RunDraft<'_, '_> {
             return false;
         }
         let settled = status.settled_at.get_or_insert(Time(now));
-        self.notes.reset("settledAt", &mut settled.0);
+        self.notes.reset(UpgradeReason::StampInFuture, "settledAt", &mut settled.0);
         let until = after(settled.0, wait);
         if now < until {
             self.wait(WaitReason::Soaking, format!("Group \"{}\": soaking until {until}", group.name()));
@@ -45,7 +45,7 @@ impl RunDraft<'_, '_> {
             let health = binding.condition(HEALTH_CHECKS_SUCCEEDED).filter(|_| group.rules.health_timeout.is_some());
             let changes = binding.condition(UPGRADE_SUCCEEDED).into_iter().chain(health).map(transition_time);
             let times = changes.chain(acted(binding, to)).chain([binding.created()]);
-            times.filter(|time| *time <= after(now, MAX_CLOCK_SKEW)).max()
+            times.filter_map(|time| trusted(time, now)).max()
         };
         let served = succeeded.iter().filter(|_| group.rules.wait_after.is_some());
         let began = served.map(|resource| proven_since(resource).unwrap_or(now)).max();

@@ -171,7 +171,7 @@ impl RunDraft<'_, '_> {
         // The write has to change the run even if the list is the same. Another controller may have fenced these
         // entries, and its write that unlists them must then conflict.
         let earliest = status.starting_at.as_mut().map(|previous| {
-            self.notes.reset("startingAt", &mut previous.0);
+            self.notes.reset(UpgradeReason::StampInFuture, "startingAt", &mut previous.0);
             after(previous.0, TICK)
         });
         status.starting_at = Some(MicroTime(earliest.unwrap_or(now).max(now)));
