@@ -2,7 +2,7 @@
 
 mod support;
 
-use support::{Dev, TIMEOUT, eventually, konfidence, run, three_stages};
+use support::{Dev, TIMEOUT, eventually, folder, konfidence, run, three_stages};
 
 #[test]
 fn the_demo_succeeds() {
@@ -18,8 +18,18 @@ fn the_demo_succeeds() {
         assert!(chapter.contains("\n   $ "), "{chapter}");
     }
     let (_, end) = output.split_once("All 10 chapters ended as they should.").expect("an end");
-    assert!(end.contains("Seen: ") && end.contains("konfidence dev --apply examples/three-stages"), "{end}");
+    assert!(end.contains("Seen: ") && end.contains("konfidence demo --save bakery\n"), "{end}");
+    assert!(!output.contains("examples/"), "a hint needs a checkout: {output}");
     assert!(output.contains("error: promotion bakery/dev-to-test-2 is already Succeeded"), "{output}");
+}
+
+#[test]
+fn the_saved_manifests_are_served_and_never_replaced() {
+    let saved = folder().join("bakery").display().to_string();
+    let save = || run(konfidence().args(["demo", "--save", &saved]));
+    save().ok();
+    assert!(Dev::start(&["--apply", &saved]).konfidence(&["get", "configs"]).ok().contains("test-to-prod"));
+    save().fails(1, &["1-project.yaml", "already exists"]);
 }
 
 /// P47

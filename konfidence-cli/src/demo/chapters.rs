@@ -110,7 +110,7 @@ async fn a_target_is_deleted_and_created_again(project: &Project, narrator: &mut
     project.until_promotion_is("dev-to-test-4", "Blocked", &menu("1.3.0")).await?;
     holds("promotion dev-to-test-4 is blocked")?;
     explained(project, narrator, "dev-to-test").await?;
-    narrator.act("kubectl apply -f examples/three-stages/2-stages.yaml").await?;
+    narrator.act("kubectl apply -f bakery/2-stages.yaml").await?;
     project.create_stage(LAB, "test").await?;
     project.until_stage_has(LAB, "test", &menu("1.3.0")).await?;
     project.until_promotion_is("dev-to-test-4", "Succeeded", &menu("1.3.0")).await?;
@@ -174,8 +174,9 @@ async fn the_end(project: &Project, narrator: &mut Narrator) -> Result<(), Failu
     narrator.end(&[
         "Seen: a vector went from stage to stage; users approved, rejected and were refused; a newer candidate",
         "superseded older ones; a deleted stage blocked a promotion until it was back; and the records say who did what.",
-        "Next: the same by hand, with the files of examples/three-stages and the commands above:",
-        "  konfidence dev --apply examples/three-stages --kubeconfig /tmp/konfidence.kubeconfig",
+        "Next: the same by hand, with the files of this demo and the commands above:",
+        "  konfidence demo --save bakery",
+        "  konfidence dev --apply bakery --kubeconfig /tmp/konfidence.kubeconfig",
         "  KUBECONFIG=/tmp/konfidence.kubeconfig konfidence get configs -n bakery",
     ])
 }

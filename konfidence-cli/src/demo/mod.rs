@@ -7,13 +7,17 @@ mod chapters;
 mod narrator;
 mod project;
 
+use std::fs::{self, File};
+use std::io::Write;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use clap::Args;
+use clap::{Args, ValueHint};
 
 use crate::embedded::{Embedded, Setup};
 use crate::failure::Failure;
 use crate::format::say;
+use crate::name;
 use narrator::Narrator;
 use project::Project;
 
@@ -23,11 +27,18 @@ pub(crate) struct Demo {
     /// Seconds between two steps
     #[arg(long, value_name = "SECONDS", default_value_t = 1.5, value_parser = pace)]
     pace: f64,
+
+    /// Write the manifests of the flow into this folder instead of running it; no file is replaced
+    #[arg(long, value_name = "DIR", value_parser = name::path, value_hint = ValueHint::DirPath)]
+    save: Option<PathBuf>,
 }
 
 impl Demo {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
+        if let Some(folder) = &self.save {
+            return save(folder);
+        }
         let (embedded, mut parts) = Embedded::start("127.0.0.1:0", &Setup::default()).await?;
         let ended = tokio::select! {
             ended = self.play(&embedded) => ended,
@@ -43,6 +54,22 @@ impl Demo {
         say(format!("An embedded server with all controllers is at {}.", embedded.url()))?;
         chapters::run(&project, &mut narrator).await
     }
+}
+
+fn save(folder: &Path) -> Result<(), Failure> {
+    let failed = |path: &Path, why: &dyn std::fmt::Display| {
+        Failure::Other(format!("{}: {why}; choose another folder for --save", path.display()))
+    };
+    let files = project::MANIFESTS.map(|(name, text)| (folder.join(name), text));
+    if let Some((path, _)) = files.iter().find(|(path, _)| path.exists()) {
+        return Err(failed(path, &"the file already exists"));
+    }
+    fs::create_dir_all(folder).map_err(|error| failed(folder, &error))?;
+    for (path, text) in files {
+        let written = File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));
+        written.map_err(|error| failed(&path, &error))?;
+    }
+    say(format!("the manifests of the demo are in {}", folder.display()))
 }
 
 fn pace(text: &str) -> Result<f64, String> {

@@ -23,10 +23,11 @@ pub(super) const NAMESPACE: &str = "bakery";
 /// Timeout of every wait. None takes a second, but a slow machine may need many.
 const TIMEOUT: Duration = Duration::from_mins(1);
 
-const MANIFESTS: [(&str, &str); 3] = [
-    ("1-project.yaml", include_str!("../../../examples/three-stages/1-project.yaml")),
-    ("2-stages.yaml", include_str!("../../../examples/three-stages/2-stages.yaml")),
-    ("3-flow.yaml", include_str!("../../../examples/three-stages/3-flow.yaml")),
+/// Copies of `examples/three-stages`, since a package holds nothing from outside its folder.
+pub(super) const MANIFESTS: [(&str, &str); 3] = [
+    ("1-project.yaml", include_str!("three-stages/1-project.yaml")),
+    ("2-stages.yaml", include_str!("three-stages/2-stages.yaml")),
+    ("3-flow.yaml", include_str!("three-stages/3-flow.yaml")),
 ];
 
 /// The embedded server with the objects of `examples/three-stages`.
