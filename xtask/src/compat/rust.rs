@@ -40,8 +40,12 @@ impl Libraries {
                 let Some(item) = krate.index.get(&listed.id()) else { continue };
                 if is_promised(krate, item, listed.parent_id()) {
                     let lines = [noise.replace_all(&listed.to_string(), "").into_owned()];
-                    promises
-                        .extend(lines.into_iter().chain(limits(krate, item)).filter_map(|it| self.paths.rewrite(&it)));
+                    promises.extend(
+                        lines
+                            .into_iter()
+                            .chain(limits(krate, item, listed.parent_id()))
+                            .filter_map(|it| self.paths.rewrite(&it)),
+                    );
                 }
             }
         }
@@ -71,8 +75,13 @@ fn is_promised(krate: &Crate, item: &Item, parent: Option<Id>) -> bool {
 }
 
 /// Returns what programs rely on when they construct, match or implement `item`.
-fn limits(krate: &Crate, item: &Item) -> Vec<String> {
-    let Some(path) = definition(krate, item.id) else { return Vec::new() };
+fn limits(krate: &Crate, item: &Item, parent: Option<Id>) -> Vec<String> {
+    let path = match (&item.inner, parent, &item.name) {
+        // Rustdoc may place a variant under a type alias of its enum.
+        (ItemEnum::Variant(_), Some(parent), Some(name)) => definition(krate, parent).map(|it| format!("{it}::{name}")),
+        _ => definition(krate, item.id),
+    };
+    let Some(path) = path else { return Vec::new() };
     let items = |ids: &[Id]| ids.iter().filter_map(|id| krate.index.get(id)).collect::<Vec<_>>();
     let names = |ids: &[Id]| items(ids).into_iter().filter_map(|it| it.name.clone()).collect::<Vec<_>>();
     let fields = |ids: &[Id]| {
@@ -193,6 +202,7 @@ mod tests {
             ("pub loaves: u8", "pub loaves: u8, pub rolls: u8"),
             ("ticks: u8", "pub minutes: u8, tocks: u16"),
             ("Round", "Round, Long"),
+            ("pub enum Dough", "pub type Batter = Dough; pub enum Dough"),
             ("fn knead(&self);", "fn knead(&self) {} fn proof(&self) {}"),
             ("pub fn bake", "pub const fn bake"),
         ];
