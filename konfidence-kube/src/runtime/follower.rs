@@ -29,6 +29,9 @@ where
     let queueing = async {
         while let Some(change) = changes.recv().await {
             let is_noise = LazyCell::new(|| change.is_noise(usage.unread, usage.metadata_prefixes));
+            if usage.skips_noise && *is_noise {
+                continue;
+            }
             let mut keys = Keys::<D>::new();
             for side in change.before.iter().chain(&change.after) {
                 keys.extend(affected(&usage, &*store, &side.clone().into()).await);

@@ -69,6 +69,14 @@ pub(super) async fn list<K: Object>(
     if let Some(version) = at {
         params = params.at(version).matching(VersionMatch::Exact);
     }
+    if let Some((index, value)) = &query.index
+        && let Some(label) = index.label
+    {
+        // No object has a label with any other character, and the server would take it for the syntax of a selector.
+        if value.len() <= 63 && value.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c)) {
+            params = params.labels(&format!("{label}={value}"));
+        }
+    }
     if let Some(selector) = field_selector(query) {
         match whole(client, query, params.clone().fields(&selector)).await {
             // An older definition or server cannot select by this field; the caller filters.

@@ -100,6 +100,7 @@ pub enum CacheScope {
 ///
 /// To fetch and cache metadata only, declare and read [`PartialObjectMeta<K>`](kube::core::PartialObjectMeta) in place
 /// of `K`. A store treats it as a kind of its own, so its reads do not wait for writes that were made as `K`.
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 #[non_exhaustive]
 pub struct KindUse<K: Object, D: Domain> {
     /// The keys that a changed object affects.
@@ -116,6 +117,8 @@ pub struct KindUse<K: Object, D: Domain> {
     pub scope: Option<fn(&D) -> CacheScope>,
     /// Removes from an object what no decision reads, before it is cached.
     pub trim: Option<fn(&mut K)>,
+    /// Whether a change of nothing that decisions read queues no key. See [`skipping_noise`](Self::skipping_noise).
+    pub skips_noise: bool,
     /// Whether the domain also runs where the kind is not served.
     pub optional: bool,
     /// The definition whose fields the server has to know (P57).
@@ -145,6 +148,7 @@ impl<K: Object, D: Domain> KindUse<K, D> {
             sees: None,
             scope: Some(|_| CacheScope::Everything),
             trim: None,
+            skips_noise: false,
             optional: false,
             definition: None,
             indexes: Vec::new(),
@@ -238,6 +242,13 @@ impl<K: Object, D: Domain> KindUse<K, D> {
     #[must_use]
     pub fn reading(self, reads: &'static [&'static str]) -> Self {
         Self { reads, ..self }
+    }
+
+    /// Lets a controller skip a change that leaves all that `K` holds and decisions read as it was. Only for a kind that
+    /// the domain never writes, because a decision then needs no new version of it.
+    #[must_use]
+    pub fn skipping_noise(self) -> Self {
+        Self { skips_noise: true, ..self }
     }
 
     /// Names top-level fields that no decision reads.

@@ -41,6 +41,7 @@ pub mod gate;
 mod kinds;
 mod notes;
 mod operation;
+mod owner;
 mod read;
 mod reading;
 mod reconcile;
@@ -68,6 +69,7 @@ pub use kinds::{Affects, CacheScope, Changed, Keys, KindTable, KindUse, KindVisi
 pub use notes::{NoteStyle, Notes};
 pub use operation::{Amended, Edited, Judged, amend, operate};
 pub(crate) use operation::{OperationError, edit, ensure_stored, found};
+pub use owner::{controller_of, controller_reference, is_controlled_by};
 pub use read::{Reader, Seen};
 pub use reading::check_reading;
 pub use reconcile::{Budget, Interrupted, NoObserver, Observer, Outcome, Reconciler, reconcile};

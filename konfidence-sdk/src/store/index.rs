@@ -25,6 +25,8 @@ pub struct Index<K> {
     /// Field of the kind's definition that a list on the server can be narrowed by, with the index's value as its
     /// value: `spec.vectorPromotionConfigName`.
     pub selectable: Option<&'static str>,
+    /// Label that a list on the server can be narrowed by, with the index's value as its value.
+    pub label: Option<&'static str>,
     /// The same values, taken from an object that parses.
     pub typed: Option<fn(&K) -> Vec<String>>,
 }
@@ -32,13 +34,19 @@ pub struct Index<K> {
 impl<K> Index<K> {
     /// Creates an index that is evaluated on the client side.
     pub const fn new(name: &'static str, values: fn(&Value) -> Vec<String>) -> Self {
-        Self { name, values, selectable: None, typed: None }
+        Self { name, values, selectable: None, label: None, typed: None }
     }
 
     /// Names the selectable field whose value is this index's value, so that live lists fetch no more than they need.
     #[must_use]
     pub const fn selectable(self, field: &'static str) -> Self {
         Self { selectable: Some(field), ..self }
+    }
+
+    /// Names the label whose value is this index's value, so that live lists send a label selector.
+    #[must_use]
+    pub const fn labelled(self, label: &'static str) -> Self {
+        Self { label: Some(label), ..self }
     }
 
     /// Adds a function that returns the same values from the parsed object. If all indexes of a kind have one, a cache of
@@ -50,7 +58,7 @@ impl<K> Index<K> {
 
     /// Returns the index without its kind, for stores that keep many kinds.
     pub const fn untyped(self) -> Index<()> {
-        Index { name: self.name, values: self.values, selectable: self.selectable, typed: None }
+        Index { name: self.name, values: self.values, selectable: self.selectable, label: self.label, typed: None }
     }
 }
 
