@@ -22,7 +22,7 @@ use crate::upgrade::{UpgradePlan, UpgradeRun};
 use crate::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 
 /// The kinds that each domain adds, in the order in which help texts list them.
-const DOMAINS: &[fn() -> Vec<Kind>] = &[promotion, landscape, upgrade];
+const DOMAINS: &[fn() -> Vec<Kind>] = &[promotion, landscape, upgrade, crate::delivery::kinds];
 
 fn promotion() -> Vec<Kind> {
     vec![

@@ -55,6 +55,8 @@ mod vocabulary;
 pub mod annotation;
 pub mod catalogue;
 pub mod crds;
+pub mod delivery;
+pub mod gateway;
 pub mod kratix;
 pub mod label;
 pub mod upgrade;

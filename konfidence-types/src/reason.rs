@@ -112,6 +112,12 @@ vocabulary! {
         ActivationFailed,
         /// `False`: the active vector's deployment is not ready.
         ActiveVectorNotReady,
+        /// `False`: the active record or the activation's plan is damaged; nothing else is written (R79).
+        RecordUnreadable,
+        /// `False`: a newer version wrote the active record or the activation's plan; nothing else is written (R79).
+        NewerRecord,
+        /// `False`: the API server refuses a write for good; it is tried again after a delay (R76).
+        WriteRefused,
     }
 }
 
@@ -142,6 +148,12 @@ vocabulary! {
         PreviousRouteTerminating,
         /// `False`: the Gateway rejected the route.
         RouteRejected,
+        /// `False`: the API server refuses a write of the route for good (R76).
+        WriteRefused,
+        /// `False`: the API server does not store the route as it was sent, so it is detached (R75).
+        RouteAltered,
+        /// `False`: another writer keeps changing the route (R77).
+        RouteContested,
     }
 }
 

@@ -66,6 +66,7 @@ pub struct StageStatus {
     pub vector_history: Vec<String>,
     /// The active vector and its route, complete enough to restore the route.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<crate::delivery::ActiveVector>")]
     pub active: Option<ActiveRecord>,
     /// The activation that was refused last; removed by the next one that succeeds.
     #[serde(default, skip_serializing_if = "Option::is_none")]

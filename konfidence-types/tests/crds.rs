@@ -32,6 +32,7 @@ fn u1_kinds_have_their_group_scope_and_categories() {
     assert_eq!(names.len(), 5);
 }
 
+/// R73
 #[test]
 fn columns_are_those_of_the_specification() {
     for (kind, columns) in [
@@ -39,6 +40,10 @@ fn columns_are_those_of_the_specification() {
         ("VectorPromotion", "Config Source Target State Sequence Reason Vector Age"),
         ("VectorTemplate", "Ready Reason Upload-Target Latest-Vector Age"),
         ("Landscape", "Display Name Project Namespace Ready Age"),
+        ("StageVersion", "Stage Stage-Generation Ready Vector Age"),
+        ("VectorDeployment", "Ready Reason Vector Age"),
+        ("VectorActivation", "Stage Phase Reason Vector Age"),
+        ("DeploymentTarget", "Type Gateway Ready Reason Age"),
         ("Stage", "Vector Active Ready Serving Reason Age"),
     ] {
         let shown = crd(kind).spec.versions[0].additional_printer_columns.clone().unwrap();
@@ -47,7 +52,7 @@ fn columns_are_those_of_the_specification() {
             shown.iter().filter(|column| column.priority == Some(1)).map(|column| &column.name).collect();
         let expected: &[&str] = match kind {
             "VectorPromotionConfig" => &["Message"],
-            "VectorPromotion" => &["Vector"],
+            "VectorPromotion" | "StageVersion" | "VectorDeployment" | "VectorActivation" => &["Vector"],
             _ => &[],
         };
         assert_eq!(wide, expected, "wide columns of {kind}");
@@ -128,6 +133,9 @@ fn no_vector_that_is_stored_has_control_characters() {
             "Stage spec.vector",
             "Stage status.active.vector",
             "Stage status.vectorHistory[]",
+            "StageVersion spec.vector",
+            "VectorActivation spec.vector",
+            "VectorDeployment spec.vector",
             "VectorPromotion spec.vector",
             "VectorTemplate status.changes.previousVector",
             "VectorTemplate status.latestVector",

@@ -1,0 +1,116 @@
+//! Kinds of delivery: the way from a Stage's vector to a route that serves it.
+//!
+//! ```text
+//!   Stage --owns--> StageVersion --owns--> VectorDeployment    a deployer runs it and reports its Services
+//!     |                  `-------owns--> VectorActivation    the plan of the route, and how the switch went
+//!     `---owns--> HTTPRoute                                   on the Gateway that a DeploymentTarget names
+//! ```
+//!
+//! The three children share one name for each generation of a Stage, the *vector id*. The kinds of the Gateway API are
+//! in [`gateway`](crate::gateway).
+
+mod activation;
+mod checked;
+mod deployment;
+mod migration;
+mod reason;
+mod record;
+mod service;
+mod stage_version;
+mod target;
+
+use crate::catalogue::Kind;
+use crate::gateway::{Gateway, GatewayClass, HttpRoute};
+
+pub use activation::{ActivationPlan, VectorActivation, VectorActivationSpec, VectorActivationStatus, WarmRoute};
+pub use checked::{Checked, Unusable};
+pub use deployment::{
+    ArtifactDeploymentRef, DeploymentResult, DeploymentResults, HTTP_SERVICE, Ingress, IngressPort, MAX_COMPONENTS,
+    MAX_RESULTS, ServiceResult, VectorDeployment, VectorDeploymentSpec, VectorDeploymentStatus,
+};
+pub use migration::{
+    ArtifactDeployment, ArtifactDeploymentSpec, VectorMigration, VectorMigrationSpec, VectorMigrationStatus,
+};
+pub use reason::{ActivationPhase, ActivationReason, DeliveryEvent, DeploymentReason, TargetReason};
+pub use record::{ActiveVector, DeliveredStage, DeliveredStageSpec, DeliveredStageStatus, GatewayRef, MAX_RULES};
+pub use service::{Endpoint, EndpointConditions, EndpointSlice, Service, ServicePort, ServiceSpec};
+pub use stage_version::{StageRef, StageVersion, StageVersionSpec, StageVersionStatus};
+pub use target::{
+    ASSISTED_TYPE, Connection, ConnectionRef, DEFAULT_GATEWAY, DeploymentTarget, DeploymentTargetSpec,
+    DeploymentTargetStatus, LOCAL_CONNECTION, TargetGatewayRef, TargetIngress,
+};
+
+/// Returns the entries of the [catalogue](crate::catalogue) that delivery adds.
+pub(crate) fn kinds() -> Vec<Kind> {
+    vec![
+        Kind::ours::<StageVersion>(),
+        Kind::ours::<VectorDeployment>(),
+        Kind::ours::<VectorActivation>().called("activation", "activations"),
+        Kind::ours::<DeploymentTarget>().called("target", "targets"),
+        // The message about a contested route names the other writer (R77).
+        Kind::foreign::<HttpRoute>().with_owners(&["f:spec"]),
+        Kind::foreign::<Gateway>(),
+        Kind::foreign::<GatewayClass>(),
+        Kind::foreign::<Service>(),
+        Kind::foreign::<EndpointSlice>(),
+        Kind::foreign::<ArtifactDeployment>(),
+        Kind::foreign::<VectorMigration>(),
+    ]
+}
+
+/// Request header that selects the stage. The edge sets it (R27).
+pub const STAGE_HEADER: &str = "x-konfidence-stage";
+/// Request header with the vector id. The stage's route sets it (R30).
+pub const VECTOR_HEADER: &str = "x-vector-id";
+
+/// Condition types of these kinds, besides [`READY`](crate::condition_type::READY) and the [phases](ActivationPhase).
+pub mod condition_type {
+    /// StageVersion: its vector became the Stage's active one.
+    pub const VECTOR_ACTIVATED: &str = "VectorActivated";
+    /// VectorDeployment: the workloads are running.
+    pub const VECTOR_DEPLOYED: &str = "VectorDeployed";
+    /// VectorActivation: the Gateway has programmed the planned route.
+    pub const ROUTE_PROGRAMMED: &str = "RouteProgrammed";
+    /// `VectorMigration`: the migration has finished.
+    pub const MIGRATION_SUCCEEDED: &str = "VectorMigrationSucceeded";
+}
+
+/// Labels of delivery.
+pub mod label {
+    /// StageVersion, VectorDeployment, route: the name of the Stage.
+    pub const STAGE_NAME: &str = "konfidence.cloud/stage-name";
+    /// StageVersion: a hash of the vector.
+    pub const VECTOR_REF: &str = "konfidence.cloud/vector-ref";
+    /// VectorDeployment: the name of the StageVersion.
+    pub const STAGE_VERSION_NAME: &str = "konfidence.cloud/stage-version-name";
+    /// Service: the vector id that it belongs to (R8).
+    pub const DEPLOYMENT_NAME: &str = "konfidence.cloud/vector-deployment-name";
+    /// Service, optional: the uid of the VectorDeployment that it belongs to (R8).
+    pub const DEPLOYMENT_UID: &str = "konfidence.cloud/vector-deployment-uid";
+    /// `EndpointSlice`: the name of its Service.
+    pub const SERVICE_NAME: &str = "kubernetes.io/service-name";
+}
+
+/// Annotations of delivery.
+pub mod annotation {
+    /// Route: the vector id that it serves.
+    pub const ACTIVE_DEPLOYMENT: &str = "konfidence.cloud/active-vector-deployment";
+    /// Route: the generation of the Stage that asked for that vector.
+    pub const STAGE_GENERATION: &str = "konfidence.cloud/stage-generation";
+    /// Route: the vector that it serves.
+    pub const VECTOR: &str = "konfidence.cloud/vector";
+    /// Route: when Konfidence last wrote its `spec`, in RFC 3339 with milliseconds.
+    pub const ROUTE_WRITTEN_AT: &str = "konfidence.cloud/route-written-at";
+    /// Stage: the id of a vector that may become active although it exposes nothing (R38).
+    pub const ALLOW_NO_ROUTES: &str = "konfidence.cloud/allow-no-routes";
+    /// Service: the name of the result that it is (R8).
+    pub const RESULT: &str = "konfidence.cloud/deployment-result";
+    /// Service: the component of that result; `default` if absent (R8).
+    pub const COMPONENT: &str = "konfidence.cloud/artifact-component";
+    /// Service: `true` exposes the result (R9).
+    pub const INGRESS: &str = "konfidence.cloud/ingress";
+    /// Service: the name or number of the exposed port (R9).
+    pub const INGRESS_PORT: &str = "konfidence.cloud/ingress-port";
+    /// Service: `strip` removes the result's path element from requests (R9).
+    pub const INGRESS_REWRITE: &str = "konfidence.cloud/ingress-rewrite";
+}

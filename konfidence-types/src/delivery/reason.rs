@@ -1,0 +1,134 @@
+//! Phases and reasons of the kinds of delivery. Those of a Stage are [`StageReason`](crate::StageReason) and
+//! [`ServingReason`](crate::ServingReason).
+
+use crate::vocabulary::vocabulary;
+
+vocabulary! {
+    /// Phases of a VectorActivation. The phase is the type of its last condition.
+    ActivationPhase {
+        /// The activation has a plan and is on its way, or waits.
+        InProgress,
+        /// Terminal: the vector became active.
+        Succeeded,
+        /// Terminal: the results cannot be routed, or the Gateway rejected the route.
+        Failed,
+        /// Terminal: the Stage asked for another vector first.
+        Skipped,
+    }
+}
+
+vocabulary! {
+    /// Reasons of the phase of a VectorActivation, and of its condition `RouteProgrammed`.
+    ActivationReason {
+        /// `InProgress`: the VectorDeployment is not ready.
+        DeploymentNotReady,
+        /// `InProgress`: a target of the landscape is in another cluster (R23).
+        RemoteTargetUnsupported,
+        /// `InProgress`: the cluster has no Gateway API (R24).
+        GatewayAPIMissing,
+        /// `InProgress`: the landscape's targets name different Gateways (R20).
+        GatewayRefConflict,
+        /// `InProgress`: the Gateway does not exist.
+        GatewayNotFound,
+        /// `InProgress`: no listener of the Gateway admits the route (R21, R47).
+        GatewayRefusesRoute,
+        /// `InProgress`: a stage of the same name in another landscape uses the Gateway (R44).
+        StageNameCollision,
+        /// `InProgress`: a route of that name has another owner (R43).
+        RouteConflict,
+        /// `InProgress`: a route of that name is being deleted (R43).
+        PreviousRouteTerminating,
+        /// `InProgress`: a planned Service or port does not exist (R45).
+        BackendNotFound,
+        /// `InProgress`: a planned Service has no ready endpoint (R45).
+        BackendNotReady,
+        /// `InProgress`: the vector exposes nothing and would take the stage off the air (R38).
+        NoExposedResults,
+        /// `InProgress`: the Gateway is learning the new backends (R68).
+        WarmingUp,
+        /// `InProgress`: the route is switched, and the Gateway has not reported on it (R48).
+        WaitingForGateway,
+        /// `InProgress`, then `Failed`: the Gateway rejects the route (R47).
+        RouteRejected,
+        /// `Succeeded`: the route was switched.
+        Activated,
+        /// `Succeeded`: the vector was active before the activation was created (R15).
+        AlreadyActive,
+        /// `Failed`: an exposed result does not decode, or has an invalid Service or port name (R40).
+        InvalidResult,
+        /// `Failed`: the name of an exposed result is not a path element (R28).
+        InvalidIngressName,
+        /// `Failed`: two components expose one name (R36).
+        DuplicateIngressName,
+        /// `Failed`: an exposed Service is in another namespace (R37).
+        CrossNamespaceBackend,
+        /// `Failed`: the Service lacks the port that its result names (R33).
+        PortNotFound,
+        /// `Failed`: the Service has no TCP port (R33).
+        NoUsablePort,
+        /// `Failed`: the Service has several ports, and none is chosen (R33).
+        AmbiguousPort,
+        /// `Failed`: more than 16 results are exposed (R35).
+        TooManyResults,
+        /// `Skipped`: the Stage asked for another vector (R50).
+        Superseded,
+        /// `RouteProgrammed=True`: the Gateway programmed the route.
+        Programmed,
+        /// `RouteProgrammed=True`: the vector exposes nothing, so there is no route.
+        NotExposed,
+    }
+}
+
+vocabulary! {
+    /// Reasons of `Ready` that Konfidence writes on a VectorDeployment in assisted mode.
+    DeploymentReason {
+        /// `Ready=True`: the vector is deployed, and its Services are the results.
+        ResultsCollected,
+        /// `Ready=False`: `VectorDeployed` is no longer true (R11).
+        VectorNotDeployed,
+        /// `Ready=False`: two Services give the same result (R10).
+        DuplicateResult,
+        /// `Ready=False`: the results exceed a limit or contain control characters (R10).
+        InvalidResults,
+    }
+}
+
+vocabulary! {
+    /// Reasons of `Ready` on a DeploymentTarget (R23).
+    TargetReason {
+        /// `True`: the target is in use.
+        Accepted,
+        /// `False`: an older target has the same type.
+        DuplicateType,
+        /// `False`: the connection is not `local`.
+        UnsupportedConnectionType,
+        /// `False`: the landscape's targets name different Gateways.
+        GatewayRefConflict,
+    }
+}
+
+vocabulary! {
+    /// Reasons of the events of delivery (R66).
+    DeliveryEvent {
+        /// Stage: its new route was attached to the Gateway.
+        RouteCreated,
+        /// Stage: its route was switched to another vector.
+        RoutePatched,
+        /// Stage: its route was restored.
+        RouteRepaired,
+        /// Stage, warning: another writer keeps changing the route (R77).
+        RouteContested,
+        /// Stage or activation, warning: it has waited five minutes for one reason (R48).
+        ActivationStalled,
+        /// Activation: the vector is active.
+        VectorActivated,
+        /// Activation, warning: it failed.
+        ActivationFailed,
+        /// Activation: the Stage asked for another vector.
+        ActivationSuperseded,
+        /// VectorDeployment, warning: a Service's opt-in has no effect (R9).
+        IngressAnnotationIgnored,
+        /// Any object, warning: the API server refuses a write for good (R76).
+        WriteRefused,
+    }
+}

@@ -1,0 +1,111 @@
+//! The active record of a Stage, and the Stage as delivery reads it.
+
+use std::fmt;
+
+use kube::CustomResource;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Checked;
+use crate::{Condition, RefusedActivation, RouteRule, VectorDeploymentRef, schema};
+
+/// Maximum number of rules of a route, and so of exposed results: the limit of an HTTPRoute (R35).
+pub const MAX_RULES: usize = 16;
+
+/// The active vector of a Stage, and all that is needed to rebuild its route.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct ActiveVector {
+    /// Name of the `StageVersion`.
+    pub stage_version: String,
+    /// Name of the `VectorDeployment`, which is the vector id.
+    pub vector_deployment: String,
+    /// uid of the `VectorDeployment` whose results the rules were made from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deployment_uid: Option<String>,
+    /// The active vector.
+    #[schemars(regex(pattern = schema::NO_CONTROL_CHARACTERS))]
+    pub vector: String,
+    /// `metadata.generation` of the Stage that the vector was activated for.
+    #[schemars(range(min = 1))]
+    pub stage_generation: i64,
+    /// The rules of the route, sorted by name. Empty: nothing is exposed, and there is no route.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub rules: Vec<RouteRule>,
+    /// The Gateway that the route is attached to. Absent if there are no rules.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<GatewayRef>,
+    /// When the vector became active, in RFC 3339 with milliseconds.
+    #[schemars(extend("format" = "date-time"))]
+    pub activated_at: String,
+    /// `stageVersion` of the record before this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous: Option<String>,
+}
+
+/// A Gateway, or one of its listeners.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[serde(rename_all = "camelCase")]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct GatewayRef {
+    /// Namespace of the Gateway.
+    pub namespace: String,
+    /// Name of the Gateway.
+    pub name: String,
+    /// Name of a listener. Absent: every listener that admits the route.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub section_name: Option<String>,
+}
+
+impl GatewayRef {
+    /// Refers to the Gateway `name` in `namespace`, or to its listener `section_name`.
+    pub fn new(namespace: impl Into<String>, name: impl Into<String>, section_name: Option<String>) -> Self {
+        Self { namespace: namespace.into(), name: name.into(), section_name }
+    }
+}
+
+/// Formats as `edge/router` or `edge/router (listener eu)`.
+impl fmt::Display for GatewayRef {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.namespace, self.name)?;
+        self.section_name.iter().try_for_each(|listener| write!(f, " (listener {listener})"))
+    }
+}
+
+/// The `spec` of a [`DeliveredStage`].
+#[derive(CustomResource, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[kube(group = "konfidence.cloud", version = "v1alpha1", kind = "Stage", root = "DeliveredStage", namespaced)]
+#[kube(status = "DeliveredStageStatus", schema = "disabled", derive = "PartialEq")]
+#[kube(doc = "A Stage with its whole active record. A record that cannot be understood is never taken for none.")]
+#[serde(default)]
+#[non_exhaustive]
+pub struct DeliveredStageSpec {
+    /// The desired vector. Empty: none yet.
+    pub vector: String,
+}
+
+/// The `status` of a [`DeliveredStage`]: the fields of [`StageStatus`](crate::StageStatus), with the whole record.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct DeliveredStageStatus {
+    /// `Ready` and `Serving`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub conditions: Vec<Condition>,
+    /// The VectorDeployment of the current generation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub latest_vector_deployment_ref: Option<VectorDeploymentRef>,
+    /// The vectors activated last, newest first, at most ten.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub vector_history: Vec<String>,
+    /// The active record.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub active: Option<Checked<ActiveVector>>,
+    /// The activation that was refused last.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refused: Option<RefusedActivation>,
+}

@@ -1,0 +1,153 @@
+//! DeploymentTarget: how a landscape is deployed to, and which Gateway its routes attach to.
+
+use kube::{CustomResource, KubeSchema, ResourceExt};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::GatewayRef;
+use crate::{Condition, schema};
+
+/// Name of the Gateway in a landscape's namespace that routes attach to by default (R20).
+pub const DEFAULT_GATEWAY: &str = "konfidence-router";
+/// Type of the target that puts its namespace into assisted mode (R7).
+pub const ASSISTED_TYPE: &str = "konfidence.cloud/services";
+/// The only supported type of connection: this cluster (R23).
+pub const LOCAL_CONNECTION: &str = "local";
+
+const DNS_LABEL: &str = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$";
+const DNS_NAME: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$";
+
+/// Desired state of a DeploymentTarget.
+#[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[kube(
+    group = "konfidence.cloud",
+    version = "v1alpha1",
+    kind = "DeploymentTarget",
+    namespaced,
+    status = "DeploymentTargetStatus",
+    category = "konfidence",
+    category = "kden",
+    derive = "PartialEq",
+    doc = "How a landscape is deployed to, and which Gateway its routes attach to; lives in the namespace of a Landscape.",
+    printcolumn(name = "Type", type_ = "string", json_path = ".spec.type"),
+    printcolumn(name = "Gateway", type_ = "string", json_path = ".spec.ingress.gatewayRef.name"),
+    printcolumn(name = "Ready", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].status"#),
+    printcolumn(name = "Reason", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].reason"#),
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
+)]
+#[cfg_attr(feature = "cel", kube(cel))]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct DeploymentTargetSpec {
+    /// The kind of deployer, as `<domain>/<name>`. With `konfidence.cloud/services`, Konfidence finds the results among
+    /// the Services of the namespace.
+    #[serde(rename = "type")]
+    #[schemars(
+        length(max = 253),
+        regex(pattern = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?/[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$")
+    )]
+    pub type_: String,
+    /// The cluster that is deployed to.
+    pub connection: Connection,
+    /// Where the routes of the landscape's stages attach.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ingress: Option<TargetIngress>,
+}
+
+impl DeploymentTargetSpec {
+    /// Describes a target of `type_` in this cluster.
+    pub fn local(type_: impl Into<String>) -> Self {
+        let connection = Connection { type_: LOCAL_CONNECTION.into(), reference: None };
+        Self { type_: type_.into(), connection, ingress: None }
+    }
+}
+
+impl DeploymentTarget {
+    /// Returns the Gateway that the target names, with the defaults filled in.
+    pub fn gateway(&self) -> Option<GatewayRef> {
+        let named = self.spec.ingress.as_ref()?.gateway_ref.as_ref()?;
+        let namespace = named.namespace.clone().or_else(|| self.namespace()).unwrap_or_default();
+        Some(GatewayRef::new(namespace, named.name.as_deref().unwrap_or(DEFAULT_GATEWAY), named.section_name.clone()))
+    }
+
+    /// Returns whether the target is in this cluster.
+    pub fn is_local(&self) -> bool {
+        self.spec.connection.type_ == LOCAL_CONNECTION
+    }
+
+    /// Returns whether the target puts its namespace into assisted mode (R7).
+    pub fn is_assisted(&self) -> bool {
+        self.spec.type_ == ASSISTED_TYPE && self.is_local() && self.metadata.deletion_timestamp.is_none()
+    }
+}
+
+/// The connection to a cluster.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct Connection {
+    /// `local` for this cluster. While a target has any other type, no vector of the landscape is activated.
+    #[serde(rename = "type")]
+    #[schemars(length(min = 1, max = 253))]
+    pub type_: String,
+    /// An object that describes the connection. Konfidence does not read it.
+    #[serde(rename = "ref", default, skip_serializing_if = "Option::is_none")]
+    pub reference: Option<ConnectionRef>,
+}
+
+/// A reference to an object in the target's namespace.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct ConnectionRef {
+    /// API group of the object.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api_group: Option<String>,
+    /// Kind of the object.
+    pub kind: String,
+    /// Name of the object.
+    pub name: String,
+}
+
+/// Settings of external traffic.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct TargetIngress {
+    /// The Gateway of all stages in the namespace. `{}` moves them to the default; without it they stay where they are.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gateway_ref: Option<TargetGatewayRef>,
+}
+
+/// A Gateway as a target names it.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct TargetGatewayRef {
+    /// Name of the Gateway. Absent: `konfidence-router`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253), regex(pattern = DNS_NAME))]
+    pub name: Option<String>,
+    /// Namespace of the Gateway. Absent: that of the target.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63), regex(pattern = DNS_LABEL))]
+    pub namespace: Option<String>,
+    /// Name of a listener. Absent: every listener that admits the route.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253), regex(pattern = DNS_NAME))]
+    pub section_name: Option<String>,
+}
+
+/// Observed state of a DeploymentTarget.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct DeploymentTargetStatus {
+    /// `Ready`: whether the target is accepted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "schema::conditions")]
+    pub conditions: Vec<Condition>,
+}
