@@ -24,6 +24,8 @@ mod ablation;
 
 pub mod clock;
 pub mod condition;
+#[cfg(feature = "delivery")]
+pub mod delivery;
 mod deprecated;
 pub mod event;
 pub mod indexes;

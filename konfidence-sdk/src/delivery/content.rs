@@ -1,0 +1,157 @@
+//! From the results of a deployment to the rules of a route, or to the content error that prevents them (R28 to R40).
+
+use std::collections::BTreeMap;
+
+use konfidence_types::RouteRule;
+use konfidence_types::delivery::ActivationReason::{
+    self, AmbiguousPort, CrossNamespaceBackend, DuplicateIngressName, InvalidIngressName, InvalidResult, NoUsablePort,
+    PortNotFound, TooManyResults,
+};
+use konfidence_types::delivery::{
+    DeploymentResult, DeploymentResults, HTTP_SERVICE, IngressPort, MAX_RULES, ServicePort, ServiceResult,
+};
+use serde::Deserialize;
+
+use crate::condition::cut;
+use crate::text::first_of;
+
+/// Maximum length of a path element, and of the name of a Service or a port.
+const MAX_NAME: usize = 63;
+/// Maximum number of offenders that a message names (R40).
+const MAX_OFFENDERS: usize = 10;
+/// Maximum length of the description of one offender, in bytes.
+const MAX_OFFENDER: usize = 300;
+
+/// The content errors in the order of R40, each with what is wrong and the remedy.
+const ERRORS: [(ActivationReason, &str); 7] = [
+    (InvalidResult, "the deployer must correct these results"),
+    (
+        InvalidIngressName,
+        "an exposed name has at most 63 of a-z, 0-9, '.', '_' and '-', with a letter or digit at each end",
+    ),
+    (DuplicateIngressName, "only one component may expose a name; rename the others"),
+    (CrossNamespaceBackend, "an exposed Service must be in the namespace of the Stage"),
+    (PortNotFound, "these results name a TCP port that their Service does not have"),
+    (NoUsablePort, "an exposed Service needs a TCP port"),
+    (AmbiguousPort, "call one port http, or choose one with the annotation konfidence.cloud/ingress-port"),
+];
+
+/// Why results cannot be routed.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct ContentError {
+    pub(super) reason: ActivationReason,
+    pub(super) message: String,
+}
+
+/// Returns one rule for each exposed result, sorted by name (R34).
+pub(super) fn rules(results: Option<&DeploymentResults>, namespace: &str) -> Result<Vec<RouteRule>, ContentError> {
+    let mut rules = Vec::new();
+    let mut offenders: Vec<(ActivationReason, String)> = Vec::new();
+    let mut components: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (component, results) in results.into_iter().flatten() {
+        for result in results.iter().filter(|result| is_exposed(result)) {
+            components.entry(&result.name).or_default().push(component);
+            match rule(component, result, namespace) {
+                Ok(rule) => rules.push(rule),
+                Err((reason, detail)) => offenders.push((reason, format!("{} ({detail})", result.name))),
+            }
+        }
+    }
+    for (name, components) in components.iter().filter(|(_, components)| components.len() > 1) {
+        offenders.push((DuplicateIngressName, format!("{name} ({})", components.join(", "))));
+    }
+    for (reason, remedy) in ERRORS {
+        let named = offenders.iter().filter(|(it, _)| *it == reason).map(|(_, text)| cut(text, MAX_OFFENDER));
+        let named = first_of(named, MAX_OFFENDERS, ", ");
+        if !named.is_empty() {
+            return Err(ContentError { reason, message: format!("{remedy}: {named}") });
+        }
+    }
+    if rules.len() > MAX_RULES {
+        let message =
+            format!("{} results are exposed, and a route holds at most {MAX_RULES}; expose fewer", rules.len());
+        return Err(ContentError { reason: TooManyResults, message });
+    }
+    rules.sort_by(|one, other| one.name.cmp(&other.name));
+    Ok(rules)
+}
+
+/// R32: other results are neither routed nor validated.
+fn is_exposed(result: &DeploymentResult) -> bool {
+    result.type_ == HTTP_SERVICE && result.spec["Ingress"]["Enabled"] == true
+}
+
+fn rule(component: &str, result: &DeploymentResult, namespace: &str) -> Result<RouteRule, (ActivationReason, String)> {
+    let service = ServiceResult::deserialize(&result.spec).map_err(|error| (InvalidResult, error.to_string()))?;
+    let (ports, ingress) = (service.service_ports.unwrap_or_default(), service.ingress.unwrap_or_default());
+    if !is_dns_label(&service.k8s_name) {
+        return Err((InvalidResult, format!("{:?} is not the name of a Service", service.k8s_name)));
+    }
+    if let Some(IngressPort::Name(name)) = &ingress.port
+        && !is_dns_label(name)
+    {
+        return Err((InvalidResult, format!("{name:?} is not the name of a port")));
+    }
+    if let Some(port) = ports.iter().find(|port| !is_port(port.port)) {
+        return Err((InvalidResult, format!("{} is not the number of a port", port.port)));
+    }
+    if !is_path_element(&result.name) {
+        return Err((InvalidIngressName, format!("of {component}")));
+    }
+    if service.namespace != namespace {
+        return Err((CrossNamespaceBackend, format!("Service {}/{}", service.namespace, service.k8s_name)));
+    }
+    let port = choose_port(&ports, ingress.port.as_ref()).map_err(|reason| {
+        let wanted = ingress.port.map(|port| format!("port {port} of ")).unwrap_or_default();
+        (reason, format!("{wanted}Service {}", service.k8s_name))
+    })?;
+    let (name, component) = (result.name.clone(), component.to_owned());
+    Ok(RouteRule { name, component, service: service.k8s_name, port, rewrite: ingress.rewrite })
+}
+
+/// R33
+fn choose_port(ports: &[ServicePort], wanted: Option<&IngressPort>) -> Result<i32, ActivationReason> {
+    let only = |is_it: &dyn Fn(&ServicePort) -> bool| {
+        let mut found = ports.iter().filter(|port| port.is_tcp() && is_it(port));
+        found.next().filter(|_| found.next().is_none()).map(|port| port.port)
+    };
+    let named = |name: &str| only(&|port| port.name.as_deref() == Some(name));
+    match wanted {
+        _ if !ports.iter().any(ServicePort::is_tcp) => Err(NoUsablePort),
+        Some(IngressPort::Name(name)) => named(name).ok_or(PortNotFound),
+        Some(number) => only(&|port| IngressPort::Number(port.port) == *number).ok_or(PortNotFound),
+        None => named("http")
+            .or_else(|| only(&|_| true))
+            .or_else(|| only(&|port| port.app_protocol.as_deref() == Some("http")))
+            .ok_or(AmbiguousPort),
+    }
+}
+
+/// Returns whether stored rules are such as [`rules`] returns. Others were damaged or forged (R79).
+pub(super) fn are_valid(rules: &[RouteRule]) -> bool {
+    rules.len() <= MAX_RULES
+        && rules.is_sorted_by(|one, next| one.name < next.name)
+        && rules.iter().all(|rule| is_path_element(&rule.name) && is_dns_label(&rule.service) && is_port(rule.port))
+}
+
+fn is_port(number: i32) -> bool {
+    (1..=65535).contains(&number)
+}
+
+/// R28
+fn is_path_element(name: &str) -> bool {
+    is_name(name, "._-")
+}
+
+fn is_dns_label(name: &str) -> bool {
+    is_name(name, "-")
+}
+
+/// Returns whether `name` consists of lower-case letters and digits, with characters of `inner` between them.
+fn is_name(name: &str, inner: &str) -> bool {
+    let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
+    name.len() <= MAX_NAME
+        && name.starts_with(is_plain)
+        && name.ends_with(is_plain)
+        && name.chars().all(|letter| is_plain(letter) || inner.contains(letter))
+}

@@ -1,0 +1,244 @@
+//! The conditions of a Stage (section 11 of the specification) and of its active StageVersion.
+
+use konfidence_types::condition_type::{READY, SERVING};
+use konfidence_types::delivery::condition_type::{VECTOR_ACTIVATED, VECTOR_DEPLOYED};
+use konfidence_types::delivery::{
+    ActivationPhase, ActivationReason, ActiveVector, DeliveryEvent, DeploymentReason, VectorDeployment,
+};
+use konfidence_types::gateway::HttpRoute;
+use konfidence_types::{GROUP, ServingReason, StageReason, VectorDeploymentRef};
+use kube::core::Resource;
+
+use super::activation::is_unwatched;
+use super::gateway::not_found;
+use super::{Rules, Wait};
+use crate::condition::foreign;
+use crate::delivery::Action;
+use crate::delivery::route::{self, Verdict};
+use crate::delivery::snapshot::{Generation, Standing, reported};
+use crate::delivery::steps::{self, STYLE, Step, Write};
+use crate::kernel::Notes;
+
+/// The reason and the message of `Serving`.
+type Serving = (ServingReason, String);
+
+/// Returns the message of `Ready=True`.
+pub(super) fn active(record: &ActiveVector) -> String {
+    format!("vector {} of generation {} is active", record.vector_deployment, record.stage_generation)
+}
+
+impl Rules<'_> {
+    pub(super) fn report_version(&mut self) -> bool {
+        let active = self.record.and_then(|it| self.view.children(it.stage_generation, &it.vector).version.own());
+        let Some(version) = active else { return false };
+        let stored = version.status.as_ref().map_or(&[][..], |status| &status.conditions);
+        let mut notes = Notes::new(STYLE, version, stored, self.draft.now());
+        if notes.get(VECTOR_ACTIVATED).is_some() {
+            return false;
+        }
+        for type_ in [VECTOR_ACTIVATED, READY] {
+            notes.set(type_, true, type_, "");
+        }
+        let write = Write::edit_status(version, |it| it.status.get_or_insert_default().conditions = notes.conditions);
+        self.draft.propose([], steps::write(Action::ReportVersion, write))
+    }
+
+    pub(super) fn report_stage(&mut self) {
+        let (mut notes, stored) = (self.stage_notes(), self.view.condition(READY));
+        let (reason, mut message) = self.ready();
+        if matches!(reason, StageReason::Deploying | StageReason::MigrationRequired | StageReason::NameOccupied) {
+            let is_newly_stalled;
+            (message, is_newly_stalled) = self.draft.mark_stalled(stored, reason.as_str(), &message);
+            if is_newly_stalled {
+                notes.warn(DeliveryEvent::ActivationStalled, format!("{reason}: {message}"));
+            }
+        }
+        if self.migration.is_some() {
+            self.draft.look_again(stored, reason.as_str());
+        }
+        notes.set(READY, reason == StageReason::Active, reason, message);
+
+        let mut latest = self.view.status().and_then(|status| status.latest_vector_deployment_ref.clone());
+        if self.halted.is_none() {
+            latest = self.latest_deployment();
+            self.note_serving(&mut notes, self.record);
+            self.watch_obstacles();
+        }
+        let is_shown = self
+            .view
+            .status()
+            .is_some_and(|it| it.conditions == notes.conditions && it.latest_vector_deployment_ref == latest);
+        if !is_shown {
+            let write = Write::edit_status(&*self.view.stage, |stage| {
+                let status = stage.status.get_or_insert_default();
+                (status.conditions, status.latest_vector_deployment_ref) = (notes.conditions, latest);
+            });
+            self.draft
+                .propose([], notes.events.into_iter().fold(steps::write(Action::ReportStage, write), Step::event));
+        }
+    }
+
+    /// Asks for another pass if the active vector's route, or its move, waits for something that no watch reports.
+    fn watch_obstacles(&mut self) {
+        if self.record.is_none_or(|record| record.rules.is_empty()) {
+            return;
+        }
+        self.draft.plan.retry |= matches!(self.view.standing(), Standing::NotServed);
+        let collision = self.parent().and_then(|parent| self.collision(&parent));
+        let obstacles = [self.name_obstacle(), collision, self.pending_move().and_then(|(_, obstacle)| obstacle)];
+        if obstacles.iter().flatten().any(|wait| is_unwatched(wait.reason)) {
+            let stored = self.view.condition(SERVING);
+            self.draft.look_again(stored, stored.map_or("", |stored| &stored.reason));
+        }
+    }
+
+    pub(super) fn stage_notes(&self) -> Notes {
+        let stored = self.view.status().map_or(&[][..], |status| &status.conditions);
+        Notes::new(STYLE, &*self.view.stage, stored, self.draft.now())
+    }
+
+    pub(super) fn latest_deployment(&self) -> Option<VectorDeploymentRef> {
+        let current = self.current.as_ref().filter(|current| current.deployment.own().is_some())?;
+        let (api_group, kind) = (GROUP.into(), VectorDeployment::kind(&()).into());
+        Some(VectorDeploymentRef { api_group, kind, name: current.id.clone(), namespace: None })
+    }
+
+    /// Returns the reason and the message of `Ready`.
+    pub(in crate::delivery) fn ready(&self) -> (StageReason, String) {
+        if let Some(halted) = &self.halted {
+            return halted.clone();
+        }
+        if let Some((_, message)) = self.draft.refused.first() {
+            return (StageReason::WriteRefused, (*message).to_owned());
+        }
+        let Some(current) = &self.current else {
+            return (StageReason::VectorEmpty, "spec.vector is empty; promote a vector to the Stage".into());
+        };
+        let Generation { version, deployment, activation, id, .. } = current;
+        if let Some(why) = version.occupied().or(deployment.occupied()).or(activation.occupied()) {
+            return (StageReason::NameOccupied, why.into());
+        }
+        if let Some((activation, (phase, it))) = activation.own().and_then(|it| Some((it, it.phase()?))) {
+            let message = format!("{}: {}", it.reason, it.message);
+            match phase {
+                ActivationPhase::Succeeded => {}
+                ActivationPhase::InProgress if !self.is_refused(activation) => {
+                    return (StageReason::Activating, message);
+                }
+                _ => return (StageReason::ActivationFailed, message),
+            }
+        }
+        match (self.record.filter(|record| record.vector_deployment == *id), &self.migration) {
+            (Some(_), _) if current.ready_deployment().is_none() => {
+                (StageReason::ActiveVectorNotReady, format!("VectorDeployment {id}: {}", self.deployer_says()))
+            }
+            (_, Some(missing)) => (StageReason::MigrationRequired, missing.clone()),
+            (Some(record), None) => (StageReason::Active, active(record)),
+            (None, None) => (StageReason::Deploying, self.deployer_says()),
+        }
+    }
+
+    /// Returns the deployer's reason and message for the current vector.
+    pub(super) fn deployer_says(&self) -> String {
+        let deployment = self.current.as_ref().and_then(|current| current.deployment.own());
+        // That reason only repeats `VectorDeployed`, which has the cause.
+        let ready = deployment
+            .and_then(|it| reported(it, READY))
+            .filter(|it| it.reason != DeploymentReason::VectorNotDeployed.as_str());
+        match ready.or_else(|| reported(deployment?, VECTOR_DEPLOYED)) {
+            Some(it) => foreign(format!("{}: {}", it.reason, it.message).trim_end_matches([':', ' '])),
+            None => "no deployer has answered".into(),
+        }
+    }
+
+    pub(super) fn note_serving(&self, notes: &mut Notes, record: Option<&ActiveVector>) {
+        let (reason, message) = self.serving(record);
+        if reason == ServingReason::RouteContested && !notes.has_reason(SERVING, reason) {
+            notes.warn(DeliveryEvent::RouteContested, &message);
+        }
+        let status = (reason != ServingReason::RouteUpdating).then_some(reason == ServingReason::RouteProgrammed);
+        notes.set(SERVING, status, reason, message);
+    }
+
+    /// R64
+    pub(in crate::delivery) fn serving(&self, record: Option<&ActiveVector>) -> Serving {
+        let (reason, message) = match (self.view.standing(), record) {
+            (Standing::Ours(route), _) => self.held_up(Some(route)).unwrap_or_else(|| self.serving_through(route)),
+            (Standing::Terminating, _) if let Some(wait) = self.name_obstacle() => because_of(wait),
+            (_, Some(record)) if record.rules.is_empty() => {
+                (ServingReason::NoExposedResults, "the active vector exposes nothing".into())
+            }
+            _ => self.held_up(None).or_else(|| self.route_obstacle().map(because_of)).unwrap_or_else(|| match record {
+                Some(_) => (ServingReason::RouteUpdating, "the route is being created again".into()),
+                None => (ServingReason::NeverActivated, "no vector has been active yet".into()),
+            }),
+        };
+        match self.pending_move() {
+            Some((gateway, Some(wait))) => {
+                (reason, format!("{message}; the move to gateway {gateway} waits: {}", wait.reason))
+            }
+            _ => (reason, message),
+        }
+    }
+
+    /// Returns why the route is not as this process wants to write it (R75, R76, R77).
+    fn held_up(&self, route: Option<&HttpRoute>) -> Option<Serving> {
+        let is_of_route =
+            |action: &Action| matches!(action, Action::Route(_) | Action::DeleteRoute | Action::DeletePredecessor);
+        if let Some((_, message)) = self.draft.refused.iter().find(|(action, _)| is_of_route(action)) {
+            return Some((ServingReason::WriteRefused, (*message).to_owned()));
+        }
+        let field = self.contested?;
+        Some(if let Some((field, _)) = self.draft.facts.memory.altered {
+            let remedy = "exempt it from the admission webhook that does this";
+            (
+                ServingReason::RouteAltered,
+                format!("the route is detached, because the API server alters its {field}; {remedy}"),
+            )
+        } else {
+            let writer = route
+                .and_then(route::other_writer)
+                .map_or("another writer".into(), |it| format!("the field manager {it}"));
+            (ServingReason::RouteContested, format!("{writer} keeps changing {field}; leave the route to Konfidence"))
+        })
+    }
+
+    fn serving_through(&self, route: &HttpRoute) -> Serving {
+        if let Some(wait) = self.parent().and_then(|parent| self.collision(&parent)) {
+            return because_of(wait);
+        }
+        let Some(gateway) = self.attached_gateway() else {
+            return (ServingReason::RouteUpdating, "the route is not attached to a Gateway yet".into());
+        };
+        if self.gateway(&gateway).is_none() {
+            return because_of(not_found(&gateway));
+        }
+        let (id, controller) = (route::served_id(route).unwrap_or_default(), self.controller(&gateway));
+        let (namespace, name, paths) = (&gateway.namespace, &gateway.name, route::paths(route).join(", "));
+        let serving = format!("serving vector {id} through gateway {namespace}/{name}: {paths}");
+        // A warm or a clean write changes nothing that users get, so the Gateway's silence about it is no news.
+        let was_serving = self.view.condition(SERVING).is_some_and(|it| it.message.split(';').next() == Some(&serving))
+            && route::has_report(route, &gateway, controller);
+        match Verdict::of(route, &gateway, controller) {
+            Verdict::Rejected { message, .. } => (ServingReason::RouteRejected, message),
+            Verdict::Refused(message) => (ServingReason::GatewayRefusesRoute, message),
+            Verdict::Silent if !was_serving => {
+                (ServingReason::RouteUpdating, format!("gateway {gateway} has not reported on the route of {id} yet"))
+            }
+            Verdict::Programmed | Verdict::Silent => (ServingReason::RouteProgrammed, serving),
+        }
+    }
+}
+
+fn because_of(wait: Wait) -> Serving {
+    let reason = match wait.reason {
+        ActivationReason::GatewayAPIMissing => ServingReason::GatewayAPIMissing,
+        ActivationReason::GatewayRefConflict => ServingReason::GatewayRefConflict,
+        ActivationReason::GatewayNotFound => ServingReason::GatewayNotFound,
+        ActivationReason::GatewayRefusesRoute => ServingReason::GatewayRefusesRoute,
+        ActivationReason::StageNameCollision => ServingReason::StageNameCollision,
+        ActivationReason::PreviousRouteTerminating => ServingReason::PreviousRouteTerminating,
+        _ => ServingReason::RouteConflict,
+    };
+    (reason, wait.message)
+}

@@ -1,0 +1,109 @@
+//! The retirement of vectors: after the drain (R56), or because too many never became active (R58).
+
+use std::cmp::Reverse;
+
+use jiff::Timestamp;
+use konfidence_types::annotation::FENCED;
+use konfidence_types::delivery::{ActiveVector, StageVersion};
+use konfidence_types::gateway::HttpRoute;
+use kube::core::ResourceExt;
+use serde_json::json;
+
+use super::Rules;
+use crate::delivery::Action;
+use crate::delivery::memory::written_at;
+use crate::delivery::route::{Verdict, names, standby};
+use crate::delivery::snapshot::Standing;
+use crate::delivery::steps::{self, Step, Write, confirm_route, confirm_stage};
+use crate::store::{Key, Version};
+
+/// Number of StageVersions that never became active and stay for inspection, besides the current one.
+const KEPT_FOR_INSPECTION: usize = 3;
+
+/// Why a StageVersion other than the current one stays, or that it does not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::delivery) enum Kept {
+    Active,
+    /// The route names it, or cannot be read.
+    Routed,
+    /// The route of its successor is not programmed, or still has backends of weight 0.
+    Unsettled,
+    Draining(Timestamp),
+    ForInspection,
+    /// It is retired next, and has been drained.
+    Drained,
+    /// It is retired next, and never became active.
+    Surplus,
+}
+
+impl<'a> Rules<'a> {
+    /// Returns the StageVersions other than the current one, newest first.
+    pub(in crate::delivery) fn other_versions(&self) -> Vec<(&'a StageVersion, Kept)> {
+        let view = self.view;
+        let is_current = |version: &StageVersion| self.current.as_ref().is_some_and(|it| it.id == version.name_any());
+        let mut versions: Vec<_> = view.own_versions().filter(|version| !is_current(version)).collect();
+        versions.sort_by_key(|it| Reverse((view.counted(it.spec.stage_generation), it.spec.stage_generation)));
+        let judge = |(newer, version): (usize, &'a StageVersion)| {
+            let (id, generation) = (version.name_any(), view.counted(version.spec.stage_generation));
+            let is_routed =
+                matches!(view.standing(), Standing::Unreadable) || view.route.found().is_some_and(|it| names(it, &id));
+            let kept = match self.record {
+                Some(record) if record.stage_version == id => Kept::Active,
+                _ if is_routed => Kept::Routed,
+                // Equal generations with different ids arise only from a restore.
+                Some(record) if generation <= view.counted(record.stage_generation) => self.drain(record),
+                _ if newer < KEPT_FOR_INSPECTION => Kept::ForInspection,
+                _ => Kept::Surplus,
+            };
+            (version, kept)
+        };
+        versions.into_iter().enumerate().map(judge).collect()
+    }
+
+    /// R56
+    fn drain(&self, record: &ActiveVector) -> Kept {
+        let end = |stamp| self.draft.end_of(stamp, self.view.settings.drain_period);
+        let end = match self.view.standing() {
+            Standing::Ours(route) if self.verdict() == Verdict::Programmed && standby(route).is_empty() => {
+                end(&record.activated_at).max(end(written_at(route)))
+            }
+            Standing::Absent | Standing::NotServed | Standing::Foreign if record.rules.is_empty() => {
+                end(&record.activated_at)
+            }
+            _ => return Kept::Unsettled,
+        };
+        if self.draft.now() < end { Kept::Draining(end) } else { Kept::Drained }
+    }
+
+    /// Plans one retirement, or the fence before it.
+    pub(super) fn retire(&mut self) -> bool {
+        self.other_versions().into_iter().any(|(version, kept)| match kept {
+            Kept::Draining(end) => {
+                self.draft.plan.wake_at(end);
+                false
+            }
+            Kept::Surplus if let Some(route) = self.unfenced_route() => {
+                let merge = json!({"metadata": {"annotations": {FENCED: self.view.generation().to_string()}}});
+                let fence = steps::write(Action::Fence, Write::patch(&Key::of(route), Version::of(route), merge));
+                self.draft.propose(self.guard_of_route_write(), fence)
+            }
+            Kept::Drained | Kept::Surplus => {
+                let delete = steps::write(Action::Retire, Write::delete(&Key::of(version), Version::of(version)));
+                self.draft.propose(self.guards_of_retirement(), delete)
+            }
+            _ => false,
+        })
+    }
+
+    /// Returns the route while a paused process could still flip it to a vector of an earlier generation (R58).
+    fn unfenced_route(&self) -> Option<&'a HttpRoute> {
+        let generation = self.view.generation().to_string();
+        self.view.own_route().filter(|route| route.annotations().get(FENCED) != Some(&generation))
+    }
+
+    /// R57: the route and then the Stage are still as the decision read them.
+    fn guards_of_retirement(&self) -> Vec<Step> {
+        let route = (!matches!(self.view.standing(), Standing::NotServed)).then(|| confirm_route(self.view));
+        route.into_iter().chain([confirm_stage(&self.view.stage)]).collect()
+    }
+}

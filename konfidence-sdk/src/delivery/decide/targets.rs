@@ -1,0 +1,50 @@
+//! The condition `Ready` of the DeploymentTargets of a namespace (R23).
+
+use konfidence_types::condition_type::READY;
+use konfidence_types::delivery::{DeploymentTarget, TargetReason};
+use kube::core::ResourceExt;
+
+use super::Reference;
+use super::draft::Draft;
+use super::gateway::present;
+use crate::delivery::steps::{self, STYLE, Write};
+use crate::delivery::{Action, Delivery};
+use crate::kernel::{Facts, Notes, Plan};
+use crate::store::Listed;
+
+pub(super) fn decide(facts: &Facts<'_, Delivery>, targets: &Listed<DeploymentTarget>) -> Plan<Delivery> {
+    let mut draft = Draft::new(facts);
+    for target in present(targets) {
+        let stored = target.status.as_ref().map_or(&[][..], |status| &status.conditions);
+        let mut notes = Notes::new(STYLE, &**target, stored, facts.now);
+        let (reason, message) = judge(target, targets);
+        notes.set(READY, reason == TargetReason::Accepted, reason, message);
+        if notes.conditions != stored {
+            let write =
+                Write::edit_status(&**target, |it| it.status.get_or_insert_default().conditions = notes.conditions);
+            draft.propose([], steps::write(Action::ReportTarget, write));
+        }
+    }
+    Plan { gone: targets.items.is_empty(), ..draft.plan }
+}
+
+pub(in crate::delivery) fn judge(
+    target: &DeploymentTarget,
+    targets: &Listed<DeploymentTarget>,
+) -> (TargetReason, String) {
+    let age = |target: &DeploymentTarget| (target.creation_timestamp(), target.name_any());
+    if let Some(older) = present(targets).find(|it| it.spec.type_ == target.spec.type_ && age(it) < age(target)) {
+        let message = format!("the older DeploymentTarget {} has the same type; delete one of them", older.name_any());
+        (TargetReason::DuplicateType, message)
+    } else if !target.is_local() {
+        let message =
+            "only the connection type local is supported, and no vector of this landscape is activated meanwhile";
+        (TargetReason::UnsupportedConnectionType, message.into())
+    } else if let Reference::Conflict(message) = Reference::among(targets)
+        && target.gateway().is_some()
+    {
+        (TargetReason::GatewayRefConflict, message)
+    } else {
+        (TargetReason::Accepted, "the target is in use".into())
+    }
+}
