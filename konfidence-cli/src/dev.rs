@@ -54,7 +54,7 @@ pub(crate) struct Dev {
     #[arg(long)]
     simulate_kratix: bool,
 
-    /// Run the controllers of these domains only; the kinds of all domains are served [default: all]
+    /// Run the controllers of these domains; the kinds of all are served [default: promotion,landscape,upgrade]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = domains::parser())]
     domains: Option<Vec<Entry>>,
 

@@ -59,7 +59,7 @@ pub(crate) struct Setup<'a> {
     pub(crate) clock: Option<Arc<ScaledClock>>,
     /// Whether the kinds of Kratix are served, with a simulated Kratix.
     pub(crate) simulate_kratix: bool,
-    /// The domains to run. `None`: all.
+    /// The domains to run. `None`: those that the controllers run by default.
     pub(crate) domains: Option<&'a [Entry]>,
     /// The flags of the domains.
     pub(crate) flags: Flags,
@@ -76,7 +76,8 @@ impl Setup<'_> {
     async fn controllers(&self, client: Client, clock: Arc<dyn Clock>) -> Result<Process, Failure> {
         let mut context = Context::default();
         context.clock = clock.clone();
-        let parts = self.flags.assemble(self.domains.unwrap_or(domains::ALL).iter().copied(), &context);
+        let parts =
+            self.flags.assemble(self.domains.map_or_else(|| domains::defaults().collect(), <[_]>::to_vec), &context);
         let namespaces = Api::<Namespace>::all(client.clone());
         let needed: BTreeSet<_> = parts.permissions().into_iter().filter_map(|it| it.namespace).collect();
         for name in needed {

@@ -1,0 +1,87 @@
+//! The domain `delivery`.
+
+mod metrics;
+
+use std::sync::Arc;
+
+use konfidence_kube::process::Controller;
+use konfidence_sdk::delivery::{Delivery, Settings, Unit};
+use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk::types::delivery::{DeliveredStage, DeploymentTarget};
+use konfidence_sdk::types::{GoDuration, condition, condition_type};
+
+use self::metrics::DeliveryMetrics;
+use super::{Assemble, Context, Entry, Parts};
+
+pub(super) const ENTRY: Entry = Entry::new::<Flags>("delivery", "Switches the traffic of Stages to their vectors");
+
+#[derive(clap::Args, Debug)]
+struct Flags {
+    /// Delivery: how long a Gateway knows new backends before they get traffic; 0 switches in one write
+    #[arg(long, env = "KONFIDENCE_WARM_UP", value_name = "DURATION", default_value = "1s")]
+    warm_up: GoDuration,
+    /// Delivery: how long the previous vector keeps running after a switch
+    #[arg(long, env = "KONFIDENCE_DRAIN_PERIOD", value_name = "DURATION", default_value = "30s")]
+    drain_period: GoDuration,
+    /// Delivery: switch only to Services with a ready endpoint; set it to false if they scale to zero
+    #[arg(long, env = "KONFIDENCE_REQUIRE_ENDPOINTS", value_name = "BOOL", default_value = "true")]
+    #[arg(action = clap::ArgAction::Set, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    require_endpoints: bool,
+}
+
+impl Default for Flags {
+    fn default() -> Self {
+        Self { warm_up: GoDuration::from_secs(1), drain_period: GoDuration::from_secs(30), require_endpoints: true }
+    }
+}
+
+impl Assemble for Flags {
+    fn assemble(&self, context: &Context, parts: &mut Parts) {
+        let mut settings = Settings::default();
+        settings.warm_up = self.warm_up.as_signed_duration();
+        settings.drain_period = self.drain_period.as_signed_duration();
+        settings.require_endpoints = self.require_endpoints;
+
+        let metrics = Arc::new(context.metrics.registry.add(DeliveryMetrics::register));
+        let (of_stages, of_activations) = (metrics.clone(), metrics.clone());
+        let controller = Controller::new(Delivery::new(settings))
+            .observed_by(metrics)
+            .on_change(move |change| of_stages.count_stages(change))
+            .on_change(move |change| of_activations.count_activations(change));
+        parts.run(controller);
+
+        parts.explain::<DeliveredStage, _>(move |store, clock, key| async move {
+            // Only delivery writes this condition. Where it does not run, its next steps would never be taken.
+            let stage = store.get(&key).await?;
+            if stage.as_ref().and_then(|it| condition(&it.status.as_ref()?.conditions, condition_type::READY)).is_none()
+            {
+                return Ok(None);
+            }
+            let unit = Unit::Stage(Key::new(key.namespace(), key.name()));
+            Ok(Some(Delivery::over(store, settings).with_clock(clock).explain(&unit).await?))
+        });
+        parts.explain::<DeploymentTarget, _>(move |store, clock, key| async move {
+            if store.get(&key).await?.is_none() {
+                return Ok(None);
+            }
+            let unit = Unit::Targets(key.namespace().to_owned());
+            Ok(Some(Delivery::over(store, settings).with_clock(clock).explain(&unit).await?))
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args, Command, FromArgMatches};
+
+    use super::*;
+
+    /// R84
+    #[test]
+    fn the_flags_take_go_durations_and_a_boolean() {
+        let line = ["controllers", "--warm-up", "0", "--drain-period", "1m30s", "--require-endpoints=false"];
+        let flags = Flags::from_arg_matches(&Flags::augment_args(Command::new("c")).get_matches_from(line)).unwrap();
+        assert_eq!((flags.warm_up, flags.drain_period), (GoDuration::ZERO, GoDuration::from_secs(90)));
+        assert!(!flags.require_endpoints);
+    }
+}
