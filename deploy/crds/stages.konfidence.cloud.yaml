@@ -63,9 +63,28 @@ spec:
                 description: The active vector and its route, complete enough to restore the route.
                 properties:
                   activatedAt:
-                    description: When the vector became active.
+                    description: When the vector became active, in RFC 3339 with milliseconds.
                     format: date-time
                     type: string
+                  deploymentUid:
+                    description: uid of the `VectorDeployment` whose results the rules were made from.
+                    type: string
+                  gateway:
+                    description: The Gateway that the route is attached to. Absent if there are no rules.
+                    properties:
+                      name:
+                        description: Name of the Gateway.
+                        type: string
+                      namespace:
+                        description: Namespace of the Gateway.
+                        type: string
+                      sectionName:
+                        description: "Name of a listener. Absent: every listener that admits the route."
+                        type: string
+                    required:
+                    - name
+                    - namespace
+                    type: object
                   previous:
                     description: "`stageVersion` of the record before this one."
                     type: string
