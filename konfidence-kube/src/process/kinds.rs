@@ -100,3 +100,15 @@ where
         self.followers.push(Box::pin(follow(self.store.clone(), usage, self.queue.clone())));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use konfidence_sdk::delivery::Delivery;
+
+    #[test]
+    fn r74_delivery_waits_for_the_definitions_of_its_kinds() {
+        let wanted = super::definitions::<Delivery>().into_iter().map(|wanted| wanted.crd.spec.names.kind);
+        let expected = ["Stage", "StageVersion", "VectorDeployment", "VectorActivation", "DeploymentTarget"];
+        assert_eq!(wanted.collect::<Vec<_>>(), expected);
+    }
+}

@@ -107,7 +107,7 @@ impl Memory {
         if let (Action::Route(purpose), Op::Create(sent) | Op::Patch(sent), Ok(written)) =
             (&report.step.action, &write.op, &report.result)
             && *purpose != RouteWrite::Detach
-            && let Ok(sent) = HttpRouteSpec::deserialize(&sent["spec"])
+            && let Some(sent) = spec_of(sent)
         {
             self.wrote_route(*purpose, &sent, written, report.at);
         }
@@ -126,6 +126,13 @@ impl Memory {
             self.repairs = Some((self.repairs.map_or(1, |(count, _)| count.saturating_add(1)), at));
         }
     }
+}
+
+/// Returns the `spec` that the body of a create or a patch gives a route. A patch has `null` for what it removes.
+fn spec_of(body: &serde_json::Value) -> Option<HttpRouteSpec> {
+    let mut spec = serde_json::json!({});
+    json_patch::merge(&mut spec, &body["spec"]);
+    HttpRouteSpec::deserialize(spec).ok()
 }
 
 /// Returns the time of a condition as a stamp.

@@ -15,7 +15,7 @@ fn shop(changes: &Value) -> Value {
     result
 }
 
-/// R18, R19, R22, R25, R26, R27, R29, R30, R31, R39
+/// R19, R22, R25, R26, R27, R29, R30, R31, R39
 #[test]
 fn the_route_is_that_of_the_specification() {
     let world = World::new();
@@ -41,13 +41,19 @@ fn the_route_is_that_of_the_specification() {
     assert_eq!(route["spec"], expected);
     assert_eq!(route["metadata"]["annotations"]["konfidence.cloud/route-written-at"], "2026-09-01T06:00:00.000Z");
     assert_eq!(route["metadata"]["ownerReferences"][0]["uid"], world.get::<Stage>("dev")["metadata"]["uid"]);
+}
 
+#[test]
+fn r18_c7_only_routes_are_written_and_no_service_is_cached() {
+    let world = World::new();
     let permissions = crate::kernel::permissions(world.controller.domain());
     let writes =
         |it: &&crate::kernel::Permission| it.verbs.iter().any(|it| !["get", "list", "watch"].contains(&it.as_str()));
     let foreign = permissions.iter().filter(writes).filter(|it| it.group != "konfidence.cloud");
     assert_eq!(foreign.map(|it| &it.resource).collect::<Vec<_>>(), ["httproutes"]);
     assert!(!permissions.iter().any(|it| it.resource == "secrets"));
+    let mut watched = permissions.iter().filter(|it| it.verbs.contains(&crate::kernel::ApiVerb::Watch));
+    assert!(!watched.any(|it| ["services", "endpointslices"].contains(&&*it.resource)));
 }
 
 #[test]

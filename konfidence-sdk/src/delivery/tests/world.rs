@@ -15,6 +15,7 @@ pub(super) use crate::delivery::{Action, RouteWrite, Settings};
 use crate::delivery::{Delivery, Memory, Unit, vector_id};
 use crate::event::{NoEvents, RecordedEvents};
 use crate::kernel::{self, Fact, Observer, Outcome, Plan, Ports, Reconciler, Report, Task, VersionBook};
+use crate::store::engine::{Collector, Engine, Options};
 use crate::store::{
     FaultyStore, Key, MemoryStore, Namespace, Object, ObjectStore, Patch, Precondition, RecordingStore, Version,
 };
@@ -62,7 +63,9 @@ impl World {
 
     pub(super) fn with(settings: Settings) -> Self {
         let clock = ManualClock::new("2026-09-01T06:00:00Z".parse().unwrap());
-        let store = MemoryStore::with_clock(Arc::new(clock.clone()));
+        // As on a cluster, a pass may see objects whose owner is gone.
+        let options = Options { collector: Collector::OnRequest, ..Options::new(Arc::new(clock.clone())) };
+        let store = MemoryStore::over(Engine::new(options));
         let faults = FaultyStore::new(store.clone(), 0);
         let (requests, events, writes) =
             (RecordingStore::new(faults.clone()), RecordedEvents::default(), Arc::new(Writes::default()));
