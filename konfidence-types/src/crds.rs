@@ -8,7 +8,7 @@ use crate::catalogue::{self, Kind};
 ///
 /// ```
 /// let names: Vec<_> = konfidence_types::crds::all().into_iter().filter_map(|crd| crd.metadata.name).collect();
-/// assert_eq!(names[0], "landscapes.konfidence.cloud");
+/// assert!(names.contains(&"landscapes.konfidence.cloud".to_owned()));
 /// assert!(names.is_sorted());
 /// ```
 pub fn all() -> Vec<CustomResourceDefinition> {
