@@ -14,6 +14,9 @@ domains:
     enabled: true
   landscape:
     enabled: true
+  delivery:
+    # Needs the Gateway API, a Gateway and a deployer: see docs/routing/gateway.md. Its flags go into `extraEnv`.
+    enabled: false
   upgrade:
     # Leave it off where SKE runs upgrades: the kinds have the same names.
     enabled: false

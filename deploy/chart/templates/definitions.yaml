@@ -4,8 +4,16 @@
 {{- if or (eq $install "true") (and (eq $install "auto") (not .Values.namespaces)) }}
 {{- $groups := list }}
 {{- range $release.domains }}{{ $groups = append $groups .group }}{{ end }}
+{{- $unwanted := list }}
+{{- range $path, $_ := .Files.Glob "domains/*/domain.yaml" }}
+{{- if not (hasKey $release.domains (dir $path | base)) }}
+{{- $domain := $.Files.Get $path | fromYaml }}
+{{- range $domain.definitions }}{{ $unwanted = append $unwanted (printf "%s.%s.yaml" . $domain.group) }}{{ end }}
+{{- end }}
+{{- end }}
 {{- range $group := uniq $groups }}
 {{- range $path, $_ := $.Files.Glob (printf "definitions/*.%s.yaml" $group) }}
+{{- if not (has (base $path) $unwanted) }}
 {{- $keep := dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Delete=false,Prune=false" }}
 ---
 {{- $definition := merge ($.Files.Get $path | fromYaml) (dict "metadata" (dict "annotations" $keep)) }}
@@ -13,6 +21,7 @@
 {{- $definition = merge $definition (dict "metadata" (dict "labels" .)) }}
 {{- end }}
 {{ toYaml $definition }}
+{{- end }}
 {{- else }}
 {{- fail (printf "no definitions of %s: the chart's folder definitions has to be a copy of deploy/crds" $group) }}
 {{- end }}

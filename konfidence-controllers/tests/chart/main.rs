@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::panic, reason = "clippy knows tests by their attribute only")]
 
 mod cluster;
+mod delivery;
 mod install;
 mod kustomize;
 mod monitoring;

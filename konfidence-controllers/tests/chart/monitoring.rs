@@ -6,9 +6,14 @@ use serde_json::{Value, json};
 
 use crate::cluster::{Shell, has};
 
-/// Returns the groups of alerts, and one that records the query of each panel.
-fn groups() -> Vec<Value> {
-    let text = fs::read_to_string("../deploy/manifests/monitoring/monitoring.yaml").unwrap();
+/// Returns the groups of alerts, and one that records the query of each panel, with `domains` besides the default ones.
+fn groups(domains: &[&str]) -> Vec<Value> {
+    let enabled: Vec<_> = domains.iter().map(|name| format!("domains.{name}.enabled=true")).collect();
+    let text = Shell::new().run(&format!(
+        "helm -n konfidence-system template konfidence deploy/chart --show-only templates/monitoring.yaml \
+            --set monitoring.alerts=true,monitoring.dashboard=true,{}",
+        enabled.join(",")
+    ));
     let documents: Vec<Value> = serde_saphyr::from_multiple(&text).unwrap();
     let of = |kind| documents.iter().find(|it| it["kind"] == kind).unwrap();
     let dashboard = of("ConfigMap")["data"]["konfidence-system.konfidence.json"].as_str().unwrap();
@@ -21,11 +26,12 @@ fn groups() -> Vec<Value> {
     groups
 }
 
-/// Asserts that `exported` has every metric, label and label value that a query names.
-pub(crate) fn assert_queries_match(exported: &str) {
-    for rule in groups().iter().flat_map(|group| group["rules"].as_array().unwrap()) {
+/// Asserts that `exported` has every metric, label and label value that a query names, with `domain` turned on.
+pub(crate) fn assert_queries_match(domain: &str, exported: &str) {
+    for rule in groups(&[domain]).iter().flat_map(|group| group["rules"].as_array().unwrap()) {
         let query = rule["expr"].as_str().unwrap();
-        let grouping = query.split("by (").skip(1).flat_map(|rest| rest.split_once(')').unwrap().0.split(", "));
+        let grouping =
+            query.split("by (").skip(1).flat_map(|rest| rest.split_once(')').unwrap().0.split([',', ' ', '_']));
         assert!(query.contains("konfidence_"), "{query}");
         for selector in query.split("konfidence_").skip(1) {
             let (name, rest) = selector.split_once(r#"{namespace="konfidence-system""#).unwrap();
@@ -42,7 +48,7 @@ pub(crate) fn assert_queries_match(exported: &str) {
 }
 
 /// Each alert, and a series (one value a minute) that makes it fire beside a leader.
-const CAUSES: [(&str, &str, &str, &str); 12] = [
+const CAUSES: [(&str, &str, &str, &str); 14] = [
     ("Down", "leader", r#"domain="promotion""#, "_"),
     ("NoLeader", "leader", r#"domain="upgrade""#, "1x5"),
     ("LeaseFlapping", "leader", r#"domain="upgrade""#, "1 0 1 0 1 0 1 0 1x20"),
@@ -53,13 +59,15 @@ const CAUSES: [(&str, &str, &str, &str); 12] = [
     ("PromotionBlocked", "promotions", r#"state="Blocked""#, "1x20"),
     ("PromotionStalled", "promotions", r#"state="InProgress""#, "1x20"),
     ("PromotionFailed", "promotion_transitions_total", r#"reason="PromotionTimedOut""#, "0x10 1x10"),
+    ("StageNotServing", "stages", r#"serving_reason="RouteRejected""#, "1x20"),
+    ("ActivationFailed", "activations_total", r#"result="failed""#, "0x10 1x10"),
     ("UpgradeBlocked", "upgrade_runs_waiting", r#"reason="StartRefused""#, "1x20"),
     ("UpgradeFailed", "upgrade_run_duration_seconds_count", r#"reason="HealthCheckFailed""#, "0x10 1x10"),
 ];
 
 #[test]
 fn each_alert_fires_for_its_cause_and_no_other() {
-    if !has(&["promtool"]) {
+    if !has(&["helm", "promtool"]) {
         return;
     }
     let series = |name, labels, values| json!({"series": format!(r#"konfidence_{name}{{namespace="konfidence-system",{labels}}}"#), "values": values});
@@ -70,7 +78,7 @@ fn each_alert_fires_for_its_cause_and_no_other() {
             "exp_samples": [{"labels": format!(r#"{{alertname="Konfidence{alert}"}}"#), "value": 1}],
         }]})
     });
-    let (shell, rules) = (Shell::new(), json!({"groups": groups()}).to_string());
+    let (shell, rules) = (Shell::new(), json!({"groups": groups(&["delivery", "upgrade"])}).to_string());
     assert_eq!(rules.matches(r#""alert":"#).count(), CAUSES.len());
     fs::write(shell.0.path().join("rules"), rules).unwrap();
     fs::write(shell.0.path().join("tests"), json!({"rule_files": ["rules"], "tests": tests}).to_string()).unwrap();

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 use crate::cluster::{Cluster, TIMEOUT, documented};
 use crate::monitoring::assert_queries_match;
 
+/// The cases include those of R85.
 #[tokio::test]
 async fn an_adopted_installation_enforces_the_rights() {
     let Some(cluster) = Cluster::start() else { return };
@@ -34,7 +35,7 @@ async fn an_adopted_installation_enforces_the_rights() {
     operations(&cluster).await;
     let metrics = shell.run(&pod.get("/metrics"));
     assert!(metrics.contains(r#"konfidence_leader{domain="promotion"} 1"#), "{metrics}");
-    assert_queries_match(&metrics);
+    assert_queries_match("upgrade", &metrics);
 
     drop(pod);
     requests(&cluster).await;

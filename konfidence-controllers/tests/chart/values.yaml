@@ -1,5 +1,6 @@
 image: {tag: adopted}
 domains:
+  delivery: {enabled: true}
   upgrade: {enabled: true}
 projects:
   bakery:

@@ -1,0 +1,3 @@
+group: konfidence.cloud
+# Another platform may own definitions of these names, which would make Helm refuse a release that does not need them.
+definitions: [deploymenttargets, stageversions, vectoractivations, vectordeployments]

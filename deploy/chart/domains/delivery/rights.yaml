@@ -1,0 +1,37 @@
+rights:
+  deleteStage: {verb: delete, resource: stages}
+
+# No role writes the status of a VectorDeployment: it chooses the backends, and belongs to the deployer (R85).
+roles:
+  viewer:
+  - resources: [deploymenttargets, stages, stageversions, vectoractivations, vectordeployments]
+    verbs: [get, list, watch]
+  # Deleting a failed activation retries it (R54).
+  editor:
+  - {resources: [vectoractivations], verbs: [delete]}
+  admin:
+  - {resources: [deploymenttargets], verbs: [create, update, patch, delete]}
+
+policies:
+  # The route is built from the record and the plan, and the source gate of promotions trusts the record (R70).
+  delivery-status:
+    resources: [stages/status, stageversions/status, vectoractivations/status]
+    operations: [UPDATE]
+    rules:
+    - reserved: the status of a Stage, a StageVersion or a VectorActivation
+
+  # A deployer runs every VectorDeployment, so creating one would deploy a vector without a promotion.
+  delivery-children:
+    resources: [stageversions, vectoractivations, vectordeployments]
+    operations: [CREATE]
+    rules:
+    - reserved: creating a StageVersion, a VectorDeployment or a VectorActivation
+
+  # The annotation lets a stage go off the air (R38). Vector ids are predictable, so it counts at creation too.
+  allow-no-routes:
+    resources: [stages]
+    operations: [CREATE, UPDATE]
+    rules:
+    - action: changing the annotation allow-no-routes
+      needs: deleteStage
+      when: "'konfidence.cloud/allow-no-routes' in variables.changedAnnotations"
