@@ -6,7 +6,7 @@ use super::{captures, regex, select};
 use crate::generated::Files;
 
 /// Conditions and lists of reasons that the types declare and no controller writes.
-const UNWRITTEN: [&str; 4] = ["Serving", "ServingReason", "StageReason", "VectorTemplateReason"];
+const UNWRITTEN: [&str; 1] = ["VectorTemplateReason"];
 
 /// Reports the Rust blocks that neither run as a doctest nor are whole lines of a source file or of its examples.
 pub(super) fn uncompiled(files: &Files) -> Vec<String> {
