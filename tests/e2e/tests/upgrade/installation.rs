@@ -77,7 +77,8 @@ pub(crate) async fn u106_nothing_starts_while_a_field_is_undefined(fleet: &Fleet
         until("an event names it", async || fleet.all().await.iter().any(|event| names_it(event))).await;
         fleet.run(None).await;
         tokio::time::sleep(std::time::Duration::from_secs(2)).await;
-        assert_eq!(fleet.all::<UpgradeRun>().await[0].status, None);
+        // The definition gives a status that no controller has written a default (U116).
+        assert_eq!(fleet.all::<UpgradeRun>().await[0].status, Some(<_>::default()));
         assert_eq!(fleet.versions().await, ["v1"]);
     };
     let meanwhile = AssertUnwindSafe(meanwhile).catch_unwind().await;

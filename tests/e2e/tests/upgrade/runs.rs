@@ -71,7 +71,9 @@ pub(crate) async fn u68_u73_a_failure_in_dev_leaves_staging_untouched(fleet: &Fl
     let expected = [
         r#"PlanResolved True PlanFound UpgradePlan "ovens" found"#,
         r#"TargetRevisionReady True PromiseRevisionReady PromiseRevision for promise "oven" version "v2" is ready"#,
+        r#"Ready False ResourceUpgradeFailed 1 resource(s) failed to upgrade in rollout group "dev""#,
         r#"RunSucceeded False ResourceUpgradeFailed 1 resource(s) failed to upgrade in rollout group "dev""#,
+        r#"Stalled True ResourceUpgradeFailed 1 resource(s) failed to upgrade in rollout group "dev""#,
     ];
     assert_eq!(conditions.collect::<Vec<_>>(), expected);
     assert_eq!(events(fleet, &run).await, EVENTS);
