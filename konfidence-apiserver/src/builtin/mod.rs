@@ -3,6 +3,7 @@
 mod absent;
 pub(crate) mod events;
 pub(crate) mod namespaces;
+pub(crate) mod services;
 
 use std::sync::Arc;
 
@@ -109,6 +110,7 @@ pub(crate) fn serve(served: &mut Served, engine: &Engine) {
         &Names { short: &["limits"], verbs: ABSENT, ..Names::core("LimitRange", "limitranges") },
         &[column("Created At", "string", ".metadata.creationTimestamp")],
     ));
+    services::serve(served, engine);
     absent::serve(served, engine);
     let authentication = |kind, plural| Names { group: "authentication.k8s.io", ..Names::asked(kind, plural) };
     served.add(asked::<SelfSubjectReview>(&authentication("SelfSubjectReview", "selfsubjectreviews")));

@@ -5,8 +5,13 @@ use serde_json::{Map, Value};
 use crate::status::{ApiError, ApiResult};
 
 /// Lists that are merged item by item, each with its merge key; `None` for scalars.
-const MERGED: &[(&str, Option<&str>)] =
-    &[("ownerReferences", Some("uid")), ("finalizers", None), ("secrets", Some("name")), ("conditions", Some("type"))];
+const MERGED: &[(&str, Option<&str>)] = &[
+    ("ownerReferences", Some("uid")),
+    ("finalizers", None),
+    ("secrets", Some("name")),
+    ("conditions", Some("type")),
+    ("ports", Some("port")),
+];
 
 /// Merges `patch` into `object`.
 ///
@@ -48,7 +53,9 @@ fn merge(patch: &Map<String, Value>, fields: &mut Map<String, Value>) -> ApiResu
         if name.starts_with('$') {
             continue;
         }
-        let key = MERGED.iter().find(|(list, _)| list == name).map(|(_, key)| *key);
+        // The ports of an `EndpointSlice` are replaced as a whole, unlike those of a Service.
+        let is_atomic = name == "ports" && fields.contains_key("addressType");
+        let key = MERGED.iter().find(|(list, _)| list == name && !is_atomic).map(|(_, key)| *key);
         match (value, fields.get_mut(name), key) {
             (Value::Null, _, _) => {
                 fields.remove(name);

@@ -132,6 +132,7 @@ impl Resource {
         match (self.group.as_str(), self.kind.as_str()) {
             ("coordination.k8s.io", "Lease") => json!({"spec": {}}),
             ("", "Namespace") | ("authorization.k8s.io", _) => json!({"spec": {}, "status": {}}),
+            ("", "Service") => json!({"spec": {}, "status": {"loadBalancer": {}}}),
             ("", "Event") => json!({
                 "involvedObject": {}, "source": {}, "firstTimestamp": null, "lastTimestamp": null, "eventTime": null,
                 "reportingComponent": "", "reportingInstance": "",

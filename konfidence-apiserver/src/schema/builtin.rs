@@ -9,8 +9,9 @@ use k8s_openapi::api::authorization::v1::{
 };
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{
-    Binding, ConfigMap, Event, LimitRange, Namespace, ResourceQuota, Secret, ServiceAccount,
+    Binding, ConfigMap, Event, LimitRange, Namespace, ResourceQuota, Secret, Service, ServiceAccount,
 };
+use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::events::v1::Event as EventsV1Event;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{DeleteOptions, ListMeta, ObjectMeta, Status};
@@ -101,6 +102,8 @@ pub(crate) fn definitions() -> &'static Map<String, Value> {
         generator.subschema_for::<Namespace>();
         generator.subschema_for::<ConfigMap>();
         generator.subschema_for::<Secret>();
+        generator.subschema_for::<Service>();
+        generator.subschema_for::<EndpointSlice>();
         generator.subschema_for::<ServiceAccount>();
         generator.subschema_for::<Event>();
         generator.subschema_for::<EventsV1Event>();

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::{age, path};
-use crate::json::text;
+use crate::json::{list, text};
 use crate::resource::Column;
 
 pub(super) fn cell(column: &Column, object: &Value, now: Timestamp) -> Value {
@@ -52,6 +52,14 @@ pub(super) fn cell(column: &Column, object: &Value, now: Timestamp) -> Value {
                 instance => format!("{component}, {instance}").into(),
             }
         }
+        "servicePorts" => joined(
+            list(object, "/spec/ports").iter().map(|port| format!("{}/{}", port["port"], text(port, "/protocol"))),
+        ),
+        "slicePorts" => joined(list(object, "/ports").iter().filter_map(|port| port.get("port")).map(Value::to_string)),
+        "addresses" => {
+            let addresses = list(object, "/endpoints").iter().flat_map(|endpoint| list(endpoint, "/addresses"));
+            joined(addresses.filter_map(Value::as_str).map(str::to_owned))
+        }
         "message" => object.get("message").and_then(Value::as_str).unwrap_or_default().trim().into(),
         path => match path::first(object, path) {
             Some(Value::String(text)) => text.clone().into(),
@@ -59,4 +67,9 @@ pub(super) fn cell(column: &Column, object: &Value, now: Timestamp) -> Value {
             _ => "".into(),
         },
     }
+}
+
+fn joined(parts: impl Iterator<Item = String>) -> Value {
+    let parts: Vec<_> = parts.collect();
+    if parts.is_empty() { "<none>".into() } else { parts.join(",").into() }
 }

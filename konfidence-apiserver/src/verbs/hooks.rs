@@ -6,7 +6,7 @@ use k8s_openapi::ByteString;
 use konfidence_sdk::store::engine::{Whole, WriteEffect, WriteResult};
 use serde_json::{Map, Value, json};
 
-use crate::builtin::{APIEXTENSIONS, namespaces};
+use crate::builtin::{APIEXTENSIONS, namespaces, services};
 use crate::crd;
 use crate::resource::Resource;
 use crate::state::Api;
@@ -54,6 +54,10 @@ pub(super) fn default(resource: &Resource, object: &mut Value) {
         crd::complete(object);
     } else if resource.is_builtin("Secret") {
         encode_strings(object);
+    } else if resource.is_builtin("Service") {
+        services::complete_service(object);
+    } else if resource.is_builtin("EndpointSlice") {
+        services::complete_slice(object);
     }
     fill(resource, object);
 }
@@ -66,6 +70,9 @@ pub(super) fn after_create(resource: &Resource, object: &mut Value) -> bool {
         true
     } else if is_crd(resource) {
         object["status"] = crd::first_status(object);
+        true
+    } else if resource.is_builtin("Service") {
+        object["status"] = json!({"loadBalancer": {}});
         true
     } else {
         false

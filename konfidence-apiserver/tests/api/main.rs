@@ -11,5 +11,6 @@ mod journal;
 mod kinds;
 mod nesting;
 mod requests;
+mod routing;
 mod serve;
 mod versions;

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::builtin::services;
 use crate::field::{FieldError, FieldErrors};
 use crate::json::text;
 use crate::resource::Resource;
@@ -11,6 +12,8 @@ pub(super) fn check(resource: &Resource, object: &Value, old: Option<&Value>) ->
     match resource.kind.as_str() {
         "ConfigMap" => config_map(object, old),
         "Secret" => secret(object, old),
+        "Service" => services::check_service(object),
+        "EndpointSlice" => services::check_slice(object),
         "Lease" => lease(object),
         "Event" => event(resource, object),
         "Namespace" => namespace(object),

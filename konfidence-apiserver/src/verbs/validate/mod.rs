@@ -73,7 +73,8 @@ fn name(resource: &Resource, metadata: &Value) -> FieldErrors {
     if name.is_empty() {
         return vec![FieldError::required("metadata.name", "name or generateName is required")];
     }
-    let check = if resource.is_builtin("Namespace") { names::label } else { names::subdomain };
+    let is_label = resource.is_builtin("Namespace") || resource.is_builtin("Service");
+    let check = if is_label { names::label } else { names::subdomain };
     // A prefix may end with a dash, because a generated suffix follows.
     let of_prefix = invalid("metadata.generateName", prefix, check(&format!("{prefix}x")));
     of_prefix.chain(invalid("metadata.name", name, check(name))).collect()
