@@ -1,16 +1,19 @@
 //! `konfidence dev`: a control plane in one process, for development and tests.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use clap::{Args, ValueHint};
 use konfidence_apiserver::HostPattern;
 use konfidence_controllers::domains::{self, Entry, Flags};
+use konfidence_sdk::clock::{Clock, SystemClock};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::clock::ClockArgs;
 use crate::embedded::{Embedded, Setup};
 use crate::failure::Failure;
 use crate::format::{complain, say};
+use crate::simulate::Simulators;
 use crate::{kubeconfig, manifest, name};
 
 /// Serve the Kubernetes API with all controllers, until SIGINT or SIGTERM
@@ -59,6 +62,9 @@ pub(crate) struct Dev {
     domains: Option<Vec<Entry>>,
 
     #[command(flatten)]
+    simulators: Simulators,
+
+    #[command(flatten)]
     clock: ClockArgs,
 
     #[command(flatten)]
@@ -72,12 +78,14 @@ impl Dev {
         if let Some(path) = &self.kubeconfig {
             kubeconfig::check(path)?;
         }
+        let domains = self.simulators.domains(self.domains.as_deref());
         let setup = Setup {
             accept_hosts: &self.accept_hosts,
             data_dir: self.data_dir.as_deref(),
             clock: self.clock.clock(),
             simulate_kratix: self.simulate_kratix,
-            domains: self.domains.as_deref(),
+            simulate_gateway: self.simulators.gateway,
+            domains: Some(&domains),
             flags: self.flags.clone(),
         };
         // Nothing is served before all manifests are valid.
@@ -87,13 +95,14 @@ impl Dev {
             checked = manifest::read_and_check(&self.apply, &setup) => checked?,
         };
         let (embedded, mut parts) = Embedded::start(&self.listen, &setup).await?;
+        let clock: Arc<dyn Clock> = if let Some(own) = &setup.clock { own.clone() } else { Arc::new(SystemClock) };
         let ended = tokio::select! {
             biased;
             () = stop.requested() => Ok(()),
             failure = parts.failure() => Err(failure),
             failed = async {
                 match self.prepare(&embedded, &setup, &manifests).await {
-                    Ok(()) => std::future::pending().await,
+                    Ok(()) => self.simulators.run(embedded.client(), clock).await,
                     failed => failed,
                 }
             } => failed,

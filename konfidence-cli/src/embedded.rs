@@ -27,6 +27,7 @@ use tokio::task::{AbortHandle, JoinHandle};
 use tokio_util::sync::CancellationToken;
 
 use crate::failure::Failure;
+use crate::simulate::gateway;
 
 /// Interval of polling the readiness of the controllers.
 const POLL: Duration = Duration::from_millis(5);
@@ -57,6 +58,8 @@ pub(crate) struct Setup<'a> {
     pub(crate) data_dir: Option<&'a Path>,
     /// Replaces the system clock.
     pub(crate) clock: Option<Arc<ScaledClock>>,
+    /// Whether the kinds of the simulated Gateway are served.
+    pub(crate) simulate_gateway: bool,
     /// Whether the kinds of Kratix are served, with a simulated Kratix.
     pub(crate) simulate_kratix: bool,
     /// The domains to run. `None`: those that the controllers run by default.
@@ -69,6 +72,7 @@ impl Setup<'_> {
     /// Returns the builder of a server with the kinds that are served from the start.
     pub(crate) fn server(&self) -> Builder {
         let server = ApiServer::builder().our_kinds();
+        let server = if self.simulate_gateway { server.crds(gateway::definitions()) } else { server };
         if self.simulate_kratix { server.crds(kratix::definitions()) } else { server }
     }
 

@@ -24,6 +24,7 @@ mod outcome;
 mod promotions;
 mod publish;
 mod retry;
+mod simulate;
 mod status;
 mod upgrade;
 mod version;

@@ -31,6 +31,7 @@ use crate::embedded::{Setup, in_process};
 use crate::failure::{Failure, first_line, one_line};
 use crate::format::complain;
 use crate::name;
+use crate::simulate::gateway;
 pub(crate) use object::Manifest;
 
 /// Time of waiting for a namespace before that is reported: a controller creates one in a fraction of it.
@@ -49,7 +50,12 @@ enum Refusal {
 
 /// Reads the manifests of `paths` and applies them to a temporary server to validate them.
 pub(crate) async fn read_and_check(paths: &[PathBuf], setup: &Setup<'_>) -> Result<Vec<Manifest>, Failure> {
-    let manifests = read_manifests(paths.to_vec()).await?;
+    let mut manifests = read_manifests(paths.to_vec()).await?;
+    // The published bundle of the Gateway API has such a policy (R86).
+    for Manifest { origin, kind, name, .. } in manifests.extract_if(.., |it| is_admission_policy(it)) {
+        let (kind, name) = (kind.kind, name.escape_debug());
+        complain(format!("warning: {origin}: skipped {kind} {name}, because this server runs no admission policies"));
+    }
     if !manifests.is_empty() {
         check(&manifests, setup).await?;
     }
@@ -142,6 +148,13 @@ async fn check(manifests: &[Manifest], setup: &Setup<'_>) -> Result<Vec<UpgradeP
     Ok(plans)
 }
 
+/// Reports whether the manifest is an admission policy or the binding of one.
+fn is_admission_policy(manifest: &Manifest) -> bool {
+    let GroupVersionKind { group, kind, .. } = &manifest.kind;
+    let policy = kind.strip_suffix("Binding").unwrap_or(kind);
+    group == "admissionregistration.k8s.io" && matches!(policy, "ValidatingAdmissionPolicy" | "MutatingAdmissionPolicy")
+}
+
 fn is_plan(manifest: &Manifest) -> bool {
     manifest.kind.group == UpgradePlan::group(&()) && manifest.kind.kind == UpgradePlan::kind(&())
 }
@@ -202,8 +215,11 @@ impl Server {
             return Ok(known.clone());
         }
         let (resource, capabilities) = discovery::pinned_kind(&self.client, &manifest.kind).await.map_err(|_| {
-            let is_of_kratix = manifest.kind.group == ResourceBinding::group(&());
-            let remedy = if is_of_kratix { ": add --simulate-kratix, or apply its definition first" } else { "" };
+            let remedy = match manifest.kind.group.as_str() {
+                gateway::GROUP => ": apply the definitions of the Gateway API first, or add --simulate-gateway",
+                it if it == ResourceBinding::group(&()) => ": add --simulate-kratix, or apply its definition first",
+                _ => "",
+            };
             let (kind, of) = (&manifest.kind.kind, manifest.kind.api_version());
             manifest.wrong(format!("this server has no kind {kind} of {of}{remedy}"))
         })?;

@@ -1,0 +1,144 @@
+//! The simulated deployer and Gateway of `konfidence dev` (R87).
+//!
+//! Both use nothing but the API, as a real deployer or Gateway does, and share no logic with the domain `delivery`. After
+//! every change of a kind that it watches, a simulator lists all objects and writes what is missing.
+
+mod deployer;
+pub(crate) mod gateway;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+use futures::{StreamExt, stream};
+use konfidence_controllers::domains::{self, Entry};
+use konfidence_sdk::clock::Clock;
+use konfidence_sdk::condition::{Moves, merge};
+use konfidence_types::Condition;
+use kube::api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams};
+use kube::runtime::{WatchStreamExt, watcher};
+use kube::{Api, Client, ResourceExt};
+use serde_json::{Value, json};
+
+use self::deployer::Deployer;
+use crate::failure::Failure;
+
+/// Time after which a pass that failed is repeated.
+const RETRY: Duration = Duration::from_secs(1);
+/// Maximum number of changes that one pass answers.
+const BATCH: usize = 1024;
+/// Field manager of the simulators' writes.
+const MANAGER: &str = "konfidence-simulator";
+
+// No doc comment: clap would take it for the description of the command.
+#[derive(Args)]
+pub(crate) struct Simulators {
+    /// Run the domain delivery, and deploy each vector as a small web server on a loopback port
+    ///
+    /// The server is exposed below `/app`. It answers with its vector and the `x-vector-id` that it received.
+    #[arg(long = "simulate-deployer")]
+    deployer: bool,
+
+    /// Run the domain delivery, serve the kinds of the Gateway API, and report routes as programmed
+    ///
+    /// The simulated Gateway carries no traffic. Without this option, apply the definitions of the Gateway API and run a
+    /// real implementation, such as Traefik.
+    #[arg(long = "simulate-gateway")]
+    pub(crate) gateway: bool,
+}
+
+impl Simulators {
+    /// Returns the domains to run: the `named` ones or the default ones, and `delivery` if a simulator runs.
+    pub(crate) fn domains(&self, named: Option<&[Entry]>) -> Vec<Entry> {
+        let mut chosen = named.map_or_else(|| domains::defaults().collect(), <[Entry]>::to_vec);
+        chosen.extend(domains::named("delivery").filter(|_| self.deployer || self.gateway));
+        chosen
+    }
+
+    /// Runs the chosen simulators until the future is dropped.
+    pub(crate) async fn run<T>(&self, client: Client, clock: Arc<dyn Clock>) -> T {
+        let cluster = Simulated { client, clock };
+        let deploying = async {
+            if self.deployer {
+                let mut deployer = Deployer::default();
+                cluster.follow(&[deployer::deployments()], async || deployer.pass(&cluster).await).await;
+            }
+        };
+        let programming = async {
+            if self.gateway {
+                cluster.follow(&gateway::watched(), async || gateway::pass(&cluster).await).await;
+            }
+        };
+        tokio::join!(deploying, programming);
+        std::future::pending().await
+    }
+}
+
+/// The server that the simulators act on, with its clock.
+struct Simulated {
+    client: Client,
+    clock: Arc<dyn Clock>,
+}
+
+impl Simulated {
+    /// Runs `pass` at the start and after changes of `kinds`, and again while it fails.
+    async fn follow(&self, kinds: &[ApiResource], mut pass: impl AsyncFnMut() -> Result<(), Failure>) {
+        let watch = |kind| watcher(self.api(kind, None), watcher::Config::default()).default_backoff().boxed();
+        let mut changes = stream::select_all(kinds.iter().map(watch)).ready_chunks(BATCH);
+        while changes.next().await.is_some() {
+            while let Err(error) = pass().await {
+                tracing::warn!(%error, "a simulator will try again");
+                tokio::time::sleep(RETRY).await;
+            }
+        }
+    }
+
+    fn api(&self, kind: &ApiResource, namespace: Option<&str>) -> Api<DynamicObject> {
+        match namespace {
+            Some(namespace) => Api::namespaced_with(self.client.clone(), namespace, kind),
+            None => Api::all_with(self.client.clone(), kind),
+        }
+    }
+
+    /// Returns the objects of a kind that are not being deleted.
+    async fn list(&self, kind: &ApiResource) -> Result<Vec<DynamicObject>, Failure> {
+        let mut objects = self.api(kind, None).list(&kube::api::ListParams::default()).await?.items;
+        objects.retain(|object| object.metadata.deletion_timestamp.is_none());
+        Ok(objects)
+    }
+
+    /// Creates or updates an object.
+    async fn apply(&self, kind: &ApiResource, mut object: Value) -> Result<(), Failure> {
+        object["apiVersion"] = kind.api_version.as_str().into();
+        object["kind"] = kind.kind.as_str().into();
+        let (metadata, params) = (&object["metadata"], PatchParams::apply(MANAGER).force());
+        let api = self.api(kind, metadata["namespace"].as_str());
+        api.patch(metadata["name"].as_str().unwrap_or_default(), &params, &Patch::Apply(&object)).await?;
+        Ok(())
+    }
+
+    /// Merges `status` into an object, unless it has changed or is gone: that change causes another pass.
+    async fn report(&self, kind: &ApiResource, object: &DynamicObject, status: Value) -> Result<(), Failure> {
+        let patch = Patch::Merge(json!({"metadata": {"resourceVersion": object.resource_version()}, "status": status}));
+        let params = PatchParams { field_manager: Some(MANAGER.into()), ..PatchParams::default() };
+        let api = self.api(kind, object.metadata.namespace.as_deref());
+        match api.patch_status(&object.name_any(), &params, &patch).await {
+            Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),
+            written => Ok(written.map(drop)?),
+        }
+    }
+
+    /// Returns true conditions of `types` for the current generation of `object`. `before` are the stored ones.
+    fn conditions(&self, object: &DynamicObject, before: &Value, types: [&str; 2], message: &str) -> Value {
+        let before: Vec<Condition> = serde_json::from_value(before.clone()).unwrap_or_default();
+        let (generation, now) = (object.metadata.generation, self.clock.now());
+        json!(types.map(|type_| {
+            let before = konfidence_types::condition(&before, type_);
+            merge(before, type_, ("True", type_), message, generation, Moves::OnStatus, now)
+        }))
+    }
+}
+
+fn kind(group: &str, version: &str, kind: &str, plural: &str) -> ApiResource {
+    ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, kind), plural)
+}
