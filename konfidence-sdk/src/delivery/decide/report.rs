@@ -1,4 +1,4 @@
-//! The conditions of a Stage (section 11 of the specification) and of its active StageVersion.
+//! The conditions of a Stage (section 10 of the specification) and of its active StageVersion.
 
 use konfidence_types::condition_type::{READY, SERVING};
 use konfidence_types::delivery::condition_type::{VECTOR_ACTIVATED, VECTOR_DEPLOYED};
