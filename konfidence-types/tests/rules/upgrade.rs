@@ -146,7 +146,7 @@ fn u16_the_name_of_a_plan_leaves_room_for_the_trigger() {
 
 #[test]
 fn u4_u116_the_only_default_marks_a_status_as_unwritten() {
-    for object in [plan(), run()] {
+    for object in [plan(), without(run(), "/status")] {
         assert_eq!(
             kube::core::cel::apply_defaults(openapi(object["kind"].as_str().unwrap()), &object),
             set(object, "/status", json!({"observedGeneration": -1}))
