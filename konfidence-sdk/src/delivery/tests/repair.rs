@@ -1,6 +1,5 @@
 use RouteWrite::{Attach, Repair};
 use async_trait::async_trait;
-use futures::executor::block_on;
 use jiff::SignedDuration;
 use std::sync::Arc;
 
@@ -124,7 +123,9 @@ fn r75_a_route_that_loses_its_header_match_is_detached() {
     world.controller =
         Delivery::over(Stripping(world.store.clone()), Settings::default()).with_clock(world.clock.clone());
     world.patch::<HttpRoute>(ROUTE, json!({"spec": {"hostnames": ["example.com"]}}));
-    assert_eq!(block_on(world.controller.reconcile(&world.unit())).unwrap().wake_up, Some(world.in_seconds(1)));
+    // A pass ends when a repair changes nothing. The fourth repair has to wait.
+    assert!(world.pass().retry && world.pass().retry);
+    assert_eq!(world.pass().wake_up, Some(world.in_seconds(1)));
     assert!(world.get::<HttpRoute>(ROUTE)["spec"]["parentRefs"].is_null());
     assert_eq!(world.stage("Serving"), "False/RouteAltered");
     assert!(world.message("Serving").contains("spec.rules.matches"));
