@@ -26,8 +26,6 @@ use server::Server;
 
 /// Number of servers that run concurrently, each with a data directory and writers of its own.
 const RUNS: u64 = 4;
-/// Number of kills of each server under load.
-const KILLS: u64 = 50;
 /// Number of concurrent writers of each server.
 const WRITERS: u64 = 5;
 /// Maximum number of acknowledged writes before a kill.
@@ -37,6 +35,11 @@ const MAX_DELAY: u64 = 20_000;
 /// Number of kills under load for each one during a start.
 const KILLS_PER_EARLY_KILL: u64 = 8;
 
+/// Returns the number of kills of each server under load. `cargo xtask faults` asks for the full size.
+fn kills() -> u64 {
+    if std::env::var("KONFIDENCE_FAULTS").as_deref() == Ok("full") { 50 } else { 9 }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn kills_under_load_lose_no_acknowledged_write() {
     let runs: Vec<_> = (0..RUNS).map(|seed| tokio::spawn(run(seed))).collect();
@@ -45,8 +48,8 @@ async fn kills_under_load_lose_no_acknowledged_write() {
         acknowledged += run.await.expect("every history holds");
     }
     // A run with few writes proves nothing.
-    assert!(acknowledged > RUNS * KILLS * MAX_ACKNOWLEDGED / 4, "{acknowledged} acknowledged writes");
-    println!("{} kills, {acknowledged} acknowledged writes", RUNS * KILLS);
+    assert!(acknowledged > RUNS * kills() * MAX_ACKNOWLEDGED / 4, "{acknowledged} acknowledged writes");
+    println!("{} kills, {acknowledged} acknowledged writes", RUNS * kills());
 }
 
 /// Kills one server repeatedly; returns the number of acknowledged writes.
@@ -56,7 +59,7 @@ async fn run(seed: u64) -> u64 {
     let mut writers: Vec<writer::Writer> = (0..WRITERS).map(writer::Writer::new).collect();
     let mut churn = churn::Churn::default();
     let mut facts = Facts::default();
-    for kill in 0..KILLS {
+    for kill in 0..kills() {
         if kill % KILLS_PER_EARLY_KILL == 0 {
             Server::spawn(&folder).kill_after(Duration::from_micros(chance() % 400_000)).await;
         }
@@ -86,8 +89,8 @@ async fn run(seed: u64) -> u64 {
         facts.seen(watcher.end().await);
     }
     let server = Server::start(&folder).await;
-    facts.check(&server.api(), &mut writers, KILLS).await;
-    churn.check(&server.api(), KILLS).await;
+    facts.check(&server.api(), &mut writers, kills()).await;
+    churn.check(&server.api(), kills()).await;
     server.kill().await;
     writers.iter().map(|writer| writer.acknowledged).sum()
 }

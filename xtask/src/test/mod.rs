@@ -76,6 +76,7 @@ fn stages(root: &Path, full: bool, report: &Report) -> TaskResult {
 
     if full {
         report.step("long searches", || search(root));
+        report.step("fault tests at full size", || faults(root));
         report.step("builds from the packages", || packages::install(root));
     }
     Ok(())
@@ -132,7 +133,7 @@ fn search(root: &Path) -> TaskResult {
 /// Runs the fault tests at their full sizes.
 pub(crate) fn faults(root: &Path) -> TaskResult {
     fetch()?;
-    let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--test", "faults"]);
+    let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--test=faults", "--test=crash"]);
     succeed(test.env("KONFIDENCE_FAULTS", "full"))
 }
 
