@@ -29,9 +29,10 @@ fn u107_a_schedule_leaves_a_rollback_alone() {
 
 #[test]
 fn u113_one_rollback_holds_the_later_groups_and_says_so() {
-    for applied in ["v1", "v2"] {
+    // The plan does not upgrade from v0.
+    for (applied, wanted) in [("v1", "v1"), ("v2", "v1"), ("v0", "v0"), ("v2", "v0")] {
         let shop = after_a_failed_canary();
-        shop.oven("a1").versions(applied, "v1");
+        shop.oven("a1").versions(applied, wanted);
         for (time, name) in [("13:00", "1300"), ("14:00", "1400")] {
             shop.pass_at(time);
             let (run, plan) = (shop.scheduled(name), shop.plan());

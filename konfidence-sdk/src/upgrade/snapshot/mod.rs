@@ -132,13 +132,16 @@ fn obstacle(plan: &ValidPlan, binding: &ResourceBinding, rivals: Option<&[Arc<Va
         (_, LATEST) => Ignored::Floating,
         ("", _) if failure(binding).is_some() => Ignored::NeverDeployed,
         ("", _) => Ignored::NotApplied,
-        (applied, _) if applied == to && is_rolled_back(plan, binding) => Ignored::RolledBack,
+        // A manual run takes a binding that was rolled back, but only from a version that the plan leaves.
+        (applied, wanted) if is_rolled_back(binding, to) && (applied == to || !plan.leaves(wanted)) => {
+            Ignored::RolledBack
+        }
         (applied, _) if applied == to => Ignored::AtTarget,
         (NOT_SET, _) if !plan.leaves(NOT_SET) => Ignored::Unversioned,
         (applied, _) if !plan.leaves(applied) => Ignored::OtherVersion,
         (_, wanted) if wanted != to && !plan.leaves(wanted) => Ignored::MovingElsewhere,
         _ if rivals?.iter().any(|rival| rival.selects(binding.labels())) => Ignored::Contested,
-        _ if is_rolled_back(plan, binding) => Ignored::RolledBack,
+        _ if is_rolled_back(binding, plan.to()) => Ignored::RolledBack,
         _ => return None,
     })
 }
@@ -147,7 +150,7 @@ fn obstacle(plan: &ValidPlan, binding: &ResourceBinding, rivals: Option<&[Arc<Va
 /// that binding, so the rollback of a failed canary would otherwise release the later groups.
 fn hold_after_rollback(plan: &ValidPlan, fleet: &Fleet, groups: &mut [Group], left_out: &mut LeftOut) {
     let bindings = fleet.of_promise(plan.promise()).filter_map(|seen| Some((seen, seen.readable()?)));
-    let rolled_back: Vec<_> = bindings.filter(|(_, binding)| is_rolled_back(plan, binding)).collect();
+    let rolled_back: Vec<_> = bindings.filter(|(_, binding)| is_rolled_back(binding, plan.to())).collect();
     for index in 0..groups.len() {
         let own = rolled_back.iter().filter(|(_, binding)| plan.assigns(index, binding.labels()));
         let missing: Vec<_> =
@@ -166,13 +169,8 @@ fn hold_after_rollback(plan: &ValidPlan, fleet: &Fleet, groups: &mut [Group], le
     }
 }
 
-/// Returns whether a run set the binding to the target, and it now names a version that the plan leaves (U107).
-pub(super) fn is_rolled_back(plan: &ValidPlan, binding: &ResourceBinding) -> bool {
-    was_moved_away(binding, plan.to()) && plan.leaves(&binding.spec.version)
-}
-
-/// Returns whether a run set the binding to `to`, and it is now pinned to another version.
-pub(super) fn was_moved_away(binding: &ResourceBinding, to: &str) -> bool {
+/// Returns whether a run set the binding to `to`, and it is now pinned to any other version (U107).
+pub(super) fn is_rolled_back(binding: &ResourceBinding, to: &str) -> bool {
     acted(binding, to).is_some() && ![to, LATEST].contains(&&*binding.spec.version)
 }
 

@@ -5,7 +5,7 @@ use konfidence_types::upgrade::{RunReason, UpgradeReason};
 
 use super::{Rollout, RunDraft};
 use crate::upgrade::decide::Checked;
-use crate::upgrade::snapshot::{Entry, Ignored, LeftOut, hold_message, was_moved_away};
+use crate::upgrade::snapshot::{Entry, Ignored, LeftOut, hold_message, is_rolled_back};
 use crate::upgrade::steps::some_of;
 use crate::upgrade::{BindingScope, UpgradeCheck};
 
@@ -55,17 +55,12 @@ impl RunDraft<'_, '_> {
             return Ok(false);
         }
         let (promise, to) = (&rollout.snapshot.plan.promise, &rollout.snapshot.plan.to);
-        let is_rolled_back = |entry: &&Entry| {
+        let holds = |entry: &&Entry| {
             let binding = self.view.fleet.get(promise, &entry.resource).and_then(|it| it.readable());
-            let wanted = binding.filter(|it| was_moved_away(it, to)).map(|it| &it.spec.version);
-            wanted.is_some_and(|wanted| {
-                let is_earlier = [&entry.last_applied_version, &entry.spec_version].contains(&wanted);
-                (is_earlier || rollout.live.is_some_and(|live| live.leaves(wanted)))
-                    && !self.run.spec.skip.contains(&entry.resource)
-            })
+            binding.is_some_and(|it| is_rolled_back(it, to)) && !self.run.spec.skip.contains(&entry.resource)
         };
         let message = rollout.snapshot.groups[..index].iter().find_map(|group| {
-            let resources: Vec<_> = group.entries.iter().filter(is_rolled_back).map(|it| it.resource.clone()).collect();
+            let resources: Vec<_> = group.entries.iter().filter(holds).map(|it| it.resource.clone()).collect();
             (!resources.is_empty()).then(|| hold_message(group.name(), to, &resources))
         });
         let Some(message) = message else { return Ok(false) };
