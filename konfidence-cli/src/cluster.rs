@@ -177,7 +177,7 @@ impl Cluster {
                 self.url
             )),
             kube::Error::Api(_) => error.into(),
-            other => Failure::Other(format!("{} does not respond as an API server: {}", self.url, one_line(&other))),
+            other => Failure::Other(format!("{} does not respond as an API server: {}", self.url, root_cause(&other))),
         }
     }
 
@@ -185,9 +185,7 @@ impl Cluster {
     pub(crate) fn read_failure(&self, error: StoreError) -> Failure {
         match error {
             StoreError::Unavailable { message, source, .. } => {
-                // The outer errors name only the layers of the client.
-                let first = source.as_deref().map(|source| source as &dyn std::error::Error);
-                let cause = std::iter::successors(first, |error| error.source()).last().map_or(message, one_line);
+                let cause = source.as_deref().map_or(message, |source| root_cause(source));
                 Failure::Other(format!("cannot read from {}: {cause}", self.url))
             }
             other => other.into(),
@@ -251,6 +249,14 @@ fn unusable(error: &AccessError) -> Failure {
 /// Reports whether a 404 is about the path of the request: one about an object names it.
 pub(crate) fn names_no_object(status: &Status) -> bool {
     status.details.as_ref().is_none_or(|details| details.name.is_empty())
+}
+
+/// Returns the innermost cause of `error`. The outer ones name only the layers of the client.
+fn root_cause(error: &dyn std::error::Error) -> String {
+    match error.source() {
+        Some(below) => root_cause(below),
+        None => one_line(error),
+    }
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use crate::format::{complain, say};
 use crate::simulate::Simulators;
 use crate::{kubeconfig, manifest, name};
 
-/// Serve the Kubernetes API with all controllers, until SIGINT or SIGTERM
+/// Serve the Kubernetes API with the controllers, until SIGINT or SIGTERM
 ///
 /// Prints `ready: http://ADDR` once requests are accepted, the definitions are served, the manifests are applied and
 /// the controllers run. There is no authentication: every client that reaches the address may do everything. Objects

@@ -1,4 +1,4 @@
-//! Embedded server: the Kubernetes API, in memory or over a data directory, with all controllers in this process.
+//! Embedded server: the Kubernetes API, in memory or over a data directory, with the controllers in this process.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;

@@ -70,6 +70,25 @@ impl Explain {
 
 /// Explains an object, if it exists.
 async fn explain(parts: &Parts, cluster: &Cluster, kind: Kind, name: &str) -> Result<Option<Fact>, Failure> {
-    let explained = parts.explanation(&cluster.store, &cluster.clock, kind.entry(), (&cluster.namespace, name)).await;
-    explained.map_err(|error| Failure::of(&*error))
+    let within = async |namespace: &str| {
+        let explained = parts.explanation(&cluster.store, &cluster.clock, kind.entry(), (namespace, name)).await;
+        explained.map_err(|error| Failure::of(&*error))
+    };
+    let explained = within(&cluster.namespace).await?;
+    if explained.is_some() || kind != Kind::Stages {
+        return Ok(explained);
+    }
+    // As `get` does, look for the stage in the landscapes of the project. A user who may not list them has none.
+    let landscapes = cluster.promotions().stage_namespaces(&cluster.namespace).await;
+    let mut found = Vec::new();
+    for namespace in landscapes.map(|it| it.by_landscape).unwrap_or_default().into_values() {
+        if let Some(explained) = within(&namespace).await? {
+            found.push((namespace, explained));
+        }
+    }
+    if found.len() > 1 {
+        let namespaces = found.iter().map(|(namespace, _)| namespace.as_str()).collect::<Vec<_>>().join(", ");
+        return Err(Failure::Usage(format!("stage {name} exists in {namespaces}: choose the namespace with -n")));
+    }
+    Ok(found.pop().map(|(_, explained)| explained))
 }

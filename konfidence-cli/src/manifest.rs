@@ -240,7 +240,8 @@ impl Refusal {
     fn into_failure(self, manifest: &Manifest) -> Failure {
         match self {
             Self::NoNamespace => Failure::NotFound(format!(
-                "{}: namespace {} does not exist: add it, or the Landscape that owns it, to the manifests",
+                "{}: namespace {} does not exist: add it to the manifests, or add the Landscape that owns it and run the \
+                 domain landscape",
                 manifest.origin,
                 manifest.namespace()
             )),

@@ -41,7 +41,7 @@ impl Status {
         if overview.chains.is_empty() {
             let project = &overview.project;
             complain(format!(
-                "namespace {project} has no templates, configs or stages: name that of a project with -n"
+                "namespace {project} has no templates, configs or landscapes with stages: name that of a project with -n"
             ));
             return Ok(());
         }

@@ -502,12 +502,14 @@ fn get_finds_the_stages_of_a_project() {
     let table = dev.konfidence(&["get", "stages"]).ok();
     assert_eq!(names(&table), ["NAMESPACE NAME", "bakery-eu prod", "bakery-lab dev", "bakery-lab test"]);
     assert_eq!(names(&dev.konfidence(&["get", "stage/dev"]).ok()), ["NAMESPACE NAME", "bakery-lab dev"]);
+    assert!(dev.konfidence(&["explain", "stage/dev"]).ok().contains("bakery-lab/dev"));
 
     let second = dev.folder.join("stage.yaml");
     let stage = "apiVersion: konfidence.cloud/v1alpha1\nkind: Stage\nmetadata: {name: dev, namespace: bakery-eu}\n";
     fs::write(&second, stage).expect("a file");
     dev.kubectl(&["apply", "-f", &second.display().to_string()]).ok();
     dev.konfidence(&["get", "stage/dev"]).fails(2, &["bakery-eu, bakery-lab", "-n"]);
+    dev.konfidence(&["explain", "stage/dev"]).fails(2, &["bakery-eu, bakery-lab", "-n"]);
     // The options of the connection may come first, and the last of a repeated one counts.
     let own = run(konfidence().args(["--server", &dev.url, "-n", "bakery", "get", "stages", "-n", "bakery-lab"])).ok();
     assert!(own.starts_with("NAME ") && own.lines().count() == 3, "{own}");
