@@ -2,10 +2,14 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
+- crds/deploymenttargets.konfidence.cloud.yaml
 - crds/landscapes.konfidence.cloud.yaml
 - crds/stages.konfidence.cloud.yaml
+- crds/stageversions.konfidence.cloud.yaml
 - crds/upgradeplans.platform.syntasso.io.yaml
 - crds/upgraderuns.platform.syntasso.io.yaml
+- crds/vectoractivations.konfidence.cloud.yaml
+- crds/vectordeployments.konfidence.cloud.yaml
 - crds/vectorpromotionconfigs.konfidence.cloud.yaml
 - crds/vectorpromotions.konfidence.cloud.yaml
 - crds/vectortemplates.konfidence.cloud.yaml
