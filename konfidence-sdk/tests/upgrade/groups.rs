@@ -27,6 +27,8 @@ fn u42_a_skipped_resource_is_evaluated_in_its_next_group() {
     let again = json!({"selectors": {"matchLabels": {"tier": "a"}}});
     let (shop, run) = rolling(json!([{}, {}, again]), "a1 b1");
     shop.oven("a1").versions("v1", "v3");
+    // With our annotation the change would be a rollback, which holds the later groups (U115).
+    shop.oven("a1").set("/metadata/annotations", json!({"platform.syntasso.io/acted": null}));
     shop.pass();
     shop.finish("a1 b1");
     assert_eq!([run.counts(0), run.counts(2), run.state()], ["1 skipped", "1 succeeded", "Completed/RunCompleted"]);
