@@ -144,6 +144,12 @@ mod enabled {
         StartReplacesLabels,
         /// U70: a run that has ended keeps the turn.
         KeepsTurn,
+        /// R17 of routing: the Stage is not read live before a write.
+        TrustsCachedStage,
+        /// R57 of routing: nothing is read live before a retirement.
+        RetiresOnCachedRoute,
+        /// R58 of routing: the route is not fenced before a retirement.
+        NoRouteFence,
     }
 
     thread_local! {

@@ -150,6 +150,7 @@ pub(super) fn stamp(time: Timestamp) -> String {
 /// Returns the guard of R17: the Stage still has all that decides which route and children it wants.
 pub(super) fn confirm_stage(stage: &DeliveredStage) -> Step {
     fn decisive(stage: Option<&DeliveredStage>) -> Value {
+        ablate!(TrustsCachedStage => return Value::Null);
         let Some(DeliveredStage { metadata, status, .. }) = stage else { return Value::Null };
         let (active, refused) = status.as_ref().map_or((&None, &None), |status| (&status.active, &status.refused));
         json!([metadata.uid, metadata.generation, active, refused, metadata.deletion_timestamp])

@@ -38,6 +38,8 @@
 //! ```
 
 mod audit;
+#[cfg(all(test, feature = "delivery"))]
+mod delivery;
 mod kernel;
 pub mod kratix;
 pub mod landscape;

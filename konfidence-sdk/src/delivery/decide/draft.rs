@@ -88,8 +88,10 @@ impl<'a> Draft<'a> {
 
     /// Returns the message of a wait, marked if the wait is stalled, and whether that mark is new (R48).
     pub(super) fn mark_stalled(&mut self, stored: Option<&Condition>, reason: &str, message: &str) -> (String, bool) {
-        if self.has_come(after(self.waiting_since(stored, reason), STALLED_AFTER)) {
-            (format!("{message}{STALLED}"), !stored.is_some_and(|stored| stored.message.ends_with(STALLED)))
+        // A mark stays, so that two processes with different clocks do not overwrite each other.
+        let is_marked = stored.is_some_and(|stored| stored.reason == reason && stored.message.ends_with(STALLED));
+        if is_marked || self.has_come(after(self.waiting_since(stored, reason), STALLED_AFTER)) {
+            (format!("{message}{STALLED}"), !is_marked)
         } else {
             (message.to_owned(), false)
         }

@@ -97,12 +97,14 @@ impl<'a> Rules<'a> {
 
     /// Returns the route while a paused process could still flip it to a vector of an earlier generation (R58).
     fn unfenced_route(&self) -> Option<&'a HttpRoute> {
+        ablate!(NoRouteFence => return None);
         let generation = self.view.generation().to_string();
         self.view.own_route().filter(|route| route.annotations().get(FENCED) != Some(&generation))
     }
 
     /// R57: the route and then the Stage are still as the decision read them.
     fn guards_of_retirement(&self) -> Vec<Step> {
+        ablate!(RetiresOnCachedRoute => return Vec::new());
         let route = (!matches!(self.view.standing(), Standing::NotServed)).then(|| confirm_route(self.view));
         route.into_iter().chain([confirm_stage(&self.view.stage)]).collect()
     }
