@@ -4,7 +4,7 @@
 //! closed like one that was never written.
 
 use jiff::Timestamp;
-use konfidence_types::{GoDuration, SourceRef, Stage, VectorPromotion, condition, condition_type};
+use konfidence_types::{GoDuration, ServingReason, SourceRef, Stage, VectorPromotion, condition, condition_type};
 
 use super::Snapshot;
 use super::missing::Missing;
@@ -18,8 +18,8 @@ use crate::promotion::objects::source_gate::soak;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Serving {
     vector: String,
-    /// The start of the soak: the later of the activation and the last transition of `Ready`. A time in the future is
-    /// taken as it is, because the earlier time of P55 would shorten the soak.
+    /// The start of the soak: the latest of the activation and the last transitions of `Ready` and `Serving`. A time in
+    /// the future is taken as it is, because the earlier time of P55 would shorten the soak.
     since: Timestamp,
     /// The value of the annotation `source-active`.
     pub(crate) stamp: String,
@@ -35,10 +35,21 @@ impl Serving {
             return Err("has no readable record of an active vector; check that the domain delivery runs".to_owned());
         };
         let vector = active.vector.clone();
+        // A vector that exposes nothing has no route to be served through.
+        let route = condition(&status.conditions, condition_type::SERVING);
+        let route = route.filter(|it| it.reason != ServingReason::NoExposedResults.as_str());
+        if let Some(down) = route.filter(|it| it.status != "True") {
+            return Err(format!(
+                "has vector {vector} but is not serving ({}: {})",
+                down.reason,
+                foreign(&down.message)
+            ));
+        }
+        let routed_since = route.map_or(Timestamp::MIN, |it| it.last_transition_time.0);
         match condition(&status.conditions, condition_type::READY) {
             Some(ready) if ready.status == "True" => Ok(Self {
                 vector,
-                since: active.activated_at.0.max(ready.last_transition_time.0),
+                since: active.activated_at.0.max(ready.last_transition_time.0).max(routed_since),
                 stamp: format!("{}@{}", stage.metadata.uid.as_deref().unwrap_or_default(), active.stage_version),
             }),
             Some(ready) => {

@@ -123,6 +123,22 @@ fn r70_only_a_ready_record_of_the_vector_opens_the_gate() {
 }
 
 #[test]
+fn r70_the_soak_needs_a_route_that_serves() {
+    for (holds, reason, expected) in [
+        ("False", "GatewayNotFound", None),
+        ("True", "RouteProgrammed", Some("12:20:00")),
+        ("False", "NoExposedResults", Some("12:10:00")),
+    ] {
+        let fixture = flow("30m", false);
+        let mut status = serving("menu:1", "11:40:00", "11:40:00");
+        let route = json!({"type": "Serving", "status": holds, "reason": reason, "message": "", "lastTransitionTime": at("11:50:00")});
+        status["conditions"].as_array_mut().unwrap().push(route);
+        fixture.edit_status::<Stage>(MANAGED, "dev", status);
+        assert_eq!(fixture.settle(GATED).wake_up, expected.map(at), "{reason}");
+    }
+}
+
+#[test]
 fn r70_a_served_vector_is_created_with_an_open_gate() {
     let fixture = flow("30m", false);
     fixture.set_vector("dev", "menu:2");
