@@ -33,7 +33,10 @@ const ERRORS: [(ActivationReason, &str); 7] = [
     (CrossNamespaceBackend, "an exposed Service must be in the namespace of the Stage"),
     (PortNotFound, "these results name a TCP port that their Service does not have"),
     (NoUsablePort, "an exposed Service needs a TCP port"),
-    (AmbiguousPort, "call one port http, or choose one with the annotation konfidence.cloud/ingress-port"),
+    (
+        AmbiguousPort,
+        "call one port http, or choose one with Ingress.Port or the annotation konfidence.cloud/ingress-port",
+    ),
 ];
 
 /// Why results cannot be routed.

@@ -132,8 +132,11 @@ impl<'a> Rules<'a> {
         'a: 'p,
     {
         let (stage, verdict) = (&*self.view.stage, self.verdict());
-        let warming =
-            Wait::new(WarmingUp, "the Gateway must first know the new backends, which have weight 0 in the route");
+        let warming = Wait::new(
+            WarmingUp,
+            "the Gateway must first know the new backends, which have weight 0 in the route; if that lasts, check that \
+             its controller runs",
+        );
         let warm_up = self.warm_up(plan);
         let is_warm = warm_up
             .as_ref()

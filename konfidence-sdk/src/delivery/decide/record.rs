@@ -38,10 +38,16 @@ impl Rules<'_> {
         let id = vector_id(self.view.name(), &record.vector, record.stage_generation);
         let is_on_route = self.view.own_route().is_some_and(|route| route::served_id(route) == Some(&id));
         let is_planned = self.candidate().is_some_and(|activation| activation.name_any() == id);
+        let succeeded = self.view.children(record.stage_generation, &record.vector).activation.own();
+        let succeeded = succeeded.filter(|it| matches!(it.phase(), Some((ActivationPhase::Succeeded, _))));
+        let plan =
+            succeeded.and_then(VectorActivation::plan).filter(|plan| self.is_active(&id, Some(&plan.deployment_uid)));
         let fault = if record.vector_deployment != id || record.stage_version != id {
             "names a vector id that does not belong to its vector and generation"
         } else if !content::are_valid(&record.rules) {
             "has rules that no activation can have planned"
+        } else if plan.is_some_and(|plan| plan.rules != record.rules) {
+            "has other rules than its activation planned"
         } else if record.rules.is_empty() && is_on_route && !is_planned {
             "has no rules, although the route serves its vector"
         } else {

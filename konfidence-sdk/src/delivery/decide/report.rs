@@ -147,7 +147,7 @@ impl Rules<'_> {
             .filter(|it| it.reason != DeploymentReason::VectorNotDeployed.as_str());
         match ready.or_else(|| reported(deployment?, VECTOR_DEPLOYED)) {
             Some(it) => foreign(format!("{}: {}", it.reason, it.message).trim_end_matches([':', ' '])),
-            None => "no deployer has answered".into(),
+            None => "no deployer has answered; check that one runs for this landscape".into(),
         }
     }
 
@@ -220,7 +220,9 @@ impl Rules<'_> {
         let was_serving = self.view.condition(SERVING).is_some_and(|it| it.message.split(';').next() == Some(&serving))
             && route::has_report(route, &gateway, controller);
         match Verdict::of(route, &gateway, controller) {
-            Verdict::Rejected { message, .. } => (ServingReason::RouteRejected, message),
+            Verdict::Rejected { message, .. } => {
+                (ServingReason::RouteRejected, format!("{message}; check the Services that it names"))
+            }
             Verdict::Refused(message) => (ServingReason::GatewayRefusesRoute, message),
             Verdict::Silent if !was_serving => {
                 (ServingReason::RouteUpdating, format!("gateway {gateway} has not reported on the route of {id} yet"))

@@ -10,7 +10,7 @@ fn r1_c1_each_generation_gets_its_own_children() {
     assert_eq!(world.writes(), [Action::CreateVersion, Action::CreateDeployment, Action::ReportStage]);
     assert_eq!(
         (world.stage("Ready"), world.message("Ready")),
-        ("False/Deploying".into(), "no deployer has answered".into())
+        ("False/Deploying".into(), "no deployer has answered; check that one runs for this landscape".into())
     );
     world.promote("menu:2");
     let again = world.promote("menu:1");

@@ -176,6 +176,7 @@ fn r79_a_damaged_or_newer_record_stops_all_but_ready() {
         (json!({"weights": {"shop": 10}}), "NewerRecord"),
         (rule(json!({"rewrite": "Regex"})), "NewerRecord"),
         (rule(json!({"service": "../other"})), "RecordUnreadable"),
+        (rule(json!({"service": "other"})), "RecordUnreadable"),
         (json!({"stageGeneration": "two"}), "RecordUnreadable"),
         (json!({"vectorDeployment": "forged"}), "RecordUnreadable"),
         (json!({"rules": null}), "RecordUnreadable"),
