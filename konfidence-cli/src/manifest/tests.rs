@@ -23,7 +23,7 @@ async fn manifests_of_the_repository_are_valid_and_defaulted() {
     let folders = [repository().join("examples/three-stages"), repository().join("deploy/crds")];
     let manifests = read_and_check(&folders, &Setup::default()).await.expect("valid");
     let kinds = |wanted: &str| manifests.iter().filter(|manifest| manifest.kind.kind == wanted).count();
-    assert_eq!((kinds("Stage"), kinds("VectorPromotionConfig"), kinds("CustomResourceDefinition")), (3, 3, 7));
+    assert_eq!((kinds("Stage"), kinds("VectorPromotionConfig"), kinds("CustomResourceDefinition")), (3, 3, 11));
 
     let (_server, client) = server();
     for namespace in ["bakery-lab", "bakery-eu"] {
@@ -42,8 +42,8 @@ async fn manifests_of_the_repository_are_valid_and_defaulted() {
 
 #[test]
 fn every_folder_with_manifests_is_tested() {
-    // examples/fleet-upgrade is tested in tests/upgrade.rs.
-    let known = ["examples/fleet-upgrade", "examples/fleet-upgrade/runs", "examples/three-stages"];
+    // examples/fleet-upgrade is tested in tests/upgrade.rs, and examples/routing in tests/routing.rs.
+    let known = ["examples/fleet-upgrade", "examples/fleet-upgrade/runs", "examples/routing", "examples/three-stages"];
     let mut found = Vec::new();
     let mut folders = vec![repository().join("examples")];
     while let Some(folder) = folders.pop() {

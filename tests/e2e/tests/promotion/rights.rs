@@ -33,6 +33,8 @@ async fn the_requests_of_a_whole_life_are_the_generated_roles(fixture: &Fixture)
     fixture.rest().await;
     // The newest success is gone: the views do not vouch for each other, so the next one is made after live reads (R11).
     fixture.delete::<VectorPromotion>(&fixture.project, "menu-to-dev-12").await;
+    // The deletion and the next vector arrive by different watches.
+    fixture.rest().await;
     fixture.assemble("menu:13").await;
     fixture.await_vector("dev", "menu:13").await;
     // A Stage that cannot be written: attempts, the fence at the deadline, and the next try (P36, P37).
