@@ -31,13 +31,15 @@ const NETWORK: [&str; 11] = [
 const CHOSEN: [&str; 5] = ["axum", "clap", "prometheus-client", "tracing-subscriber", "mimalloc"];
 
 /// The arrows of `docs/architecture.md`: each crate, and those directly below it.
-const ARROWS: [(&str, &[&str]); 6] = [
+const ARROWS: [(&str, &[&str]); 8] = [
     ("konfidence-types", &[]),
     ("konfidence-sdk", &["konfidence-types"]),
     ("konfidence-kube", &["konfidence-sdk"]),
     ("konfidence-apiserver", &["konfidence-sdk"]),
-    ("konfidence-controllers", &["konfidence-kube"]),
-    ("konfidence-cli", &["konfidence-controllers", "konfidence-apiserver"]),
+    ("konfidence-registry", &["konfidence-sdk"]),
+    ("konfidence-controllers", &["konfidence-kube", "konfidence-registry"]),
+    ("konfidence-api", &["konfidence-kube", "konfidence-registry"]),
+    ("konfidence-cli", &["konfidence-controllers", "konfidence-api", "konfidence-apiserver"]),
 ];
 
 /// Packages whose dependencies are checked, without features and with these.

@@ -1,0 +1,1 @@
+//! The Konfidence API and its web console.
