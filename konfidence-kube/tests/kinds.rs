@@ -15,8 +15,8 @@ use konfidence_kube::process::{Controller, Tuning, Waker};
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::{ScaledClock, SystemClock};
 use konfidence_sdk::kernel::{
-    CacheScope, CheckResult, Decision, Domain, Facts, KindUse, KindVisitor, NoCheck, NoEffect, Plan, Reader, Seen,
-    domain_store, keys,
+    Background, CacheScope, CheckResult, Decision, Domain, Facts, JobState, KindUse, KindVisitor, NoCheck, NoEffect,
+    Plan, Reader, Seen, domain_store, keys,
 };
 use konfidence_sdk::store::{Index, Key, Object, ObjectStore, Patch, Query, StoreError, Version};
 use kube::core::{PartialObjectMeta, Selector};
@@ -40,6 +40,7 @@ domain_store! {
 #[derive(Clone, Default)]
 struct Probe<const OPTIONAL: bool = true> {
     scope: CacheScope,
+    background: Background<Key<ConfigMap>>,
     passes: Arc<Mutex<Vec<(String, Instant)>>>,
 }
 
@@ -86,6 +87,10 @@ impl<const OPTIONAL: bool> Domain for Probe<OPTIONAL> {
         check: &NoCheck,
     ) -> Result<CheckResult, StoreError> {
         match *check {}
+    }
+
+    fn background(&self) -> Option<&Background<Self::Key>> {
+        Some(&self.background)
     }
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
@@ -364,4 +369,22 @@ async fn a_controller_has_its_own_tuning() {
     let _running = cluster.run(|process| process.with(controller).with(other.clone()));
     rest().await;
     assert_eq!((tuned.keys().len(), other.keys().len()), (2, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn k_j_jobs_run_beside_passes_and_end_with_the_process() {
+    let cluster = Cluster::new().await;
+    let (probe, start) = (probe(project()), Instant::now());
+    let running = cluster.run(|process| process.with(probe.clone()));
+    let hanging = probe.background.spawn([Key::new(PROJECT, "soup")], std::future::pending::<()>());
+    let slow = probe.background.spawn([Key::new(PROJECT, "menu")], sleep(Duration::from_secs(45)));
+    let broken = probe.background.spawn([Key::new(PROJECT, "cake")], async { panic!("the oven is broken") });
+    sleep(Duration::from_mins(1)).await;
+    assert_eq!(probe.seconds_since(start), [0, 45]);
+    assert_eq!(
+        [hanging.state(), slow.state(), broken.state()],
+        [JobState::Running, JobState::Done(()), JobState::Lost]
+    );
+    running.stop().await;
+    assert_eq!(hanging.state(), JobState::Lost);
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use jiff::Timestamp;
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::kernel::{Domain, DomainKey, Interrupted, Outcome, Reconciler};
+use konfidence_sdk::kernel::{Background, Domain, DomainKey, Due, Interrupted, Outcome, Reconciler};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -26,6 +26,9 @@ pub(crate) trait Reconcile: Send + Sync + 'static {
     const NAME: &'static str;
 
     fn elected(&self);
+    fn background(&self) -> Option<&Background<Self::Key>> {
+        None
+    }
     fn reconcile(&self, key: &Self::Key) -> impl Future<Output = Result<Outcome, Interrupted>> + Send;
 }
 
@@ -35,6 +38,10 @@ impl<D: Domain> Reconcile for Reconciler<D> {
 
     fn elected(&self) {
         Reconciler::elected(self);
+    }
+
+    fn background(&self) -> Option<&Background<D::Key>> {
+        self.domain().background()
     }
 
     async fn reconcile(&self, key: &D::Key) -> Result<Outcome, Interrupted> {
@@ -75,7 +82,9 @@ impl<D: Reconcile> Workers<D> {
         mut complete: watch::Receiver<bool>,
         stop: &CancellationToken,
     ) {
-        let mut workers = JoinSet::new();
+        // Jobs take no worker, so a server that hangs delays only the keys that wait for it (K-j).
+        let (mut workers, mut jobs) = (JoinSet::new(), JoinSet::new());
+        let background = self.domain.background().cloned().unwrap_or_default();
         let mut is_complete = *complete.borrow_and_update();
         loop {
             tokio::select! {
@@ -90,11 +99,22 @@ impl<D: Reconcile> Workers<D> {
                     }
                 }
                 Some(_) = workers.join_next() => {}
+                Some(ended) = jobs.join_next() => {
+                    if ended.is_err() {
+                        error!(domain = D::NAME, "a background job panicked; it will be tried again");
+                    }
+                }
+                due = background.next() => match due {
+                    Due::Job(job) => drop(jobs.spawn(job)),
+                    Due::Key(key) => self.queue.add(&key),
+                    _ => {}
+                },
                 key = self.queue.next(), if is_complete && workers.len() < self.tuning.concurrency.max(1) => {
                     workers.spawn(self.reconcile(key, complete.clone()));
                 }
             }
         }
+        jobs.shutdown().await;
         let drained = async { while workers.join_next().await.is_some() {} };
         if tokio::time::timeout(self.tuning.drain_timeout, drained).await.is_err() {
             // Harmless: any prefix of a plan is a legal state.

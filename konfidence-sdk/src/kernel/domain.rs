@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
+use super::background::Background;
 use super::failure::{Failure, Report};
 use super::kinds::KindVisitor;
 use super::read::Reader;
@@ -86,6 +87,11 @@ pub trait Domain: Send + Sync + Sized + 'static {
         _memory: &mut Self::Memory,
     ) -> impl Future<Output = Result<(), Failure>> + Send {
         async { Ok(()) }
+    }
+
+    /// Returns where the domain starts work that outlasts a pass, and wakes keys for reasons outside the store (K-j).
+    fn background(&self) -> Option<&Background<Self::Key>> {
+        None
     }
 
     /// Resets the domain's state when this process becomes the leader. The kernel clears the memory of all keys itself.

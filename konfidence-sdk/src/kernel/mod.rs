@@ -28,10 +28,12 @@
 //! | K-g | A plan that changed nothing ends the pass with `retry`, and so do fruitless decisions, beyond the domain's budget. |
 //! | K-h | An event is emitted for a step that was done. A held event waits for the end of the pass, unless retracted. |
 //! | K-i | Every kind that is read from a cache is a row of the table of kinds. The simulator fails a domain otherwise. |
+//! | K-j | Slow work is a job in the [`Background`], which wakes its keys when it ends. It may stop at any point, as a pass may. |
 
 mod access;
 mod apply;
 mod back_off;
+mod background;
 mod classified;
 mod domain;
 mod event;
@@ -58,6 +60,8 @@ mod tests;
 pub use access::{ApiVerb, Permission, permissions};
 pub use apply::{Applied, End, Ports, apply, perform_step};
 pub use back_off::BackOff;
+pub(crate) use background::Jobs;
+pub use background::{Background, Due, Job, JobState};
 pub use classified::{Classified, RefusalClass};
 pub use domain::{
     CheckResult, Decision, Domain, DomainKey, Facts, LiveChecks, NoCheck, NoEffect, Plan, StoreOver, domain_store,

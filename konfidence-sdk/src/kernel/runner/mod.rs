@@ -6,7 +6,8 @@
 //!                                                                     └──────────────────────┘
 //! ```
 //!
-//! Passes run one at a time. On a cluster use `konfidence-kube`, which adds caches, concurrency, fairness and leases.
+//! Passes run one at a time, and [background jobs](super::Background) advance between them.
+//! On a cluster use `konfidence-kube`, which adds caches, concurrency, fairness and leases.
 
 mod feed;
 
@@ -16,12 +17,13 @@ mod tests;
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::task::Poll;
+use std::task::{Context, Poll, Waker};
 
 use jiff::{SignedDuration, Timestamp};
 
 use self::feed::Feed;
 use super::back_off::BackOff;
+use super::background::Jobs;
 use super::domain::Domain;
 use super::reconcile::{Interrupted, Reconciler};
 
@@ -45,6 +47,7 @@ pub struct Runner<'a, D: Domain> {
     queue: BTreeSet<(Timestamp, D::Key)>,
     due: BTreeMap<D::Key, Timestamp>,
     failures: BTreeMap<D::Key, u32>,
+    jobs: Jobs,
 }
 
 impl<'a, D: Domain> Runner<'a, D> {
@@ -54,7 +57,8 @@ impl<'a, D: Domain> Runner<'a, D> {
         D::Store: WatchOver<T>,
     {
         let feeds = feed::all(reconciler.domain(), &D::Store::watches(Arc::new(store)));
-        Self { reconciler, feeds, queue: BTreeSet::new(), due: BTreeMap::new(), failures: BTreeMap::new() }
+        let (queue, due, failures, jobs) = Default::default();
+        Self { reconciler, feeds, queue, due, failures, jobs }
     }
 
     /// Reconciles until the watches have no change ready and no key is due. The first call lists all objects.
@@ -73,6 +77,8 @@ impl<'a, D: Domain> Runner<'a, D> {
                     }
                 }
             }
+            self.advance_jobs(&mut Context::from_waker(Waker::noop()));
+            let now = now.max(self.reconciler.clock().now());
             let Some(next) = self.queue.first().filter(|(due, _)| *due <= now).cloned() else { return Ok(()) };
             // The key stays queued during the pass, in case this future is dropped.
             let result = self.reconciler.reconcile(&next.1).await;
@@ -95,12 +101,22 @@ impl<'a, D: Domain> Runner<'a, D> {
         self.queue.first().map(|(due, _)| *due)
     }
 
-    /// Waits until a watch has a change. Dropping the future loses nothing, so it can race with a timer.
+    /// Runs background jobs until a watch has a change or a key is woken. Dropping the future loses nothing, so it can race with a timer.
     pub async fn changed(&mut self) {
         std::future::poll_fn(|context| {
-            if self.feeds.iter_mut().any(|feed| feed.has_work(context)) { Poll::Ready(()) } else { Poll::Pending }
+            let has_work = self.advance_jobs(context) || self.feeds.iter_mut().any(|feed| feed.has_work(context));
+            if has_work { Poll::Ready(()) } else { Poll::Pending }
         })
         .await;
+    }
+
+    /// Advances the jobs, and returns whether a key was woken.
+    fn advance_jobs(&mut self, context: &mut Context<'_>) -> bool {
+        let keys = self.jobs.poll(self.reconciler.domain().background(), context);
+        for key in &keys {
+            self.enqueue(key.clone(), self.reconciler.clock().now());
+        }
+        !keys.is_empty()
     }
 
     fn enqueue(&mut self, key: D::Key, at: Timestamp) {

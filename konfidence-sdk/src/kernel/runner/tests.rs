@@ -10,7 +10,8 @@ use super::*;
 use crate::clock::{Clock, ManualClock};
 use crate::event::NoEvents;
 use crate::kernel::{
-    CheckResult, Decision, Facts, KindUse, KindVisitor, NoCheck, NoEffect, Plan, Reader, domain_store, keys,
+    Background, CheckResult, Decision, Facts, JobState, KindUse, KindVisitor, NoCheck, NoEffect, Plan, Reader,
+    domain_store, keys,
 };
 use crate::store::{Fault, FaultyStore, Key, MemoryStore, ObjectStore, Patch, StoreError, Verb, Version};
 
@@ -21,7 +22,7 @@ domain_store! {
 
 /// A domain whose keys are the bakers that recipes name. It looks at each again after an hour.
 #[derive(Default)]
-struct Bakers(Mutex<Vec<String>>);
+struct Bakers(Mutex<Vec<String>>, Background<String>);
 
 const HOUR: SignedDuration = SignedDuration::from_hours(1);
 
@@ -53,6 +54,10 @@ impl Domain for Bakers {
         check: &NoCheck,
     ) -> Result<CheckResult, StoreError> {
         match *check {}
+    }
+
+    fn background(&self) -> Option<&Background<String>> {
+        Some(&self.1)
     }
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
@@ -122,4 +127,26 @@ async fn a_failing_key_backs_off_and_others_continue() {
         assert_eq!(runner.wake_up(), Some(clock.now()));
     }
     assert_eq!(reconciled(&mut runner).await, ["anna"]);
+}
+
+#[tokio::test]
+async fn k_j_a_job_wakes_its_key_unless_it_is_cancelled() {
+    let (store, _, reconciler) = fixture();
+    let mut runner = Runner::new(&reconciler, store);
+    reconciled(&mut runner).await;
+    let start = |baker: &str| {
+        let (done, baking) = futures::channel::oneshot::channel::<u8>();
+        (done, reconciler.domain().1.spawn([baker.to_owned()], baking))
+    };
+    let ((done, anna), (cancelled, ben), (_never, cleo)) = (start("anna"), start("ben"), start("cleo"));
+    assert_eq!((runner.changed().now_or_never(), anna.state()), (None, JobState::Running));
+
+    drop(ben);
+    done.send(7).unwrap();
+    assert_eq!(runner.changed().now_or_never(), Some(()));
+    assert_eq!(reconciled(&mut runner).await, ["anna"]);
+    assert_eq!((anna.state(), cancelled.is_canceled()), (JobState::Done(Ok(7)), true));
+
+    drop(runner);
+    assert_eq!(cleo.state(), JobState::Lost);
 }

@@ -9,6 +9,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::kinds::Watched;
 use super::meter::Part;
+use super::port::PortRequests;
 use super::states::{Mixer, States};
 use super::view::{Cache, Pending, Task};
 use super::{Cluster, Disturbance, InjectedFault, Pass, SimStore};
@@ -51,6 +52,7 @@ pub(super) struct Controller<D: Domain> {
     pub(super) queue: BTreeSet<D::Key>,
     wake_ups: BTreeMap<D::Key, Timestamp>,
     pub(super) tasks: BTreeMap<D::Key, Reconcile<D>>,
+    pub(super) ports: PortRequests,
     pub(super) is_paused: bool,
 }
 
@@ -79,6 +81,7 @@ impl<D: Domain<Store: StoreOver<SimStore>>> Controller<D> {
             queue: BTreeSet::new(),
             wake_ups: BTreeMap::new(),
             tasks: BTreeMap::new(),
+            ports: PortRequests::default(),
             is_paused: false,
         };
         for kind in 0..kinds.len() {
@@ -149,7 +152,16 @@ impl<D: Domain<Store: StoreOver<SimStore>>> Controller<D> {
     /// Returns whether nothing is queued, in flight or undelivered.
     pub(super) fn is_idle(&self) -> bool {
         let is_current = |kind| self.next_event(kind).is_none();
-        self.queue.is_empty() && self.tasks.is_empty() && (0..self.kinds.len()).all(is_current)
+        let is_working = !self.tasks.is_empty() || self.ports.pending().len() > 0;
+        self.queue.is_empty() && !is_working && (0..self.kinds.len()).all(is_current)
+    }
+
+    /// Runs the background jobs up to their next requests, and queues the keys that were woken. Returns whether any were.
+    pub(super) fn advance_jobs(&mut self) -> bool {
+        let keys = if self.is_paused { Vec::new() } else { self.ports.advance(self.domain.background()) };
+        let has_woken = !keys.is_empty();
+        self.queue.extend(keys);
+        has_woken
     }
 
     /// Takes `key` from the queue, and runs its reconcile up to the first request. `numbers` are those of the
@@ -235,6 +247,7 @@ impl<D: Domain<Store: StoreOver<SimStore>>> Controller<D> {
         for (key, (task, _)) in &self.tasks {
             (key, task.pending()).hash(&mut hasher);
         }
+        self.ports.pending().for_each(|request| request.hash(&mut hasher));
         hasher.finish()
     }
 

@@ -5,7 +5,7 @@
 //!   scheduler  random       the next step, from a seed and a scenario
 //!   world  settle           one step; the end of a world
 //!   controller  kinds       caches, queue and reconciles of one process
-//!   view  cluster           requests that wait for their turn; the API server
+//!   view  port  cluster     requests that wait for their turn; the API server
 //! ```
 
 mod check;
@@ -14,6 +14,7 @@ mod controller;
 mod kinds;
 mod meter;
 mod plug;
+mod port;
 pub(super) mod random;
 pub(super) mod run;
 mod scenario;
@@ -32,6 +33,7 @@ pub use check::{Author, Checker, IncomingWrite, Observed, Pass, ServerBug, Viola
 pub use cluster::Cluster;
 pub use meter::{Stopwatch, TimeProfile};
 pub use plug::{KeyOf, Plug, UserOperation};
+pub use port::port_request;
 pub use run::{Counterexample, replay, run};
 pub use scenario::{FaultProfile, Scenario};
 pub use statistics::{Disturbance, Statistics};

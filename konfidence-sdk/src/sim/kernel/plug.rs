@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use futures::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
 
-use super::{Checker, Cluster, InjectedFault, Scenario, SimStore, Violation, World};
+use super::{Checker, Cluster, InjectedFault, Observed, Scenario, SimStore, Violation, World};
 use crate::kernel::{Domain, StoreOver};
 use crate::store::engine::Document;
 
@@ -65,6 +65,12 @@ pub trait Plug: Clone + Send + Sync + 'static {
     /// Performs one piece of the foreign controllers' work that is due, and describes it.
     fn tick(&mut self, _cluster: &Cluster, _pick: usize) -> Option<String> {
         None
+    }
+
+    /// Checks the statements that involve the plug's simulated ports: after each write, and with `None` after each
+    /// [request to a port](super::port_request).
+    fn inspect(&mut self, _cluster: &Cluster, _write: Option<&Observed<'_>>) -> Result<(), Violation> {
+        Ok(())
     }
 
     /// Returns the keys that a resync queues, given a controller's cache, which answers at once. `None`: all keys.

@@ -20,6 +20,7 @@ enum Choice {
     Act,
     Tick,
     Sprint,
+    Port,
 }
 
 /// Proposes the next step, which need not be possible.
@@ -28,6 +29,7 @@ pub(in crate::sim) fn propose<P: Plug>(
     faults: &FaultProfile,
     random: &mut Random,
 ) -> SimStep<P::Action> {
+    let has_requests = world.controllers.iter().any(|controller| controller.ports.pending().len() > 0);
     let choices = [
         (Choice::Turn, faults.turn),
         (Choice::Begin, faults.begin),
@@ -42,6 +44,7 @@ pub(in crate::sim) fn propose<P: Plug>(
         (Choice::Act, faults.act),
         (Choice::Tick, if world.is_tick_due() { faults.begin } else { 0 }),
         (Choice::Sprint, faults.sprint),
+        (Choice::Port, if has_requests { faults.turn } else { 0 }),
     ];
     let choice = random.weighted(choices.into_iter()).unwrap_or(Choice::Turn);
     let controller = random.below(world.controllers.len());
@@ -86,6 +89,10 @@ pub(in crate::sim) fn propose<P: Plug>(
         },
         Choice::Sprint if random.one_in(2) => SimStep::Sprint { controller, kind: kind(random) },
         Choice::Sprint => SimStep::Sprint { controller, kind: world.kinds.len() },
+        Choice::Port => {
+            let fault = random.one_in(faults.failed_one_in).then(|| random.below(1000));
+            SimStep::Port { controller, pick: random.below(1000), fault }
+        }
         Choice::Tick => SimStep::Tick { pick: random.below(1000) },
     }
 }

@@ -76,6 +76,7 @@ impl<P: Plug> World<P> {
     /// request, so that they meet in every plan.
     pub fn come_to_rest(&mut self) -> Result<(), Violation> {
         self.hashes.fill(None);
+        self.advance_jobs();
         for round in 0..MAX_ROUNDS {
             self.step(&SimStep::CollectGarbage)?;
             self.step(&SimStep::Tick { pick: round })?;
@@ -118,6 +119,10 @@ impl<P: Plug> World<P> {
                 self.step(&SimStep::Pause { controller })?;
             }
             self.step(&SimStep::Turn { controller, key, fault: None })?;
+        }
+        let requests = self.controllers[controller].ports.pending().len();
+        for _ in 0..requests {
+            self.step(&SimStep::Port { controller, pick: 0, fault: None })?;
         }
         Ok(())
     }

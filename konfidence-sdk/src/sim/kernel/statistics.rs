@@ -50,6 +50,8 @@ pub enum Disturbance {
     Resync,
     /// The clock moved.
     ClockMove,
+    /// A request to a simulated port failed.
+    PortFault,
 }
 
 impl<A> Statistics<A> {

@@ -50,6 +50,8 @@ pub enum SimStep<A> {
     Tick { pick: usize },
     /// The faults stop, `healthy` controllers continue until the world is at rest, and liveness is checked.
     Settle { healthy: usize },
+    /// A background job of a controller makes a [request to a port](super::port_request), which fails with a `fault`.
+    Port { controller: usize, pick: usize, fault: Option<usize> },
 }
 
 impl<A: Clone> SimStep<A> {
@@ -64,6 +66,7 @@ impl<A: Clone> SimStep<A> {
             | Self::Relist { controller, .. }
             | Self::Resync { controller, .. }
             | Self::Crash { controller, .. }
+            | Self::Port { controller, .. }
             | Self::Pause { controller }
             | Self::Continue { controller } => Some(controller),
             _ => None,
@@ -85,6 +88,7 @@ impl<A: Clone> SimStep<A> {
         let mut step = self.clone();
         match &mut step {
             Self::Turn { fault, .. } | Self::UserTurn { fault, .. } => *fault = None,
+            Self::Port { fault, .. } => *fault = None,
             Self::Deliver { queued, .. } => *queued = true,
             Self::Crash { ages, .. } => ages.clear(),
             _ => {}

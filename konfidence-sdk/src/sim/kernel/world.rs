@@ -165,6 +165,10 @@ impl<P: Plug> World<P> {
             return Ok(false);
         }
         self.statistics.steps += 1;
+        self.advance_jobs();
+        if matches!(step, SimStep::Port { .. }) {
+            self.plug.inspect(&self.cluster, None)?;
+        }
         if let Some(kind) = self.cluster.unwatched.get() {
             return violates("K-i", format!("{kind} is read from the cache: add it to `Domain::kinds`"));
         }
@@ -183,6 +187,14 @@ impl<P: Plug> World<P> {
         Ok(true)
     }
 
+    /// Lets every process notice new jobs and wake-ups, which any step may have caused.
+    pub(super) fn advance_jobs(&mut self) {
+        if self.controllers.iter_mut().fold(false, |woken, controller| controller.advance_jobs() || woken) {
+            self.hashes.fill(None);
+            self.adopt_keys();
+        }
+    }
+
     fn pass(&self, controller: usize, key: usize) -> Option<Pass> {
         Some(self.controllers.get(controller)?.tasks.get(self.keys.get(key)?)?.1)
     }
@@ -198,7 +210,9 @@ impl<P: Plug> World<P> {
             if let Some(states) = &mut self.states {
                 states.see(self.kinds.iter().take_while(|watched| watched.name != kind).count(), &event);
             }
-            self.checker.changed(&Observed { author, pass, kind, event: &event, now: self.cluster.now() })?;
+            let write = Observed { author, pass, kind, event: &event, now: self.cluster.now() };
+            self.checker.changed(&write)?;
+            self.plug.inspect(&self.cluster, Some(&write))?;
         }
         Ok(())
     }
@@ -264,6 +278,16 @@ impl<P: Plug> World<P> {
                     self.trace.line(|| format!("a user {description}"));
                 }
                 *self.statistics.actions.entry(action).or_default() += 1;
+            }
+            SimStep::Port { controller, pick, fault } => {
+                let request =
+                    self.controllers.get_mut(controller).filter(|it| !it.is_paused)?.ports.open(pick, fault)?;
+                self.statistics.note_request(None);
+                if fault.is_some() {
+                    self.statistics.note(Disturbance::PortFault);
+                }
+                let result = if fault.is_some() { "injected fault" } else { "done" };
+                self.trace.line(|| format!("{} requests {request}: {result}", name(controller)));
             }
             SimStep::UserTurn { user, fault } => self.user_turn(user, fault)?,
             SimStep::Tick { pick } => {
