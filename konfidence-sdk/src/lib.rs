@@ -12,7 +12,7 @@
 //!        |            |
 //!   condition  naming  indexes  text           rules that two domains share
 //!        |            |
-//!   store/  clock  event           the ports, and implementations of them in memory
+//!   store/  registry/  clock  event   the ports, and implementations of them in memory
 //! ```
 //!
 //! Every domain has one shape: `load` reads all that a decision needs, `decide` is a pure function from what was read
@@ -34,6 +34,8 @@ pub mod landscape;
 pub mod naming;
 pub mod project;
 pub mod promotion;
+#[cfg(feature = "registry")]
+pub mod registry;
 #[cfg(any(test, feature = "sim"))]
 pub mod sim;
 pub mod store;

@@ -139,11 +139,11 @@ fn features(line: &str) -> impl Iterator<Item = &str> {
     list.split(']').next().unwrap_or_default().split(',').filter(|feature| !feature.is_empty())
 }
 
-/// Returns the files of a domain that name another domain of the SDK, and those of the kernels and the store that name
+/// Returns the files of a domain that name another domain of the SDK, and those of the kernels and the ports that name
 /// any.
 fn imports_across(sdk: &BTreeMap<PathBuf, String>, domains: &[&str]) -> Vec<String> {
     let mut violations = Vec::new();
-    for room in domains.iter().copied().chain(["kernel", "sim/kernel", "store"]) {
+    for room in domains.iter().copied().chain(["kernel", "sim/kernel", "store", "registry"]) {
         for (path, text) in sdk.iter().filter(|(path, _)| path.starts_with(room)) {
             // The simulator's plugs are siblings of its kernel, and kinds are strings there: the mere word counts.
             let is_named =
