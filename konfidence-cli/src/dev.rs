@@ -57,9 +57,10 @@ pub(crate) struct Dev {
     #[arg(long)]
     simulate_kratix: bool,
 
-    /// Run the controllers of these domains; the kinds of all are served [default: promotion,landscape,upgrade]
+    /// Run the controllers of these domains; the kinds of all are served
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = domains::parser())]
-    domains: Option<Vec<Entry>>,
+    #[arg(default_values_t = domains::defaults_in_dev().collect::<Vec<_>>())]
+    domains: Vec<Entry>,
 
     #[command(flatten)]
     simulators: Simulators,
@@ -78,7 +79,7 @@ impl Dev {
         if let Some(path) = &self.kubeconfig {
             kubeconfig::check(path)?;
         }
-        let domains = self.simulators.domains(self.domains.as_deref());
+        let domains = self.simulators.domains(&self.domains);
         let setup = Setup {
             accept_hosts: &self.accept_hosts,
             data_dir: self.data_dir.as_deref(),

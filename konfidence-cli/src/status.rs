@@ -4,7 +4,7 @@ use clap::Args;
 use konfidence_sdk::promotion::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, split_vector,
 };
-use konfidence_types::{Condition, SourceRef, condition, condition_type};
+use konfidence_types::{Condition, ServingReason, SourceRef, StageReason, condition, condition_type};
 
 use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
@@ -33,9 +33,12 @@ impl Status {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.cluster.connect().await?;
         let overview = cluster.promotions().overview(&cluster.namespace).await;
-        let overview = overview.map_err(|error| cluster.read_failure(error))?;
+        let mut overview = overview.map_err(|error| cluster.read_failure(error))?;
         if let Some(format) = self.output {
             return format.print(&overview);
+        }
+        for stage in overview.chains.iter_mut().flat_map(|chain| &mut chain.stages) {
+            stage.serving.take_if(|serving| is_unused(serving));
         }
         overview.problems.iter().for_each(|problem| complain(format!("warning: {problem}")));
         if overview.chains.is_empty() {
@@ -52,6 +55,15 @@ impl Status {
         }
         notes.iter().try_for_each(say)
     }
+}
+
+/// Returns whether delivery runs for a stage without a Gateway API and without a deployed vector. That is the state of
+/// every stage in a `konfidence dev` that is used for promotions alone, and its user has nothing to mend.
+fn is_unused(serving: &ServingOverview) -> bool {
+    let reason = |type_| condition(&serving.conditions, type_).map_or("", |condition| &*condition.reason);
+    serving.vector.is_none()
+        && reason(condition_type::SERVING) == ServingReason::GatewayAPIMissing.as_str()
+        && matches!(reason(condition_type::READY).parse(), Ok(StageReason::VectorEmpty | StageReason::Deploying))
 }
 
 fn table(overview: &Overview) -> String {

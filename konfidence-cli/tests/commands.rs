@@ -15,7 +15,10 @@ use support::{Dev, konfidence, run, vector};
 
 /// Starts a server with the three-stage flow and one candidate for stage test.
 fn with_a_candidate() -> Dev {
-    let dev = Dev::with_three_stages();
+    candidate_on(Dev::with_three_stages())
+}
+
+fn candidate_on(dev: Dev) -> Dev {
     dev.publish("1.0.0");
     dev.until_promotion_is("dev-to-test-1", "Waiting");
     dev
@@ -517,7 +520,7 @@ fn get_finds_the_stages_of_a_project() {
 
 #[test]
 fn get_watches_tables_and_objects() {
-    let dev = with_a_candidate();
+    let dev = candidate_on(Dev::without_delivery());
     let watch = |name: &str, arguments: &[&str]| {
         let file = dev.folder.join(name);
         let child = dev.command(arguments).stdout(fs::File::create(&file).expect("a file")).spawn().expect("it starts");
@@ -539,7 +542,7 @@ fn get_watches_tables_and_objects() {
 
 #[test]
 fn status_shows_what_stages_serve_once_one_reports_it() {
-    let dev = with_a_candidate();
+    let dev = candidate_on(Dev::without_delivery());
     assert!(!dev.konfidence(&["status"]).ok().contains("SERVING"));
     let time = "2027-01-01T00:00:00Z";
     let status = json!({"status": {

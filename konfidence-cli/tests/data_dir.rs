@@ -36,7 +36,8 @@ fn a_flow_continues_after_the_server_was_killed() {
 #[test]
 fn manifests_that_are_applied_again_change_nothing() {
     let data = folder().join("data").display().to_string();
-    let start = || Dev::start(&["--data-dir", &data, "--apply", &three_stages()]);
+    // Delivery would still be writing the status of Stages when the versions are read.
+    let start = || Dev::start(&["--data-dir", &data, "--apply", &three_stages(), "--domains=promotion,landscape"]);
     let versions = |dev: &Dev| {
         ["stages", "landscapes", "vectortemplates", "namespaces"].map(|kind| {
             let each = "jsonpath={range .items[*]}{.metadata.name}={.metadata.resourceVersion} {end}";

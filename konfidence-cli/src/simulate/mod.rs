@@ -33,13 +33,13 @@ const MANAGER: &str = "konfidence-simulator";
 // No doc comment: clap would take it for the description of the command.
 #[derive(Args)]
 pub(crate) struct Simulators {
-    /// Run the domain delivery, and deploy each vector as a small web server on a loopback port
+    /// Deploy each vector as a small web server on a loopback port
     ///
     /// The server is exposed below `/app`. It answers with its vector and the `x-vector-id` that it received.
     #[arg(long = "simulate-deployer")]
     deployer: bool,
 
-    /// Run the domain delivery, serve the kinds of the Gateway API, and report routes as programmed
+    /// Serve the kinds of the Gateway API, and report routes as programmed
     ///
     /// The simulated Gateway carries no traffic. Without this option, apply the definitions of the Gateway API and run a
     /// real implementation, such as Traefik.
@@ -48,9 +48,9 @@ pub(crate) struct Simulators {
 }
 
 impl Simulators {
-    /// Returns the domains to run: the `named` ones or the default ones, and `delivery` if a simulator runs.
-    pub(crate) fn domains(&self, named: Option<&[Entry]>) -> Vec<Entry> {
-        let mut chosen = named.map_or_else(|| domains::defaults().collect(), <[Entry]>::to_vec);
+    /// Returns the domains to run: the `named` ones, and `delivery` if a simulator runs.
+    pub(crate) fn domains(&self, named: &[Entry]) -> Vec<Entry> {
+        let mut chosen = named.to_vec();
         chosen.extend(domains::named("delivery").filter(|_| self.deployer || self.gateway));
         chosen
     }

@@ -43,6 +43,8 @@ impl Server {
     pub(crate) fn spawn(folder: &Path) -> Self {
         let mut command = Command::from(konfidence());
         command.args(["dev", "--listen", "127.0.0.1:0", "--data-dir"]).arg(folder.join("data"));
+        // The history expects no writes but its own, and delivery would report on its Stages.
+        command.arg("--domains=promotion,landscape,upgrade");
         command.stdout(Stdio::piped()).kill_on_drop(true);
         // Without TLS: loading certificates takes long, and there is a client for each of two hundred servers.
         let client = Client::new(legacy::Client::builder(TokioExecutor::new()).build_http(), "default");

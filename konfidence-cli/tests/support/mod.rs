@@ -132,6 +132,11 @@ impl Dev {
         Self::start(&["--apply", &three_stages()])
     }
 
+    /// Starts it with the three-stage flow and without `delivery`, so that only promotions and the test write Stages.
+    pub(crate) fn without_delivery() -> Self {
+        Self::start(&["--apply", &three_stages(), "--domains", "promotion,landscape"])
+    }
+
     /// Returns what it has written to stderr.
     pub(crate) fn stderr(&self) -> String {
         fs::read_to_string(&self.stderr).unwrap_or_default()

@@ -26,6 +26,8 @@ pub struct Entry {
     pub about: &'static str,
     /// Whether `konfidence-controllers` runs it without `--domains`.
     pub is_default: bool,
+    /// Whether `konfidence dev` runs it without `--domains`.
+    pub is_default_in_dev: bool,
     /// Whether it can work in some namespaces only (P62).
     pub accepts_namespaces: bool,
     declare: fn(Command) -> Command,
@@ -40,6 +42,7 @@ impl Entry {
             name,
             about,
             is_default: false,
+            is_default_in_dev: false,
             accepts_namespaces: false,
             declare: F::augment_args,
             parse: |matches| Ok(Arc::new(F::from_arg_matches(matches)?)),
@@ -50,7 +53,12 @@ impl Entry {
     /// Runs the domain without `--domains`. Not for new domains: an upgrade must not start what needs new definitions
     /// and permissions.
     pub(super) const fn on_by_default(self) -> Self {
-        Self { is_default: true, ..self }
+        Self { is_default: true, ..self.on_in_dev() }
+    }
+
+    /// Runs the domain in `konfidence dev` without `--domains`. That server has all definitions and needs no permissions.
+    pub(super) const fn on_in_dev(self) -> Self {
+        Self { is_default_in_dev: true, ..self }
     }
 
     /// Allows `--namespaces`, for a domain that never decides on a list of all namespaces.

@@ -35,6 +35,11 @@ pub fn defaults() -> impl Iterator<Item = Entry> {
     ALL.iter().copied().filter(|entry| entry.is_default)
 }
 
+/// Returns the domains that `konfidence dev` runs without `--domains`.
+pub fn defaults_in_dev() -> impl Iterator<Item = Entry> {
+    ALL.iter().copied().filter(|entry| entry.is_default_in_dev)
+}
+
 /// Returns the domain of this name.
 pub fn named(name: &str) -> Option<Entry> {
     ALL.iter().copied().find(|entry| entry.name == name)

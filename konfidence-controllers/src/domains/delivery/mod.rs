@@ -13,7 +13,8 @@ use konfidence_sdk::types::{GoDuration, condition, condition_type};
 use self::metrics::DeliveryMetrics;
 use super::{Assemble, Context, Entry, Parts};
 
-pub(super) const ENTRY: Entry = Entry::new::<Flags>("delivery", "Switches the traffic of Stages to their vectors");
+pub(super) const ENTRY: Entry =
+    Entry::new::<Flags>("delivery", "Switches the traffic of Stages to their vectors").on_in_dev();
 
 #[derive(clap::Args, Debug)]
 struct Flags {
