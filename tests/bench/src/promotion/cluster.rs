@@ -19,15 +19,15 @@ use crate::target::{Address, Kind, Target, config};
 use crate::{BenchResult, upgrade};
 
 /// Sequence of the last promotion of a stored flow. The lower ones are left for its history.
-pub(super) const SEQUENCE: u64 = 10;
+pub(crate) const SEQUENCE: u64 = 10;
 
 /// Maximum number of operations in a transaction of etcd.
 const BATCH: usize = 128;
 
 /// A server, and the binary to run against it.
-pub(super) struct Cluster {
-    pub(super) target: Target,
-    pub(super) binary: PathBuf,
+pub(crate) struct Cluster {
+    pub(crate) target: Target,
+    pub(crate) binary: PathBuf,
     flows_per_shop: usize,
     /// For each of [`KINDS`], the JSON and the uid of the model's object.
     model: Vec<(String, String)>,
@@ -35,7 +35,7 @@ pub(super) struct Cluster {
 
 impl Cluster {
     /// Starts a server with projects and Landscapes, and no flow but the model.
-    pub(super) async fn start(options: &Options, shops: usize, flows_per_shop: usize) -> BenchResult<Self> {
+    pub(crate) async fn start(options: &Options, shops: usize, flows_per_shop: usize) -> BenchResult<Self> {
         let target = Target::start(Kind::Real).await?.ok_or("there is no Go toolchain to build the real server")?;
         upgrade::define(&konfidence_kube::client::connect(config(&target.location()).await?)?).await?;
         let binary = options.controllers.clone().map_or_else(|| sibling("konfidence-controllers"), Ok)?;
@@ -68,26 +68,26 @@ impl Cluster {
         Ok(cluster)
     }
 
-    pub(super) fn address(&self) -> &Address {
+    pub(crate) fn address(&self) -> &Address {
         &self.target.address
     }
 
-    pub(super) fn flow(&self, number: usize) -> Flow {
+    pub(crate) fn flow(&self, number: usize) -> Flow {
         Flow { shop: format!("shop-{:02}", number / self.flows_per_shop), name: format!("menu-{number:05}") }
     }
 
-    pub(super) fn flows(&self, numbers: impl IntoIterator<Item = usize>) -> Vec<Flow> {
+    pub(crate) fn flows(&self, numbers: impl IntoIterator<Item = usize>) -> Vec<Flow> {
         numbers.into_iter().map(|number| self.flow(number)).collect()
     }
 
     /// Stores flows at rest, each with one finished promotion.
-    pub(super) async fn store_flows(&self, numbers: Range<usize>) -> BenchResult {
+    pub(crate) async fn store_flows(&self, numbers: Range<usize>) -> BenchResult {
         try_join_all((0..3).map(|kind| self.store(kind, numbers.clone(), SEQUENCE..=SEQUENCE))).await?;
         self.store(3, numbers, SEQUENCE..=SEQUENCE).await
     }
 
     /// Stores the nine earlier promotions of each flow.
-    pub(super) async fn store_history(&self, numbers: Range<usize>) -> BenchResult {
+    pub(crate) async fn store_history(&self, numbers: Range<usize>) -> BenchResult {
         self.store(3, numbers, 1..=SEQUENCE - 1).await
     }
 

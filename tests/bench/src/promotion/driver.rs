@@ -14,16 +14,16 @@ use crate::client::Connection;
 use crate::target::Address;
 
 /// Pause before a timed change, in which the last watch events of the one before arrive.
-pub(super) const PAUSE: Duration = Duration::from_millis(3);
+pub(crate) const PAUSE: Duration = Duration::from_millis(3);
 
 /// Returns a vector that no earlier one contains.
-pub(super) fn new_vector() -> String {
+pub(crate) fn new_vector() -> String {
     static COUNT: AtomicUsize = AtomicUsize::new(0);
     format!("registry.example/bakery//menu:1.{}.0", COUNT.fetch_add(1, Ordering::Relaxed))
 }
 
 /// Open connections and watches, so that no measurement includes a handshake.
-pub(super) struct Driver {
+pub(crate) struct Driver {
     connections: Vec<Connection>,
     stages: Watch,
     configs: Watch,
@@ -31,7 +31,7 @@ pub(super) struct Driver {
 }
 
 impl Driver {
-    pub(super) async fn open(address: &Address) -> BenchResult<Self> {
+    pub(crate) async fn open(address: &Address) -> BenchResult<Self> {
         let watch = |kind| Watch::open(address, kind);
         let connections = try_join_all((0..WORKERS).map(|_| Connection::open(address)));
         let (connections, stages, configs, events) =
@@ -40,7 +40,7 @@ impl Driver {
     }
 
     /// Promotes all flows at once, and waits for all their writes. Returns the time until the last Stage.
-    pub(super) async fn at_once(&mut self, flows: &[Flow]) -> BenchResult<Duration> {
+    pub(crate) async fn at_once(&mut self, flows: &[Flow]) -> BenchResult<Duration> {
         let (vector, begin) = (&new_vector(), Instant::now());
         let published = self.connections.iter_mut().enumerate().map(|(first, connection)| async move {
             for flow in flows.iter().skip(first).step_by(WORKERS) {
@@ -59,7 +59,7 @@ impl Driver {
     }
 
     /// Promotes one flow after the other. Returns the milliseconds from each change until its Stage was written.
-    pub(super) async fn in_turn(&mut self, flows: &[Flow]) -> BenchResult<Vec<f64>> {
+    pub(crate) async fn in_turn(&mut self, flows: &[Flow]) -> BenchResult<Vec<f64>> {
         let mut times = Vec::new();
         for flow in flows.chunks(1) {
             sleep(PAUSE).await;

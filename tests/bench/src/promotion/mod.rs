@@ -9,20 +9,20 @@
 
 #![expect(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
 
-mod api;
+pub(crate) mod api;
 pub(crate) mod bare;
-mod cluster;
+pub(crate) mod cluster;
 mod decide;
-mod driver;
+pub(crate) mod driver;
 mod history;
 mod latency;
-mod process;
-mod proxy;
+pub(crate) mod process;
+pub(crate) mod proxy;
 mod scale;
 mod sides;
-mod slices;
+pub(crate) mod slices;
 mod speed;
-mod table;
+pub(crate) mod table;
 mod traffic;
 
 use std::num::NonZeroUsize;
@@ -108,7 +108,7 @@ pub(crate) async fn run(options: &Options) -> BenchResult {
             "rounds": options.rounds, "shrink": options.shrink, "seconds": begin.elapsed().as_secs(),
             "processors": std::thread::available_parallelism()?, "failures": failures,
         });
-        figures.write(&options.output, &run)?;
+        figures.write(&options.output, "promotion", &run)?;
     }
     println!("{}", figures.markdown());
     failures.extend(figures.missed().map(|name| format!("missed: {name}")));

@@ -16,10 +16,10 @@ use crate::target::{Address, cpu_seconds, memory};
 use crate::{BenchResult, failed};
 
 /// Prefix of the metrics that count passes over configs.
-pub(super) const RECONCILES: &str = "konfidence_reconciles_total{domain=\"promotion\"";
+pub(crate) const RECONCILES: &str = "konfidence_reconciles_total{domain=\"promotion\"";
 
 /// Polls until `condition` holds.
-pub(super) async fn until(what: &str, mut condition: impl AsyncFnMut() -> BenchResult<bool>) -> BenchResult {
+pub(crate) async fn until(what: &str, mut condition: impl AsyncFnMut() -> BenchResult<bool>) -> BenchResult {
     let begin = Instant::now();
     while !condition().await? {
         if begin.elapsed() > TIMEOUT {
@@ -31,7 +31,7 @@ pub(super) async fn until(what: &str, mut condition: impl AsyncFnMut() -> BenchR
 }
 
 /// Waits until a process uses less than a twentieth of a processor.
-pub(super) async fn until_idle(process: u32) -> BenchResult {
+pub(crate) async fn until_idle(process: u32) -> BenchResult {
     until("a process is idle", async || {
         let before = cpu_seconds(process)?;
         sleep(Duration::from_millis(200)).await;
@@ -41,7 +41,7 @@ pub(super) async fn until_idle(process: u32) -> BenchResult {
 }
 
 /// Starts the bare client, and waits until it watches.
-pub(super) async fn start_bare(arguments: &[&str]) -> BenchResult<Child> {
+pub(crate) async fn start_bare(arguments: &[&str]) -> BenchResult<Child> {
     let mut command = Command::new(std::env::current_exe()?);
     let mut child = command.arg("bare").args(arguments).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
     let output = child.stdout.take().ok_or("the bare client has no output")?;
@@ -50,8 +50,8 @@ pub(super) async fn start_bare(arguments: &[&str]) -> BenchResult<Child> {
 }
 
 /// A process of `konfidence-controllers`, with all domains.
-pub(super) struct Controllers {
-    pub(super) id: u32,
+pub(crate) struct Controllers {
+    pub(crate) id: u32,
     child: Child,
     log: NamedTempFile,
     http: Connection,
@@ -59,14 +59,14 @@ pub(super) struct Controllers {
 
 impl Controllers {
     /// Starts it with further variables in its environment, and waits until it is at rest.
-    pub(super) async fn start(cluster: &Cluster, environment: &[(&str, &str)]) -> BenchResult<Self> {
+    pub(crate) async fn start(cluster: &Cluster, environment: &[(&str, &str)]) -> BenchResult<Self> {
         let mut controllers = Self::spawn(cluster, environment).await?;
         controllers.settle().await?;
         Ok(controllers)
     }
 
     /// Starts it, and waits only until it listens.
-    pub(super) async fn spawn(cluster: &Cluster, environment: &[(&str, &str)]) -> BenchResult<Self> {
+    pub(crate) async fn spawn(cluster: &Cluster, environment: &[(&str, &str)]) -> BenchResult<Self> {
         let (log, mut command) = (NamedTempFile::new()?, Command::new(&cluster.binary));
         command.env_clear().env("KUBECONFIG", cluster.target.location()).envs(environment.iter().copied());
         command.arg("--listen=127.0.0.1:0").stderr(log.reopen()?).kill_on_drop(true);
@@ -82,7 +82,7 @@ impl Controllers {
     }
 
     /// Waits for the end of start-up. Fails if it wrote: then the stored flows are not as the controllers leave them.
-    pub(super) async fn settle(&mut self) -> BenchResult {
+    pub(crate) async fn settle(&mut self) -> BenchResult {
         until("the controllers are ready", async || Ok(self.http.get("/readyz").await.is_ok())).await?;
         until_idle(self.id).await?;
         let writes = self.metric("konfidence_write_requests_total").await?;
@@ -90,26 +90,26 @@ impl Controllers {
     }
 
     /// Returns the sum of the metrics that begin with `prefix`.
-    pub(super) async fn metric(&mut self, prefix: &str) -> BenchResult<f64> {
+    pub(crate) async fn metric(&mut self, prefix: &str) -> BenchResult<f64> {
         let text = self.http.get("/metrics").await?;
         let lines = std::str::from_utf8(&text)?.lines().filter(|line| line.starts_with(prefix));
         Ok(lines.filter_map(|line| line.rsplit(' ').next()).map(str::parse::<f64>).sum::<Result<_, _>>()?)
     }
 
     /// Returns the number of entries that it has read from caches, if it logs them.
-    pub(super) fn entries_read(&self) -> BenchResult<f64> {
+    pub(crate) fn entries_read(&self) -> BenchResult<f64> {
         let log = fs::read_to_string(&self.log)?;
         let counts = log.split("\"entries\":").skip(1).filter_map(|rest| rest.split([',', '}']).next());
         Ok(counts.map(str::parse::<f64>).sum::<Result<_, _>>()?)
     }
 
     /// Returns a size from its status, such as `VmRSS:`.
-    pub(super) fn megabytes(&self, field: &str) -> BenchResult<f64> {
+    pub(crate) fn megabytes(&self, field: &str) -> BenchResult<f64> {
         Ok(memory(self.id, field)? as f64 / 1e6)
     }
 
     /// Stops it gracefully, so that the next one gets the leases at once.
-    pub(super) async fn stop(mut self) -> BenchResult {
+    pub(crate) async fn stop(mut self) -> BenchResult {
         drop(self.http);
         Command::new("kill").arg(self.id.to_string()).status().await?;
         Ok(self.child.wait().await.map(drop)?)

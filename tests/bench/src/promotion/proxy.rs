@@ -21,25 +21,25 @@ use crate::target::Address;
 
 /// What has passed. Bytes are those of bodies, watch events included and leases not.
 #[derive(Default)]
-pub(super) struct Traffic {
+pub(crate) struct Traffic {
     /// All requests but those for leases.
-    pub(super) calls: Vec<Call>,
-    pub(super) leases: Vec<Call>,
-    pub(super) agents: BTreeSet<String>,
-    pub(super) sent: usize,
-    pub(super) received: usize,
+    pub(crate) calls: Vec<Call>,
+    pub(crate) leases: Vec<Call>,
+    pub(crate) agents: BTreeSet<String>,
+    pub(crate) sent: usize,
+    pub(crate) received: usize,
 }
 
 /// A proxy on a free port, which adds the credentials.
-pub(super) struct Proxy {
-    pub(super) url: String,
+pub(crate) struct Proxy {
+    pub(crate) url: String,
     kubeconfig: NamedTempFile,
     traffic: Arc<Mutex<Traffic>>,
     _server: JoinSet<std::io::Result<()>>,
 }
 
 impl Proxy {
-    pub(super) async fn start(address: &Address) -> BenchResult<Self> {
+    pub(crate) async fn start(address: &Address) -> BenchResult<Self> {
         let (listener, kubeconfig) = (TcpListener::bind("127.0.0.1:0").await?, NamedTempFile::new()?);
         let url = format!("http://{}", listener.local_addr()?);
         let config = json!({
@@ -57,12 +57,12 @@ impl Proxy {
     }
 
     /// Returns the variable that leads the controllers here.
-    pub(super) fn variable(&self) -> (&str, &str) {
+    pub(crate) fn variable(&self) -> (&str, &str) {
         ("KUBECONFIG", self.kubeconfig.path().to_str().unwrap_or_default())
     }
 
     /// Returns the traffic since the last call.
-    pub(super) fn take(&self) -> Traffic {
+    pub(crate) fn take(&self) -> Traffic {
         std::mem::take(&mut lock(&self.traffic))
     }
 }

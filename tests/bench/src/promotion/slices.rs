@@ -13,10 +13,10 @@ use tokio::time::{Instant, timeout};
 use crate::BenchResult;
 
 /// Length of a turn: several times that of a request in a burst, and far below any timeout.
-pub(super) const SLICE: Duration = Duration::from_millis(200);
+pub(crate) const SLICE: Duration = Duration::from_millis(200);
 
 /// Runs two futures to their ends, each only while the processes beside it run. Returns the time that each had.
-pub(super) async fn alternate<T>(
+pub(crate) async fn alternate<T>(
     slice: Duration,
     groups: [([u32; 3], impl Future<Output = BenchResult<T>>); 2],
 ) -> BenchResult<[Duration; 2]> {

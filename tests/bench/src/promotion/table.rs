@@ -10,7 +10,7 @@ use crate::{BenchResult, report};
 /// A bound on a figure.
 #[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) enum Limit {
+pub(crate) enum Limit {
     AtMost(f64),
     AtLeast(f64),
 }
@@ -33,7 +33,7 @@ impl Limit {
 
 /// One row of the table.
 #[derive(Default)]
-pub(super) struct Figure {
+pub(crate) struct Figure {
     name: String,
     samples: Vec<f64>,
     must: Option<Limit>,
@@ -41,12 +41,12 @@ pub(super) struct Figure {
 }
 
 impl Figure {
-    pub(super) fn must(&mut self, limit: impl Into<Option<Limit>>) -> &mut Self {
+    pub(crate) fn must(&mut self, limit: impl Into<Option<Limit>>) -> &mut Self {
         self.must = limit.into();
         self
     }
 
-    pub(super) fn aim(&mut self, limit: impl Into<Option<Limit>>) {
+    pub(crate) fn aim(&mut self, limit: impl Into<Option<Limit>>) {
         self.aim = limit.into();
     }
 
@@ -70,11 +70,11 @@ impl Figure {
 
 /// All rows, in the order of their first samples.
 #[derive(Default)]
-pub(super) struct Figures(Vec<Figure>);
+pub(crate) struct Figures(Vec<Figure>);
 
 impl Figures {
     /// Adds a sample to the row `name`.
-    pub(super) fn add(&mut self, name: impl Into<String>, sample: f64) -> &mut Figure {
+    pub(crate) fn add(&mut self, name: impl Into<String>, sample: f64) -> &mut Figure {
         let name = name.into();
         eprintln!("  {name}: {}", number(sample));
         let index = self.0.iter().position(|figure| figure.name == name).unwrap_or_else(|| {
@@ -86,18 +86,18 @@ impl Figures {
     }
 
     /// Adds a sample of the controllers, one of the bare client, and their ratio, whose row it returns.
-    pub(super) fn compare(&mut self, name: &str, unit: &str, [ours, bare]: [f64; 2]) -> &mut Figure {
+    pub(crate) fn compare(&mut self, name: &str, unit: &str, [ours, bare]: [f64; 2]) -> &mut Figure {
         self.add(format!("{name}, {unit}"), ours);
         self.add(format!("{name}, bare, {unit}"), bare);
         self.add(format!("{name}, ours : bare"), ours / bare)
     }
 
     /// Returns the names of the rows that miss what they must reach.
-    pub(super) fn missed(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn missed(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter(|figure| figure.misses(figure.must)).map(|figure| figure.name.as_str())
     }
 
-    pub(super) fn markdown(&self) -> String {
+    pub(crate) fn markdown(&self) -> String {
         let mut table = comfy_table::Table::new();
         table.set_header(["figure", "median", "range", "must", "aim", "verdict"]);
         for figure in &self.0 {
@@ -109,8 +109,8 @@ impl Figures {
         report::markdown(table)
     }
 
-    /// Writes both files; `run` describes how they were made.
-    pub(super) fn write(&self, directory: &Path, run: &Value) -> BenchResult {
+    /// Writes `NAME.md` and `NAME.json`; `run` describes how they were made.
+    pub(crate) fn write(&self, directory: &Path, name: &str, run: &Value) -> BenchResult {
         let rows = self.0.iter().map(|figure| {
             json!({
                 "name": figure.name, "median": figure.value(), "samples": figure.samples,
@@ -119,13 +119,13 @@ impl Figures {
         });
         let all = json!({"run": run, "figures": rows.collect::<Value>()});
         std::fs::create_dir_all(directory)?;
-        std::fs::write(directory.join("promotion.json"), format!("{all:#}\n"))?;
-        Ok(std::fs::write(directory.join("promotion.md"), self.markdown())?)
+        std::fs::write(directory.join(format!("{name}.json")), format!("{all:#}\n"))?;
+        Ok(std::fs::write(directory.join(format!("{name}.md")), self.markdown())?)
     }
 }
 
 /// Returns a percentile by nearest rank. Without samples it is not a number, which no limit admits.
-pub(super) fn percentile(samples: &[f64], rank: usize) -> f64 {
+pub(crate) fn percentile(samples: &[f64], rank: usize) -> f64 {
     let mut sorted = samples.to_vec();
     sorted.sort_by(f64::total_cmp);
     sorted.get((sorted.len() * rank).div_ceil(100).saturating_sub(1)).copied().unwrap_or(f64::NAN)
