@@ -22,7 +22,7 @@ use crate::upgrade::{UpgradePlan, UpgradeRun};
 use crate::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 
 /// The kinds that each domain adds, in the order in which help texts list them.
-const DOMAINS: &[fn() -> Vec<Kind>] = &[promotion, landscape, upgrade, crate::delivery::kinds];
+const DOMAINS: &[fn() -> Vec<Kind>] = &[promotion, landscape, upgrade, crate::delivery::kinds, crate::pipeline::kinds];
 
 fn promotion() -> Vec<Kind> {
     vec![
@@ -52,7 +52,16 @@ fn upgrade() -> Vec<Kind> {
 
 /// Returns all kinds.
 pub fn all() -> &'static [Kind] {
-    static ALL: LazyLock<Vec<Kind>> = LazyLock::new(|| DOMAINS.iter().flat_map(|kinds| kinds()).collect());
+    static ALL: LazyLock<Vec<Kind>> = LazyLock::new(|| {
+        let mut all = Vec::new();
+        // Several domains may use one foreign kind.
+        for kind in DOMAINS.iter().flat_map(|kinds| kinds()) {
+            if !all.contains(&kind) {
+                all.push(kind);
+            }
+        }
+        all
+    });
     &ALL
 }
 
@@ -88,6 +97,8 @@ pub struct Kind {
     /// The keys in `metadata.managedFields` that decisions look for. A store may leave `managedFields` out of an object
     /// that has none of them.
     pub read_owners: &'static [&'static str],
+    /// Whether its definition is installed only with its domain, because another product has a kind of the same name.
+    pub is_optional: bool,
     definition: Option<fn() -> CustomResourceDefinition>,
 }
 
@@ -107,6 +118,7 @@ impl Kind {
             resource,
             short_names: &[],
             read_owners: &[],
+            is_optional: false,
             definition: None,
         }
     }
@@ -114,6 +126,11 @@ impl Kind {
     /// Sets shorter words than the name of the kind.
     pub(crate) fn called(self, noun: &str, plural_noun: &str) -> Self {
         Self { noun: noun.into(), plural_noun: plural_noun.into(), ..self }
+    }
+
+    /// Sets [`is_optional`](Self::is_optional).
+    pub(crate) fn optional(self) -> Self {
+        Self { is_optional: true, ..self }
     }
 
     /// Sets [`read_owners`](Self::read_owners).

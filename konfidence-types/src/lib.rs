@@ -59,6 +59,7 @@ pub mod delivery;
 pub mod gateway;
 pub mod kratix;
 pub mod label;
+pub mod pipeline;
 pub mod upgrade;
 
 pub use condition::{Condition, Time, condition, condition_type};

@@ -10,7 +10,7 @@ use konfidence_types::{GROUP, VERSION, crds};
 use serde_json::Value;
 
 fn crd(kind: &str) -> CustomResourceDefinition {
-    crds::all().into_iter().find(|crd| crd.spec.names.kind == kind).unwrap()
+    crds::including_optional().into_iter().find(|crd| crd.spec.names.kind == kind).unwrap()
 }
 
 #[test]
@@ -45,6 +45,11 @@ fn columns_are_those_of_the_specification() {
         ("VectorActivation", "Stage Phase Reason Vector Age"),
         ("DeploymentTarget", "Type Gateway Ready Reason Age"),
         ("Stage", "Vector Active Ready Serving Reason Age"),
+        ("Product", "Source Version Revision Ready Reason Age"),
+        ("Order", "Product Environment Latest Preparation Promotion Ready Reason Age"),
+        ("Preparation", "Order Approved Revision Digest Ready Reason Age"),
+        ("Approval", "Preparation Approver Decision Counted Reason Age"),
+        ("Serving", "Order Target Queued Upstream Approved Verified Clusters Healthy Ready Reason Age"),
     ] {
         let shown = crd(kind).spec.versions[0].additional_printer_columns.clone().unwrap();
         assert_eq!(shown.iter().map(|column| column.name.as_str()).collect::<Vec<_>>().join(" "), columns);
@@ -53,6 +58,10 @@ fn columns_are_those_of_the_specification() {
         let expected: &[&str] = match kind {
             "VectorPromotionConfig" => &["Message"],
             "VectorPromotion" | "StageVersion" | "VectorDeployment" | "VectorActivation" => &["Vector"],
+            "Product" => &["Revision"],
+            "Order" => &["Promotion"],
+            "Preparation" => &["Revision", "Digest"],
+            "Serving" => &["Clusters", "Healthy"],
             _ => &[],
         };
         assert_eq!(wide, expected, "wide columns of {kind}");
@@ -74,7 +83,7 @@ fn c3_live_lists_are_narrowed_by_fields() {
 
 #[test]
 fn every_rule_has_a_message() {
-    for crd in crds::all() {
+    for crd in crds::including_optional() {
         for_each(&schema(&crd), &mut |path, node| {
             for rule in node["x-kubernetes-validations"].as_array().into_iter().flatten() {
                 assert!(rule["message"].is_string(), "{} {path}: {} has no message", crd.spec.names.kind, rule["rule"]);
@@ -85,7 +94,7 @@ fn every_rule_has_a_message() {
 
 #[test]
 fn fields_are_described_and_absent_rather_than_null() {
-    for crd in crds::all() {
+    for crd in crds::including_optional() {
         for_each(&schema(&crd), &mut |path, node| {
             let field = format!("{} {path}", crd.spec.names.kind);
             // The derive makes these nullable, and `null` there means the same as none.
@@ -99,7 +108,7 @@ fn fields_are_described_and_absent_rather_than_null() {
 
 #[test]
 fn no_status_field_is_required_and_reasons_are_open() {
-    for crd in crds::all() {
+    for crd in crds::including_optional() {
         let status = &schema(&crd)["properties"]["status"];
         assert!(status["required"].is_null(), "{}: {}", crd.spec.names.kind, status["required"]);
         for_each(status, &mut |path, node| {
@@ -112,7 +121,7 @@ fn no_status_field_is_required_and_reasons_are_open() {
 #[test]
 fn no_vector_that_is_stored_has_control_characters() {
     let mut fields = Vec::new();
-    for crd in crds::all() {
+    for crd in crds::including_optional() {
         for_each(&schema(&crd), &mut |path, node| {
             let named = path.rsplit('.').next().unwrap_or_default().to_lowercase();
             if named.ends_with("vector") && node["type"] == "string" || named == "vectorhistory[]" {
@@ -145,7 +154,7 @@ fn no_vector_that_is_stored_has_control_characters() {
 
 #[test]
 fn conditions_are_list_maps_by_type() {
-    for crd in crds::all() {
+    for crd in crds::including_optional() {
         let mut lists = 0;
         for_each(&schema(&crd)["properties"]["status"], &mut |path, node| {
             if path.to_lowercase().ends_with("conditions") {

@@ -2,21 +2,30 @@
 
 use std::path::Path;
 
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use konfidence_types::{crds, pipeline};
+
 use crate::generated::{Files, bring_up_to_date, yaml};
 use crate::{TaskError, TaskResult};
 
-/// The chart has a copy, not a link: Helm reads nothing outside a chart, and agents that pack a checkout drop links.
-const FOLDERS: [&str; 2] = ["deploy/crds", "deploy/chart/definitions"];
-
 /// Writes the definitions, or with `check` fails if they are stale.
 pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
-    FOLDERS.iter().try_for_each(|folder| bring_up_to_date(&root.join(folder), "crds", &files, check))
+    bring_up_to_date(&root.join("deploy/crds"), "crds", &files, check)?;
+    // Kokumi has kinds of the same names, so `kubectl apply -f deploy/crds` must not install these.
+    bring_up_to_date(&root.join("deploy/crds-pipeline"), "crds", &|| files_of(pipeline::definitions()), check)?;
+    // The chart has a copy, not a link: Helm reads nothing outside a chart, and agents that pack a checkout drop links.
+    bring_up_to_date(&root.join("deploy/chart/definitions"), "crds", &|| files_of(crds::including_optional()), check)
+}
+
+/// Generates the files of `deploy/crds`.
+pub(crate) fn files() -> TaskResult<Files> {
+    files_of(crds::all())
 }
 
 /// Generates one file for each kind, named after its definition.
-pub(crate) fn files() -> TaskResult<Files> {
+fn files_of(definitions: Vec<CustomResourceDefinition>) -> TaskResult<Files> {
     let mut files = Files::new();
-    for crd in konfidence_types::crds::all() {
+    for crd in definitions {
         let name = crd.metadata.name.clone().ok_or_else(|| TaskError::new("a definition has no name"))?;
         files.insert(format!("{name}.yaml"), yaml("crds", &crd)?);
     }

@@ -19,7 +19,7 @@ use crate::store::{Change, Coverage, KubeStore};
 
 /// Returns the definitions that gate `D` (P57): those that its table declares, and those of Konfidence's kinds in it.
 pub(super) fn definitions<D: Domain>() -> Vec<Wanted> {
-    let mut collector = Collector { built_in: crds::all(), wanted: Vec::new() };
+    let mut collector = Collector { built_in: crds::including_optional(), wanted: Vec::new() };
     D::kinds(&mut collector);
     collector.wanted
 }

@@ -15,7 +15,7 @@ struct Kind {
 }
 
 static KINDS: LazyLock<BTreeMap<String, Kind>> = LazyLock::new(|| {
-    crds::all()
+    crds::including_optional()
         .into_iter()
         .map(|crd| {
             let version = &crd.spec.versions[0];

@@ -10,7 +10,7 @@ use crate::admission::openapi;
 #[test]
 fn no_rule_is_too_expensive() {
     let mut rules = 0;
-    for crd in crds::all() {
+    for crd in crds::including_optional() {
         rules += analyse(&crd.spec.names.kind, openapi(&crd.spec.names.kind));
     }
     assert!(rules >= 20, "only {rules} rules were found");

@@ -11,6 +11,7 @@ mod cost;
 mod durations;
 mod example;
 mod landscape;
+mod pipeline;
 mod references;
 mod stage;
 mod stored_before;

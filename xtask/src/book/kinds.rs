@@ -26,7 +26,7 @@ const PARTLY_USED: [(&str, &str); 2] = [("Stage", "spec.vector"), ("VectorTempla
 /// Generates the pages, named after their kinds.
 pub(super) fn files() -> TaskResult<Files> {
     let mut files = Files::new();
-    for spec in konfidence_types::crds::all().into_iter().map(|crd| crd.spec) {
+    for spec in konfidence_types::crds::including_optional().into_iter().map(|crd| crd.spec) {
         let names = spec.names;
         let [version] = spec.versions.as_slice() else {
             return Err(TaskError::new(format!("{}: the reference shows exactly one version", names.kind)));

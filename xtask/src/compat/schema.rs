@@ -10,7 +10,8 @@ use crate::{TaskResult, files};
 
 /// Returns the names, versions, subresources and fields of all kinds.
 pub(super) fn kinds(root: &Path) -> TaskResult<Promises> {
-    let (folder, mut promises) = (root.join("deploy/crds"), Promises::new());
+    // Only the chart has all definitions in one folder.
+    let (folder, mut promises) = (root.join("deploy/chart/definitions"), Promises::new());
     for file in fs::read_dir(&folder).map_err(files::failed(&folder))?.flatten().map(|entry| entry.path()) {
         let crd: Value = serde_saphyr::from_str(&files::read(&file)?).map_err(files::failed(&file))?;
         let spec = &crd["spec"];
