@@ -32,6 +32,8 @@ pub mod indexes;
 pub mod kernel;
 pub mod landscape;
 pub mod naming;
+#[cfg(feature = "pipeline")]
+pub mod pipeline;
 pub mod project;
 pub mod promotion;
 #[cfg(feature = "registry")]

@@ -245,6 +245,10 @@ impl<S: ?Sized> PartialEq for Write<S> {
 
 impl<S: ?Sized> fmt::Debug for Write<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // Steps are logged, and the content of a Secret must not be.
+        if self.target.kind == "Secret" {
+            return write!(f, "write {} on {:?}", self.target, self.expected);
+        }
         write!(f, "{:?} {} on {:?}", self.op, self.target, self.expected)
     }
 }

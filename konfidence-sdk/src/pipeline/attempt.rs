@@ -1,0 +1,165 @@
+//! Work outside the store that is retried until it succeeds: resolving, rendering, signing and probing.
+//!
+//! Each key has at most one attempt, which runs as a job in the background. Losing it only repeats the work.
+
+use std::fmt;
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use jiff::{SignedDuration, Timestamp};
+
+use super::access::Denied;
+use crate::condition::Moves;
+use crate::kernel::{BackOff, Background, DomainKey, Job, JobState, NoteStyle};
+use crate::registry::Failure;
+
+/// The style of the conditions and events that report attempts. Their messages quote charts and servers.
+pub(super) const STYLE: NoteStyle = NoteStyle::new("Prepare", Moves::OnStatus).one_line(2048);
+
+const BACK_OFF: BackOff = BackOff::new(SignedDuration::from_secs(1), SignedDuration::from_mins(2));
+
+/// Why an attempt failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Problem {
+    /// `None`: the general reason of the condition that reports it.
+    pub(super) reason: Option<&'static str>,
+    pub(super) message: String,
+}
+
+impl Problem {
+    pub(super) fn new(reason: impl Into<&'static str>, message: impl Into<String>) -> Self {
+        Self { reason: Some(reason.into()), message: message.into() }
+    }
+
+    pub(super) fn reason_or(&self, general: impl Into<&'static str>) -> &'static str {
+        self.reason.unwrap_or_else(|| general.into())
+    }
+}
+
+impl From<String> for Problem {
+    fn from(message: String) -> Self {
+        Self { reason: None, message }
+    }
+}
+
+impl From<Denied> for Problem {
+    fn from(denied: Denied) -> Self {
+        Self::new(denied.reason, denied.message)
+    }
+}
+
+impl From<Failure> for Problem {
+    fn from(failure: Failure) -> Self {
+        Denied::of(&failure).map_or_else(|| failure.to_string().into(), Self::from)
+    }
+}
+
+/// What an attempt is about.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Purpose {
+    /// All that its result depends on. An attempt for another goal is dropped.
+    pub(super) goal: String,
+    /// The versions of what could mend a failure. When they change, a failed attempt is repeated at once.
+    pub(super) means: String,
+}
+
+/// The start of an attempt, as the effect of a step.
+#[derive(Clone)]
+pub struct Start<K, T> {
+    key: K,
+    purpose: Purpose,
+    work: Arc<dyn Fn() -> BoxFuture<'static, Result<T, Problem>> + Send + Sync>,
+}
+
+impl<K, T: Send + 'static> Start<K, T> {
+    /// Describes `work` on `input`. An input that could not be gathered fails like the work itself, with the same back-off.
+    pub(super) fn new<I: Clone + Send + Sync + 'static, F: Future<Output = Result<T, Problem>> + Send + 'static>(
+        key: K,
+        purpose: Purpose,
+        input: Result<I, Problem>,
+        work: fn(I) -> F,
+    ) -> Self {
+        let work = Arc::new(move || -> BoxFuture<'static, _> {
+            let input = input.clone();
+            Box::pin(async move { work(input?).await })
+        });
+        Self { key, purpose, work }
+    }
+}
+
+impl<K: PartialEq, T> PartialEq for Start<K, T> {
+    fn eq(&self, other: &Self) -> bool {
+        (&self.key, &self.purpose) == (&other.key, &other.purpose)
+    }
+}
+
+impl<K: fmt::Debug, T> fmt::Debug for Start<K, T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "start {} for {:?}", self.purpose.goal, self.key)
+    }
+}
+
+/// What a process remembers of a key: its latest attempt.
+pub struct Memory<T>(Option<(Job<Result<T, Problem>>, Attempt<T>)>);
+
+impl<T> Default for Memory<T> {
+    fn default() -> Self {
+        Self(None)
+    }
+}
+
+/// An attempt as one decision sees it.
+#[derive(Clone, Debug)]
+pub(super) struct Attempt<T> {
+    purpose: Purpose,
+    /// `None` while it runs.
+    pub(super) result: Option<Result<T, Problem>>,
+    /// Number of attempts for the same goal that failed in a row just before it.
+    pub(super) earlier_failures: u32,
+    /// When a decision first saw its result.
+    ended: Option<Timestamp>,
+}
+
+impl<T: Clone + Send + 'static> Memory<T> {
+    /// Returns the attempt for `goal`, if that is the latest.
+    pub(super) fn attempt(&self, goal: &str) -> Option<Attempt<T>> {
+        let (job, attempt) = self.0.as_ref().filter(|(_, attempt)| attempt.purpose.goal == goal)?;
+        let result = match job.state() {
+            JobState::Running => None,
+            JobState::Done(result) => Some(result),
+            JobState::Lost => Some(Err("the controller was interrupted, and tries again".to_owned().into())),
+        };
+        Some(Attempt { result, ..attempt.clone() })
+    }
+
+    /// Notes when the attempt was first `seen` to have ended, and cancels one that is no longer wanted.
+    pub(super) fn decided(&mut self, seen: Option<&Attempt<T>>, now: Timestamp) {
+        match (&mut self.0, seen) {
+            (Some((_, attempt)), Some(seen)) => attempt.ended = seen.result.as_ref().map(|_| seen.ended(now)),
+            (latest, _) => *latest = None,
+        }
+    }
+
+    pub(super) fn start<K: DomainKey>(&mut self, start: &Start<K, T>, background: &Background<K>) {
+        let earlier_failures = self.attempt(&start.purpose.goal).map_or(0, |before| before.failures());
+        let attempt = Attempt { purpose: start.purpose.clone(), result: None, earlier_failures, ended: None };
+        self.0 = Some((background.spawn([start.key.clone()], (start.work)()), attempt));
+    }
+}
+
+impl<T> Attempt<T> {
+    /// Returns the number of failures in a row, up to and including this attempt.
+    pub(super) fn failures(&self) -> u32 {
+        if matches!(self.result, Some(Err(_))) { self.earlier_failures.saturating_add(1) } else { 0 }
+    }
+
+    /// Returns when it ended. A clock that was set back does not move that into the future.
+    pub(super) fn ended(&self, now: Timestamp) -> Timestamp {
+        self.ended.map_or(now, |ended| ended.min(now))
+    }
+
+    /// Returns when a failed attempt is repeated.
+    pub(super) fn retry_at(&self, purpose: &Purpose, now: Timestamp) -> Timestamp {
+        if self.purpose == *purpose { BACK_OFF.until(self.failures(), self.ended(now)) } else { now }
+    }
+}

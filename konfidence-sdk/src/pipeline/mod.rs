@@ -1,0 +1,39 @@
+//! Promotion pipelines: one change of a Product, rendered for each stage and deployed once the stages before it ran it.
+//!
+//! ```text
+//!                        Product, revision R
+//!            ┌────────────────────┴──────────────────────┐   render
+//!       Order dev                                   Order prod (after dev, soak 60 s)
+//!   Preparation dev-r7 (R)                      Preparation prod-r4 (R)
+//!            │                                           │   upstream > checks > approvals > evidence
+//!       Serving dev ── history: R healthy for 60 s ─> Serving prod
+//!            │         and a signed record               │   promotion record, then Application
+//!         Argo CD                                     Argo CD
+//! ```
+//!
+//! Nothing is copied from stage to stage: the Preparations of one change share only the Product revision. A Serving
+//! deploys its candidate when the gates are open, keeps a history of what Argo CD reports, and stores signed records of
+//! both in the registry. The next stage reads that history and verifies those records.
+//!
+//! The rules are those of `docs/spec/pipeline.md`.
+
+mod access;
+mod attempt;
+pub mod backend;
+pub mod indexes;
+mod keys;
+pub mod orders;
+pub mod platform;
+mod ports;
+mod render;
+mod settings;
+mod store;
+
+pub use access::DEFAULT_REGISTRY;
+pub use keys::{KITCHEN, SIGNING_SECRET};
+pub use orders::Orders;
+pub use platform::{ClusterProbe, Platform, ProbeError};
+pub use ports::Ports;
+pub use render::{Helm, MAX_BYTES, RENDERED, Release, product_revision};
+pub use settings::Settings;
+pub use store::PipelineStore;

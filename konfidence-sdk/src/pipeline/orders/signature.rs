@@ -1,0 +1,97 @@
+//! The signature that makes a Preparation Ready (K23).
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use konfidence_types::pipeline::condition_type::{APPROVED, READY};
+use konfidence_types::pipeline::{ApprovedReason, Attestation, Conditions, Preparation, PreparationReason};
+use kube::core::ResourceExt;
+
+use super::{Action, Check, Orders, Outcome, Subject, Unit, pursue};
+use crate::kernel::{Facts, LiveChecks, Notes, Plan, Step, Write};
+use crate::pipeline::Ports;
+use crate::pipeline::access::Read;
+use crate::pipeline::attempt::{Problem, Purpose, STYLE, Start};
+use crate::pipeline::keys::Keys;
+use crate::registry::cosign::{self, Statement};
+use crate::registry::{Digest, Location, RegistryExt};
+use crate::store::{Key, StoreError, Version};
+
+fn refs(preparation: &Preparation) -> Vec<&str> {
+    preparation.spec.artifact.registry_ref.iter().map(|it| it.name.as_str()).collect()
+}
+
+pub(super) async fn load(
+    domain: &Orders,
+    read: &Read<'_>,
+    key: &Key<Preparation>,
+) -> Result<Option<(Subject, Purpose)>, StoreError> {
+    let Some(preparation) = read.get(key).await?.present().filter(|it| !it.is_ready()).cloned() else {
+        return Ok(None);
+    };
+    let kitchen = read.get(&domain.ports.kitchen()).await?.found().map(|kitchen| Version::of(&**kitchen));
+    let means = format!("{kitchen:?} {}", domain.registries(read, key.namespace(), &refs(&preparation)).await?);
+    let goal = format!("the signature of {:?}", preparation.uid());
+    Ok(Some((Subject::Signature(preparation), Purpose { goal, means })))
+}
+
+pub(super) async fn start(
+    domain: &Orders,
+    read: &Read<'_>,
+    preparation: &Arc<Preparation>,
+    unit: Unit,
+    purpose: Purpose,
+    now: Timestamp,
+) -> Result<Start<Unit, Outcome>, StoreError> {
+    let (ports, namespace) = (&domain.ports, preparation.namespace().unwrap_or_default());
+    let input = match ports.keys(read, now).await? {
+        Ok(keys) => {
+            let reach = ports.reach(read, &namespace, &refs(preparation), &preparation.spec.artifact.oci_ref).await?;
+            reach.map(|reach| (ports.clone(), keys, reach.at, preparation.clone())).map_err(Problem::from)
+        }
+        Err(message) => Err(message.into()),
+    };
+    Ok(Start::new(unit, purpose, input, sign))
+}
+
+/// Stores the signature. Its bytes follow from the Preparation and the key, so a repetition adds no second one (K72).
+async fn sign(
+    (ports, keys, at, preparation): (Ports, Arc<Keys>, Location, Arc<Preparation>),
+) -> Result<Outcome, Problem> {
+    let digest: Digest =
+        preparation.spec.artifact.digest.parse().map_err(|error| format!("its digest is invalid: {error}"))?;
+    let (manifest, _) = ports.registry.read_manifest(&at, &digest.into()).await?;
+    let created = preparation.creation_timestamp().map_or(Timestamp::UNIX_EPOCH, |time| time.0);
+    let signature =
+        Statement::signature(digest).sign(&*ports.cryptography, &keys.signer, &manifest.descriptor(), created);
+    let signature = signature.map_err(|error| format!("the Kitchen key {error}"))?;
+    cosign::attach(&*ports.registry, &at, &signature, &[]).await?;
+    Ok(Outcome::Digest(signature.digest()))
+}
+
+pub(super) fn decide(
+    facts: &Facts<'_, Orders>,
+    preparation: &Preparation,
+    plan: &mut Plan<Orders>,
+) -> Result<(), LiveChecks<Check>> {
+    let mut status = preparation.status.clone().unwrap_or_default();
+    let mut notes = Notes::new(STYLE, preparation, &status.conditions, facts.now);
+    match pursue(facts, plan)? {
+        Some(Ok(Outcome::Digest(digest))) => {
+            let repository = preparation.spec.artifact.oci_ref.split('@').next().unwrap_or_default();
+            status.attestations = vec![Attestation::signature(format!("{repository}@{digest}"), digest.to_string())];
+            notes.set(READY, true, PreparationReason::Ready, "the artifact is signed");
+        }
+        Some(Err(problem)) => _ = notes.set(READY, false, PreparationReason::AwaitingSignature, &problem.message),
+        _ => return Ok(()),
+    }
+    // This saves the Serving's reconciler a write of every such Preparation.
+    if preparation.spec.promotion.approvals.is_none() && notes.get(APPROVED).is_none() {
+        notes.set(APPROVED, true, ApprovedReason::ApprovalNotRequired, "the Order has no approval policy");
+    }
+    (status.conditions, status.observed_generation) = (notes.conditions, preparation.metadata.generation);
+    if preparation.status.as_ref() != Some(&status) {
+        plan.push(Step::write(Action::Report, Write::edit_status(preparation, |it| it.status = Some(status))));
+    }
+    Ok(())
+}

@@ -1,0 +1,4 @@
+mod access;
+pub(crate) mod fixture;
+mod preparations;
+mod renders;

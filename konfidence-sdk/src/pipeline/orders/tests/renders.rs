@@ -1,0 +1,109 @@
+//! What an artifact holds, and which sources are refused.
+
+use konfidence_types::pipeline::{Order, Product};
+use serde_json::{Value, json};
+
+use super::fixture::{Bakery, SETTINGS};
+use crate::pipeline::MAX_BYTES;
+
+fn patch(name: &str, set: &Value) -> Value {
+    json!([{"target": {"kind": "ConfigMap", "name": name}, "set": set}])
+}
+
+#[test]
+fn k85_helm_gets_the_merged_values_and_the_orders_name() {
+    let mut bakery = Bakery::new();
+    bakery.order("dev", json!({"values": {"ui": {"color": "red"}, "ports": [2]}, "targetNamespace": "shop"}));
+    bakery.assert_ready::<Order>("dev", "ProcessingFailed", "is not a chart");
+    let helm = json!({"includeCRDs": true, "values": {"ui": {"color": "blue", "size": 1}, "ports": [1, 3]}});
+    bakery.release(
+        &[("till/Chart.yaml", "")],
+        json!({"render": {"helm": helm}, "overrides": {"values": {"policy": "All"}}}),
+    );
+    let release = bakery.outside.releases.lock().unwrap().pop().unwrap();
+    assert_eq!((&*release.name, &*release.namespace, release.include_crds), ("dev", "shop", true));
+    assert_eq!(release.values, json!({"ui": {"color": "red", "size": 1}, "ports": [2]}));
+
+    bakery.order("dev", json!({"values": {"fails": "the oven is cold"}}));
+    bakery.assert_ready::<Order>("dev", "ProcessingFailed", "the oven is cold");
+    bakery.release(&[("till/../../Chart.yaml", "")], json!({"render": {"helm": {}}}));
+    bakery.assert_ready::<Order>("dev", "ProcessingFailed", "leaves its archive");
+    bakery.spec::<Product>("till", json!({"render": null}));
+    bakery.order("dev", json!({"values": null}));
+    bakery.assert_ready::<Order>("dev", "ProcessingFailed", "it is a chart, so set render.helm");
+    assert_eq!(bakery.preparations("dev").len(), 1);
+}
+
+#[test]
+fn k86_patches_apply_in_order_and_an_unmatched_one_warns() {
+    let mut bakery = Bakery::new();
+    let of_product = patch("till", &json!({"data.a": "product", "data.b": "product", "data.c": "product"}));
+    bakery.spec::<Product>("till", json!({"patches": of_product, "overrides": {"patches": {"policy": "All"}}}));
+    let edits =
+        [patch("till", &json!({"data.c": "edit"}))[0].clone(), patch("oven", &json!({"data.c": "x"}))[0].clone()];
+    bakery.order(
+        "dev",
+        json!({"patches": patch("till", &json!({"data.b": "order", "data.c": "order"})), "edits": edits}),
+    );
+    let object: Value = serde_saphyr::from_str(&bakery.rendered("dev")[0].1).unwrap();
+    assert_eq!(object["data"], json!({"a": "product", "b": "order", "c": "edit"}));
+    assert_eq!(bakery.events.reasons(), ["PreparationCreated", "PatchUnmatched"]);
+}
+
+#[test]
+fn k87_images_are_recorded_or_pinned() {
+    let mut bakery = Bakery::new();
+    let push = |name: &str, tag| bakery.registry.insert_image(&name.parse().unwrap(), tag, name);
+    let (web, redis) = (push("registry.example/web", "1.0"), push("docker.io/library/redis", "latest"));
+    let pod = "{apiVersion: v1, kind: Pod, spec: {containers: [{image: registry.example/web:1.0}, {image: redis}, {image: a/b}]}}";
+    bakery.release(&[("pod.yaml", pod)], json!({}));
+    bakery.order("dev", json!({}));
+    let recorded = json!([
+        {"ref": "a/b", "name": "docker.io/a/b"},
+        {"ref": "redis", "name": "docker.io/library/redis", "digest": redis},
+        {"ref": "registry.example/web:1.0", "name": "registry.example/web", "digest": web},
+    ]);
+    assert_eq!(json!(bakery.newest("dev").spec.images), recorded);
+    assert_eq!(bakery.rendered("dev")[0].1, format!("---\n{pod}\n"));
+
+    bakery.spec::<Product>("till", json!({"images": {"policy": "Pin"}}));
+    bakery.assert_ready::<Order>("dev", "ProcessingFailed", "cannot pin the image a/b");
+    bakery.release(&[("pod.yaml", &pod.replace("a/b", &format!("a/b@{web}")))], json!({}));
+    let pinned = [format!("a/b@{web}"), format!("redis:latest@{redis}"), format!("registry.example/web:1.0@{web}")];
+    assert_eq!(bakery.newest("dev").spec.images.iter().map(|it| it.reference.clone()).collect::<Vec<_>>(), pinned);
+    assert!(pinned.iter().all(|image| bakery.rendered("dev")[0].1.contains(image)));
+}
+
+#[test]
+fn k88_top_level_yaml_files_are_read_in_name_order() {
+    let (mut bakery, oven) = (Bakery::new(), SETTINGS.replace("till", "oven"));
+    let files = [("./b.yml", SETTINGS), ("a.yaml", &oven), ("below/c.yaml", "["), ("._a.yaml", "["), ("d.json", "[")];
+    bakery.release(&files, json!({}));
+    bakery.order("dev", json!({}));
+    bakery.wait(60);
+    bakery.order("eu", json!({}));
+    assert_eq!(bakery.rendered("dev"), [("manifest.yaml".into(), format!("---\n{oven}\n---\n{SETTINGS}\n"))]);
+    assert_eq!(bakery.newest("dev").spec.artifact.digest, bakery.newest("eu").spec.artifact.digest);
+    bakery.spec::<Product>("till", json!({"render": {"manifest": {"layout": "Multi"}}}));
+    assert_eq!(bakery.rendered("dev").iter().map(|(name, _)| name).collect::<Vec<_>>(), ["a.yaml", "b.yml"]);
+}
+
+#[test]
+fn k88_k109_a_bad_source_is_refused_with_its_cause() {
+    let (mut bakery, huge) = (Bakery::new(), " ".repeat(MAX_BYTES));
+    bakery.order("dev", json!({}));
+    for (name, text, cause) in [
+        ("../till.yaml", SETTINGS, "leaves its archive"),
+        ("/etc/till.yaml", SETTINGS, "leaves its archive"),
+        ("kustomization.yaml", SETTINGS, "Argo CD would render again"),
+        ("MyChart.yaml", SETTINGS, "Argo CD would render again"),
+        (".argocd-source.yaml", SETTINGS, "Argo CD would render again"),
+        ("till.yaml", "# nothing\n---\n{apiVersion: v1, kind: List, items: []}", "has no object"),
+        ("till.yaml", "\n---\nflour: rye", "till.yaml, line 3: an object lacks apiVersion or kind"),
+        ("till.yaml", &huge, "unpacks to more than 32 MiB"),
+    ] {
+        bakery.release(&[(name, text)], json!({}));
+        bakery.assert_ready::<Order>("dev", "ProcessingFailed", cause);
+    }
+    assert_eq!(bakery.preparations("dev").len(), 1);
+}

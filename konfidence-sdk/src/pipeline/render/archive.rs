@@ -1,0 +1,83 @@
+//! The layers of sources and artifacts: tar archives with gzip, read and written in memory (K88).
+
+use std::collections::BTreeMap;
+use std::io::{self, Read};
+use std::path::Component;
+
+use flate2::Compression;
+use flate2::read::MultiGzDecoder;
+use flate2::write::GzEncoder;
+
+use super::MAX_BYTES;
+
+/// Texts by file name.
+pub(super) type Files = BTreeMap<String, String>;
+
+/// Checks the size and the paths of a chart before Helm gets it.
+pub(super) fn check(layer: &[u8]) -> Result<(), String> {
+    entries(layer, |_, _| Ok(()))
+}
+
+/// Returns the YAML files at the top of a source.
+pub(super) fn manifests(layer: &[u8]) -> Result<Files, String> {
+    let mut files = Files::new();
+    entries(layer, |path, content| {
+        // macOS stores the attributes of a file beside it, under its name with this prefix.
+        let Some(name) = path.first().filter(|name| path.len() == 1 && !name.starts_with("._")) else { return Ok(()) };
+        if name.ends_with("Chart.yaml") || name.starts_with("kustomization.") || name.starts_with(".argocd-source") {
+            return Err(format!(
+                "the source has the file {name}, which Argo CD would render again after the gates: publish plain \
+                 manifests, or push the chart with `helm push` and set render.helm"
+            ));
+        }
+        if matches!(name.rsplit_once('.'), Some((_, "yaml" | "yml"))) {
+            let content = content.ok_or_else(|| format!("{name} of the source is not a regular file"))?;
+            let text = str::from_utf8(content).map_err(|_| format!("{name} is not UTF-8: save it as that"))?;
+            files.insert(name.clone(), text.to_owned());
+        }
+        Ok(())
+    })?;
+    Ok(files)
+}
+
+/// Calls `visit` with the path of each entry, and with its content if it is a regular file.
+fn entries(layer: &[u8], mut visit: impl FnMut(&[String], Option<&[u8]>) -> Result<(), String>) -> Result<(), String> {
+    let broken = |error: io::Error| format!("the source is not a tar archive with gzip: {error}");
+    let mut unpacked = Vec::new();
+    MultiGzDecoder::new(layer).take(MAX_BYTES as u64 + 1).read_to_end(&mut unpacked).map_err(broken)?;
+    if unpacked.len() > MAX_BYTES {
+        return Err(format!("the source unpacks to more than {} MiB: make it smaller", MAX_BYTES >> 20));
+    }
+    for entry in tar::Archive::new(&unpacked[..]).entries().map_err(broken)? {
+        let mut entry = entry.map_err(broken)?;
+        let path = entry.path().map_err(broken)?.into_owned();
+        let names = path.components().filter(|it| *it != Component::CurDir).map(|component| match component {
+            Component::Normal(name) => Ok(name.to_string_lossy().into_owned()),
+            _ => Err(format!("the source has the path {}, which leaves its archive: pack it again", path.display())),
+        });
+        let names = names.collect::<Result<Vec<_>, _>>()?;
+        let (kind, mut content) = (entry.header().entry_type(), Vec::new());
+        if kind.is_file() {
+            entry.read_to_end(&mut content).map_err(broken)?;
+        }
+        if !kind.is_dir() {
+            visit(&names, kind.is_file().then_some(&content))?;
+        }
+    }
+    Ok(())
+}
+
+/// Packs files without times or owners, so that equal files give equal bytes.
+pub(super) fn pack(files: &Files) -> io::Result<Vec<u8>> {
+    let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::default()));
+    for (name, text) in files {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(text.len() as u64);
+        header.set_mode(0o644);
+        header.set_mtime(0);
+        header.set_uid(0);
+        header.set_gid(0);
+        archive.append_data(&mut header, name, text.as_bytes())?;
+    }
+    archive.into_inner()?.finish()
+}

@@ -1,0 +1,86 @@
+//! The Product revision and the intent of an Order: all that rendering depends on, and its hashes (K12 to K17).
+
+use konfidence_types::pipeline::{Gates, ImagePolicy, Order, Patch, Product, ProductSpec};
+use kube::core::ResourceExt;
+use serde_json::{Map, Value, json};
+
+use crate::registry::Digest;
+
+fn hash(line: &str, members: &Value) -> String {
+    let canonical = serde_json_canonicalizer::to_string(members).unwrap_or_default();
+    Digest::of(format!("{line}\n{canonical}").as_bytes()).to_string()
+}
+
+pub(super) fn image_policy(product: &ProductSpec) -> ImagePolicy {
+    product.images.as_ref().map(|images| images.policy).unwrap_or_default()
+}
+
+/// Returns the Product revision of `product`, whose source has the digest `source_digest`.
+pub fn product_revision(product: &ProductSpec, source_digest: &str) -> String {
+    let mut render = product.render.clone();
+    if let Some(helm) = render.as_mut().and_then(|render| render.helm.as_mut()) {
+        helm.values.get_or_insert_default();
+    }
+    let images = json!({"policy": image_policy(product)});
+    let members =
+        json!({"images": images, "patches": product.patches, "render": render, "sourceDigest": source_digest});
+    hash("kokumi.dev/product-revision/v1", &members)
+}
+
+/// What an Order wants rendered. A new Preparation is begun whenever its hash changes (K18).
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Intent {
+    pub(crate) product_revision: String,
+    pub(crate) destination: String,
+    pub(crate) target_namespace: String,
+    pub(crate) gates: Gates,
+    pub(super) values: Map<String, Value>,
+    pub(super) patches: Vec<Patch>,
+    pub(super) edits: Vec<Patch>,
+}
+
+impl Intent {
+    /// Returns the intent of `order` for one revision of its Product. `destination` is the effective one.
+    pub(crate) fn new(order: &Order, product: &Product, product_revision: &str, destination: String) -> Self {
+        let named = order.spec.target_namespace.as_ref().or(product.spec.target_namespace.as_ref());
+        let mut gates = order.gates();
+        gates.after.sort_by(|one, other| one.order.cmp(&other.order));
+        if let Some(approvals) = &mut gates.approvals {
+            approvals.allowed_groups.sort();
+        }
+        Self {
+            product_revision: product_revision.to_owned(),
+            destination,
+            target_namespace: named.cloned().or_else(|| order.namespace()).unwrap_or_default(),
+            gates,
+            values: order.spec.values.clone().unwrap_or_default(),
+            patches: order.spec.patches.clone(),
+            edits: order.spec.edits.clone(),
+        }
+    }
+
+    pub(crate) fn hash(&self) -> String {
+        let members = json!({
+            "after": self.gates.after,
+            "approvals": self.gates.approvals,
+            "checks": self.gates.checks,
+            "destination": self.destination,
+            "edits": self.edits,
+            "patches": self.patches,
+            "productRevision": self.product_revision,
+            "targetNamespace": self.target_namespace,
+            "values": self.values,
+        });
+        hash("kokumi.dev/order-intent/v1", &members)
+    }
+}
+
+/// Merges `over` into `values`: maps recursively, and all else is replaced (K85).
+pub(super) fn merge(values: &mut Map<String, Value>, over: &Map<String, Value>) {
+    for (key, value) in over {
+        match (values.get_mut(key), value) {
+            (Some(Value::Object(below)), Value::Object(value)) => merge(below, value),
+            _ => _ = values.insert(key.clone(), value.clone()),
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! The objects of one render, with their patches and images (K86, K87).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use konfidence_types::pipeline::{Layout, Patch, PatchTarget};
+
+use super::MAX_BYTES;
+use super::archive::Files;
+use super::path::Path;
+use super::yaml::{self, Budget, Node, Scalar};
+
+/// The file of the layout `Single`.
+const SINGLE: &str = "manifest.yaml";
+
+/// The documents of all files, in order.
+pub(super) struct Manifests(Vec<Document>);
+
+struct Document {
+    file: String,
+    /// The text as it was read, until the document is changed.
+    text: Option<String>,
+    root: Node,
+}
+
+impl Manifests {
+    pub(super) fn parse(files: &Files) -> Result<Self, String> {
+        let (mut documents, mut budget) = (Vec::new(), Budget::default());
+        for (file, text) in files {
+            let within = |message| format!("{file}, {message}");
+            for (line, text) in yaml::split(text).map_err(within)? {
+                let Some(mut root) = yaml::parse(&text, line, &mut budget).map_err(within)? else { continue };
+                if objects(&mut root).iter().any(|it| it.text(&["apiVersion"]).and(it.text(&["kind"])).is_none()) {
+                    return Err(within(format!(
+                        "line {line}: an object lacks apiVersion or kind: add them, or remove it"
+                    )));
+                }
+                documents.push(Document { file: file.clone(), text: Some(text), root });
+            }
+        }
+        // Argo CD would take an empty artifact for the wish to delete everything.
+        if documents.iter_mut().all(|document| objects(&mut document.root).is_empty()) {
+            return Err(
+                "the result has no object: a chart has to render one, and plain manifests have to be in *.yaml \
+                        or *.yml files at the top of the archive"
+                    .into(),
+            );
+        }
+        Ok(Self(documents))
+    }
+
+    /// Applies `patch`, and returns whether an object matched. An object without a namespace is in `target_namespace`.
+    pub(super) fn patch(&mut self, patch: &Patch, target_namespace: &str) -> Result<bool, String> {
+        let paths = patch.set.iter().map(|(path, value)| Ok((Path::parse(path)?, value)));
+        let paths = paths.collect::<Result<Vec<_>, String>>()?;
+        let (PatchTarget { kind, name, namespace, .. }, mut matched) = (&patch.target, false);
+        for document in &mut self.0 {
+            for object in objects(&mut document.root) {
+                let own_namespace = object.text(&["metadata", "namespace"]).unwrap_or(target_namespace);
+                if object.text(&["kind"]) != Some(kind)
+                    || object.text(&["metadata", "name"]) != Some(name)
+                    || namespace.as_ref().is_some_and(|namespace| namespace != own_namespace)
+                {
+                    continue;
+                }
+                (matched, document.text) = (true, None);
+                for (path, value) in &paths {
+                    let failed = |why| format!("cannot patch {path} of {kind} {name}: {why}; correct the path");
+                    path.set(object, typed(value)).map_err(failed)?;
+                }
+            }
+        }
+        Ok(matched)
+    }
+
+    /// Returns the images as they are named.
+    pub(super) fn images(&mut self) -> BTreeSet<String> {
+        let named = self.0.iter_mut().flat_map(|document| objects(&mut document.root)).flat_map(images);
+        named.filter_map(|image| image.text(&[]).filter(|text| !text.is_empty()).map(str::to_owned)).collect()
+    }
+
+    /// Replaces each image that is a key of `pinned`.
+    pub(super) fn pin(&mut self, pinned: &BTreeMap<String, String>) {
+        for document in &mut self.0 {
+            for image in objects(&mut document.root).into_iter().flat_map(images) {
+                if let Some(pinned) = image.text(&[]).and_then(|named| pinned.get(named)) {
+                    (*image, document.text) = (Node::Scalar(Scalar::string(pinned)), None);
+                }
+            }
+        }
+    }
+
+    /// Returns the files of the artifact.
+    pub(super) fn into_files(self, layout: Layout) -> Result<Files, String> {
+        let mut files = Files::new();
+        for Document { file, text, root } in self.0 {
+            let out = files.entry(if layout == Layout::Multi { file } else { SINGLE.to_owned() }).or_default();
+            // Also before the first document: a file that begins with a brace would be read as JSON.
+            out.push_str("---\n");
+            match text {
+                Some(text) => out.push_str(&text),
+                None => root.write(0, out),
+            }
+        }
+        if files.values().map(String::len).sum::<usize>() > MAX_BYTES {
+            return Err(format!("the manifests have more than {} MiB: split the Product", MAX_BYTES >> 20));
+        }
+        Ok(files)
+    }
+}
+
+/// Returns the object of a document, or the items if it is a list. As for Argo CD, that is whatever has `items`.
+fn objects(root: &mut Node) -> Vec<&mut Node> {
+    if matches!(root.get("items"), Some(Node::List(_))) {
+        items(root.get_mut("items")).flat_map(objects).collect()
+    } else {
+        vec![root]
+    }
+}
+
+fn items(list: Option<&mut Node>) -> impl Iterator<Item = &mut Node> {
+    if let Some(Node::List(items)) = list { items.iter_mut() } else { [].iter_mut() }
+}
+
+/// Returns the fields of `object` that name an image.
+fn images(object: &mut Node) -> Vec<&mut Node> {
+    let group = object.text(&["apiVersion"]).and_then(|it| it.split_once('/')).map_or("", |(group, _)| group);
+    let path: &[&str] = match (group, object.text(&["kind"]).unwrap_or_default()) {
+        ("", "Pod") => &["spec"],
+        ("", "PodTemplate") => &["template", "spec"],
+        ("", "ReplicationController")
+        | ("apps", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet")
+        | ("batch", "Job") => &["spec", "template", "spec"],
+        ("batch", "CronJob") => &["spec", "jobTemplate", "spec", "template", "spec"],
+        _ => return Vec::new(),
+    };
+    let Some(Node::Map(pod)) = path.iter().try_fold(object, |node, key| node.get_mut(key)) else { return Vec::new() };
+    let mut found = Vec::new();
+    for (key, list) in pod {
+        let images = items(Some(list)).filter_map(|item| item.get_mut("image"));
+        match &*key.text {
+            "containers" | "initContainers" => found.extend(images),
+            "volumes" => found.extend(images.filter_map(|image| image.get_mut("reference"))),
+            _ => {}
+        }
+    }
+    found
+}
+
+/// Returns the value of a patch: a number or a boolean if it is one in JSON, and else a string.
+fn typed(value: &str) -> Node {
+    let is_number = value.trim() == value && value.parse::<serde_json::Number>().is_ok();
+    Node::Scalar(if is_number || matches!(value, "true" | "false") {
+        Scalar::plain(value)
+    } else {
+        Scalar::string(value)
+    })
+}
