@@ -1,4 +1,4 @@
-//! The conditions of a Stage (section 10 of the specification) and of its active StageVersion.
+//! The conditions of a Stage (section 11 of the specification) and of its active StageVersion.
 
 use konfidence_types::condition_type::{READY, SERVING};
 use konfidence_types::delivery::condition_type::{VECTOR_ACTIVATED, VECTOR_DEPLOYED};
@@ -11,7 +11,7 @@ use kube::core::Resource;
 
 use super::activation::is_unwatched;
 use super::gateway::not_found;
-use super::{Rules, Wait};
+use super::{Reference, Rules, Wait};
 use crate::condition::foreign;
 use crate::delivery::Action;
 use crate::delivery::route::{self, Verdict};
@@ -173,9 +173,14 @@ impl Rules<'_> {
                 None => (ServingReason::NeverActivated, "no vector has been active yet".into()),
             }),
         };
-        match self.pending_move() {
-            Some((gateway, Some(wait))) => {
+        match (self.pending_move(), Reference::of(self.view)) {
+            (Some((gateway, Some(wait))), _) => {
                 (reason, format!("{message}; the move to gateway {gateway} waits: {}", wait.reason))
+            }
+            // Otherwise the conflict would come to light only with the next vector.
+            (_, Reference::Conflict(conflict)) if reason != ServingReason::GatewayRefConflict => {
+                let reason_of_wait = ActivationReason::GatewayRefConflict;
+                (reason, format!("{message}; activations wait with {reason_of_wait}: {conflict}"))
             }
             _ => (reason, message),
         }

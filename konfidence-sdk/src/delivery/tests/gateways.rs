@@ -39,6 +39,10 @@ fn r20_r23_targets_that_cannot_be_used_hold_activations() {
     let world = World::serving();
     world.add_target("a", "example.com/a", &on(&json!({})));
     world.add_target("b", "example.com/a", &on(&json!({"name": "other"})));
+    world.pass();
+    assert!(
+        world.message("Serving").contains("/shop; activations wait with GatewayRefConflict: the DeploymentTargets")
+    );
     let id = world.begin("menu:2");
     assert_eq!([world.phase(&id), world.stage("Serving")], ["InProgress/GatewayRefConflict", "True/RouteProgrammed"]);
     world.add_target("c", "example.com/c", &json!({"connection": {"type": "kubeconfig"}}));
