@@ -8,7 +8,7 @@ fn rejection(reason: &str) -> Value {
     condition("ResolvedRefs", "False", reason)
 }
 
-/// R14, R49, R64, R66, R68, C1
+/// R14, R49, R64, R66, R68, C1, C3
 #[test]
 fn a_flip_is_warmed_up_committed_and_cleaned() {
     let world = World::serving();

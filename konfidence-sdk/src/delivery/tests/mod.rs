@@ -1,8 +1,10 @@
 //! The rules of delivery over the store in memory. The tests act as the deployer and as the Gateway.
 
 mod activation;
+mod bad_input;
 mod children;
 mod content;
+mod crashes;
 mod gateways;
 mod repair;
 mod results;

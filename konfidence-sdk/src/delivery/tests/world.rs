@@ -184,6 +184,11 @@ impl World {
 
     /// Lets the Gateway report on the route, with `other` in place of the positive condition of its type, and runs a pass.
     pub(super) fn gateway_says(&self, other: &Value) -> Outcome {
+        self.gateway_writes(other);
+        self.pass()
+    }
+
+    pub(super) fn gateway_writes(&self, other: &Value) {
         let route = self.get::<HttpRoute>(ROUTE);
         let conditions = ["Accepted", "ResolvedRefs"].map(|type_| {
             let mut condition = if other["type"] == type_ { other.clone() } else { condition(type_, "True", type_) };
@@ -192,7 +197,6 @@ impl World {
         });
         let parent = json!({"parentRef": route["spec"]["parentRefs"][0], "controllerName": CONTROLLER, "conditions": conditions});
         self.patch::<HttpRoute>(ROUTE, json!({"status": {"parents": [parent]}}));
-        self.pass()
     }
 
     pub(super) fn program(&self) -> Outcome {

@@ -1,10 +1,10 @@
 //! The checker of the invariants of delivery. It reads JSON and shares no code with the rules.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_types::delivery::{DeliveredStage, StageVersion, annotation};
+use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, StageVersion, annotation};
 use konfidence_types::gateway::HttpRoute;
 use serde_json::Value;
 
@@ -21,7 +21,11 @@ struct States(Vec<(u64, Option<Arc<Document>>)>);
 impl States {
     /// Returns the states that a live read of `pass` can have seen; null for an absent object.
     fn during(&self, pass: &Pass) -> impl Iterator<Item = &Value> {
-        let first = self.0.iter().rposition(|(revision, _)| *revision <= pass.since);
+        self.since(pass.since)
+    }
+
+    fn since(&self, since: u64) -> impl Iterator<Item = &Value> {
+        let first = self.0.iter().rposition(|(revision, _)| *revision <= since);
         let states =
             self.0[first.unwrap_or(0)..].iter().map(|(_, state)| state.as_deref().map_or(&Value::Null, Document::json));
         first.is_none().then_some(&Value::Null).into_iter().chain(states)
@@ -32,6 +36,7 @@ impl States {
 pub(super) struct RoutingChecker {
     stage: States,
     route: States,
+    activations: BTreeMap<String, States>,
     /// The ids whose route the Gateway has programmed at some time.
     programmed: BTreeSet<String>,
     /// The ids whose StageVersion a controller has deleted.
@@ -66,7 +71,26 @@ fn phase(activation: &Value) -> &str {
 }
 
 impl RoutingChecker {
+    /// Returns whether `stage` wants `id`, and `pass` can have read an activation of it that has neither ended nor been
+    /// refused.
+    fn is_candidate(&self, pass: &Pass, stage: &Value, id: &str) -> bool {
+        let mut activations = self.activations.get(id).into_iter().flat_map(|states| states.since(pass.cached_since));
+        let refused = &stage["status"]["refused"]["activationUid"];
+        wanted_id(stage) == id && activations.any(|it| phase(it) == "InProgress" && it["metadata"]["uid"] != *refused)
+    }
+
+    /// R21: a route that has a record is attached to the record's Gateway.
+    fn parent_written(&self, pass: &Pass, before: &Value, after: &Value) -> Result<(), Violation> {
+        let [old, new] = [before, after].map(|route| &route["spec"]["parentRefs"][0]["name"]);
+        let mut recorded = self.stage.during(pass).map(|stage| &stage["status"]["active"]["gateway"]["name"]);
+        if new.is_null() || old == new || recorded.any(|gateway| gateway.is_null() || gateway == new) {
+            return Ok(());
+        }
+        violates("R21", format!("the route is attached to {new}, which is not the Gateway of the record"))
+    }
+
     fn route_written(&self, pass: &Pass, before: &Value, after: &Value) -> Result<(), Violation> {
+        self.parent_written(pass, before, after)?;
         let attaches = !after["spec"]["parentRefs"].is_null() && before["spec"]["parentRefs"].is_null();
         if before["spec"]["rules"] == after["spec"]["rules"] && !attaches {
             return Ok(());
@@ -82,8 +106,15 @@ impl RoutingChecker {
         if parents > 0 && self.retired.contains(id) {
             return violates("I11", format!("the route leads to {id}, which is retired"));
         }
-        if !self.stage.during(pass).any(|it| it["status"]["active"]["vectorDeployment"] == id || wanted_id(it) == id) {
-            return violates("I4", format!("the route is written for {id}, which is neither active nor wanted"));
+        let added = backends(after, 0).filter(|added| !backends(before, 0).any(|stored| stored == *added));
+        for id in added.chain([id]) {
+            let is_active = |stage: &Value| stage["status"]["active"]["vectorDeployment"] == id;
+            if !self.stage.during(pass).any(|stage| is_active(stage) || self.is_candidate(pass, stage, id)) {
+                return violates(
+                    "I4",
+                    format!("the route is written for {id}, which is neither active nor a candidate"),
+                );
+            }
         }
         Ok(())
     }
@@ -114,11 +145,14 @@ impl RoutingChecker {
         Ok(())
     }
 
-    fn record_written(&self, before: &Value, after: &Value) -> Result<(), Violation> {
+    fn record_written(&self, pass: &Pass, before: &Value, after: &Value) -> Result<(), Violation> {
         let (old, new) = (&before["status"]["active"], &after["status"]["active"]);
         let id = text(&new["vectorDeployment"]);
         if new["stageGeneration"].as_i64() < old["stageGeneration"].as_i64() {
             return violates("I6", format!("the record goes back to {id}"));
+        }
+        if !old.is_null() && old["deploymentUid"] != new["deploymentUid"] && !self.is_candidate(pass, before, id) {
+            return violates("I4", format!("{id} becomes active, but it is no candidate"));
         }
         if old != new && !new["rules"].is_null() && !self.programmed.contains(id) {
             return violates("I6", format!("{id} becomes active, but its route was never programmed"));
@@ -139,7 +173,7 @@ impl Checker for RoutingChecker {
             (Some(pass), "HTTPRoute") => self.route_written(pass, before, after)?,
             (Some(pass), "StageVersion") if is_deleted => self.version_deleted(pass, &event.object)?,
             (Some(_), "StageVersion") if before.is_null() => _ = self.retired.remove(event.object.name()),
-            (Some(_), "Stage") => self.record_written(before, after)?,
+            (Some(pass), "Stage") => self.record_written(pass, before, after)?,
             (Some(_), "VectorActivation") => {
                 let plan = &before["status"]["plan"];
                 let has_ended = !["", "InProgress"].contains(&phase(before));
@@ -160,6 +194,7 @@ impl Checker for RoutingChecker {
         match write.kind {
             "Stage" => self.stage.0.push(state),
             "HTTPRoute" => self.route.0.push(state),
+            "VectorActivation" => self.activations.entry(event.object.name().into()).or_default().0.push(state),
             _ => {}
         }
         Ok(())
@@ -170,7 +205,10 @@ impl Checker for RoutingChecker {
             (store.collection::<DeliveredStage>().list(None).items, store.collection::<HttpRoute>().list(None).items);
         let (stage, route) = (stage[0].json(), route.first().map_or(&Value::Null, |route| route.json()));
         let (id, versions) = (wanted_id(stage), store.collection::<StageVersion>().list(None).items.len());
-        let is_served = backends(route, 1).eq([&*id]) && !route["spec"]["parentRefs"].is_null();
+        let (parent, targets) =
+            (&route["spec"]["parentRefs"][0], store.collection::<DeploymentTarget>().list(None).items);
+        let is_referred = targets.iter().all(|it| it.json()["spec"]["ingress"]["gatewayRef"]["name"] == parent["name"]);
+        let is_served = backends(route, 1).eq([&*id]) && !parent.is_null() && is_referred;
         if stage["status"]["active"]["vectorDeployment"] == id && is_served && versions == 1 {
             return Ok(());
         }

@@ -1,11 +1,12 @@
-//! Delivery in the simulator: one Stage, a deployer and a Gateway that take their time, and users who interfere.
+//! Delivery in the simulator: one Stage, a deployer and two Gateways that take their time, and users who interfere.
 
 mod check;
 mod tests;
 
 use jiff::Timestamp;
 use konfidence_types::delivery::{
-    DeliveredStage, EndpointSlice, Service, StageVersion, VectorActivation, VectorDeployment, annotation, label,
+    DeliveredStage, DeploymentTarget, EndpointSlice, Service, StageVersion, VectorActivation, VectorDeployment,
+    annotation, label,
 };
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 use serde_json::{Value, json};
@@ -16,6 +17,8 @@ use crate::delivery::{Delivery, Settings, Unit, route_name, vector_id};
 use crate::store::{Key, Namespace, Object};
 
 const STAGE: &str = "dev";
+const GATEWAYS: [&str; 2] = ["konfidence-router", "other"];
+const TARGETS: [&str; 2] = ["a", "b"];
 const CONTROLLER: &str = "example.com/gateway";
 /// The beginning of the vectors that expose nothing.
 const BARE: &str = "batch:";
@@ -36,6 +39,8 @@ enum RoutingAction {
     DeleteActivation,
     DeleteDeployment,
     LoseRecord,
+    /// One of two targets names one of the two Gateways, or is deleted: the stage has to move, or the targets conflict.
+    Retarget,
 }
 
 /// The plug of the delivery domain.
@@ -81,6 +86,7 @@ impl Routes {
                 (A::DeleteRoute, 1),
             ])
             .with(&[(A::OccupyRoute, 1), (A::DeleteActivation, 1), (A::DeleteDeployment, 1), (A::LoseRecord, 1)])
+            .with(&[(A::Retarget, 2)])
             .randomized(seed);
         // A flip takes dozens of requests, so single turns rarely get that far.
         (scenario.faults.sprint, scenario.faults.time) = (40, scenario.faults.time + 6);
@@ -146,6 +152,15 @@ fn redirect(cluster: &Cluster, pick: usize) -> Option<String> {
     )
 }
 
+fn retarget(cluster: &Cluster, pick: usize) -> Option<String> {
+    // The second target is the rarer one, since a conflict stops all activations.
+    let target = key::<DeploymentTarget>(TARGETS[usize::from(pick % 4 == 3)]);
+    let Some(gateway) = GATEWAYS.get(pick / 4 % 3) else { return cluster.delete(&target) };
+    let (type_, ingress) = (format!("example.com/{}", target.name()), json!({"gatewayRef": {"name": gateway}}));
+    let object = json!({"spec": {"type": type_, "connection": {"type": "local"}, "ingress": ingress}});
+    cluster.patch(&target, &object).or_else(|| cluster.create(&target, object))
+}
+
 impl Plug for Routes {
     type Domain = Delivery;
     type Action = RoutingAction;
@@ -172,7 +187,9 @@ impl Plug for Routes {
         cluster.create(&Key::<Namespace>::cluster("eu"), json!({"metadata": {"labels": labels}}));
         cluster.create(&Key::<GatewayClass>::cluster("proxy"), json!({"spec": {"controllerName": CONTROLLER}}));
         let gateway = json!({"gatewayClassName": "proxy", "listeners": [{"name": "http", "protocol": "HTTP"}]});
-        cluster.create(&key::<Gateway>("konfidence-router"), json!({"spec": gateway}));
+        for name in GATEWAYS {
+            cluster.create(&key::<Gateway>(name), json!({"spec": gateway}));
+        }
         cluster.create(&key::<DeliveredStage>(STAGE), json!({"spec": {"vector": "menu:0"}}));
     }
 
@@ -189,6 +206,7 @@ impl Plug for Routes {
             RoutingAction::OccupyRoute => cluster.create(&route_key(), json!({"spec": {}})),
             RoutingAction::DeleteActivation => delete_any::<VectorActivation>(cluster, pick),
             RoutingAction::DeleteDeployment => delete_any::<VectorDeployment>(cluster, pick),
+            RoutingAction::Retarget => retarget(cluster, pick),
             RoutingAction::LoseRecord => {
                 cluster.patch(&key::<DeliveredStage>(STAGE), &json!({"status": {"active": null}}))
             }
@@ -210,6 +228,7 @@ impl Plug for Routes {
 
     fn heal(&mut self, _: &Scenario<Self>, cluster: &Cluster) {
         self.rejects = false;
+        cluster.delete(&key::<DeploymentTarget>(TARGETS[1]));
         if cluster.get(&route_key()).is_some_and(|route| route.json()["metadata"]["ownerReferences"].is_null()) {
             cluster.delete(&route_key());
         }
