@@ -17,6 +17,10 @@ domains:
   delivery:
     # Needs the Gateway API, a Gateway and a deployer: see docs/routing/gateway.md. Its flags go into `extraEnv`.
     enabled: false
+  deployer:
+    # Lets Flux or Argo CD run vectors: see docs/routing/deployer.md. Needs delivery. The templates are in the release's
+    # namespace, unless `namespace` names another.
+    enabled: false
   upgrade:
     # Leave it off where SKE runs upgrades: the kinds have the same names.
     enabled: false

@@ -82,7 +82,7 @@ pub struct Arguments {
 }
 
 /// Accepts a DNS label. An empty namespace would mean all of them.
-fn namespace_name(name: &str) -> Result<String, &'static str> {
+pub(crate) fn namespace_name(name: &str) -> Result<String, &'static str> {
     let is_label = (1..=63).contains(&name.len())
         && name.trim_matches('-') == name
         && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));

@@ -26,6 +26,8 @@ pub mod clock;
 pub mod condition;
 #[cfg(feature = "delivery")]
 pub mod delivery;
+#[cfg(feature = "deployer")]
+pub mod deployer;
 mod deprecated;
 pub mod event;
 pub mod indexes;

@@ -9,6 +9,15 @@ const NAME_MAX: usize = 253;
 const LABEL_MAX: usize = 63;
 /// Characters of the hash in a shortened name: all of 128 bits.
 const HASH: usize = 25;
+/// Characters of the hash at the end of a vector id.
+#[cfg(any(feature = "delivery", feature = "deployer"))]
+pub(crate) const VECTOR_ID_HASH: usize = 13;
+
+/// Returns the name of the Stage and the hash, if `id` has the form of a vector id.
+#[cfg(any(feature = "delivery", feature = "deployer"))]
+pub(crate) fn split_vector_id(id: &str) -> Option<(&str, &str)> {
+    id.rsplit_once('-').filter(|(_, hash)| hash.len() == VECTOR_ID_HASH)
+}
 
 /// Returns `Fnv(s, n)` of R60: a hash of `s` as `n` characters that are legal in every Kubernetes name.
 ///

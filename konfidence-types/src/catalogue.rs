@@ -22,7 +22,8 @@ use crate::upgrade::{UpgradePlan, UpgradeRun};
 use crate::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 
 /// The kinds that each domain adds, in the order in which help texts list them.
-const DOMAINS: &[fn() -> Vec<Kind>] = &[promotion, landscape, upgrade, crate::delivery::kinds, crate::pipeline::kinds];
+const DOMAINS: &[fn() -> Vec<Kind>] =
+    &[promotion, landscape, upgrade, crate::delivery::kinds, crate::pipeline::kinds, crate::deployer::kinds];
 
 fn promotion() -> Vec<Kind> {
     vec![

@@ -56,6 +56,7 @@ pub mod annotation;
 pub mod catalogue;
 pub mod crds;
 pub mod delivery;
+pub mod deployer;
 pub mod gateway;
 pub mod kratix;
 pub mod label;

@@ -92,6 +92,13 @@ spec:
                         type: string
                     type: object
                 type: object
+              template:
+                description: |-
+                  Name of the template from which the domain `deployer` creates objects of Flux or Argo CD for each vector. It is
+                  read only from the accepted target of the type `konfidence.cloud/services`.
+                maxLength: 253
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                type: string
               type:
                 description: |-
                   The kind of deployer, as `<domain>/<name>`. With `konfidence.cloud/services`, Konfidence finds the results among

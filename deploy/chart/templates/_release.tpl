@@ -16,6 +16,12 @@ The release as JSON, joined from the values and the tables:
       {{- $domain = merge $domain ($.Files.Get $path | fromYaml) }}
       {{- with $domain.Error }}{{ fail (printf "%s: %s" $path .) }}{{ end }}
     {{- end }}
+    {{- range $domain.needs }}
+      {{- if not (dig . "enabled" false $.Values.domains) }}
+        {{- fail (printf "the domain %s needs %s: set domains.%s.enabled=true" $name . .) }}
+      {{- end }}
+    {{- end }}
+    {{- if $domain.ownNamespace }}{{ $_ := set $domain "namespace" ($domain.namespace | default $.Release.Namespace) }}{{ end }}
     {{- if and $.Values.namespaces (not $domain.namespaced) }}
       {{- fail (printf "the domain %s cannot be limited to namespaces: set domains.%s.enabled=false, and run it in a cluster-wide release" $name $name) }}
     {{- end }}

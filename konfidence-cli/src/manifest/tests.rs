@@ -42,8 +42,15 @@ async fn manifests_of_the_repository_are_valid_and_defaulted() {
 
 #[test]
 fn every_folder_with_manifests_is_tested() {
+    // examples/deployer is tested in the tests of real traffic of konfidence-controllers.
     // examples/fleet-upgrade is tested in tests/upgrade.rs, and examples/routing in tests/routing.rs.
-    let known = ["examples/fleet-upgrade", "examples/fleet-upgrade/runs", "examples/routing", "examples/three-stages"];
+    let known = [
+        "examples/deployer",
+        "examples/fleet-upgrade",
+        "examples/fleet-upgrade/runs",
+        "examples/routing",
+        "examples/three-stages",
+    ];
     let mut found = Vec::new();
     let mut folders = vec![repository().join("examples")];
     while let Some(folder) = folders.pop() {

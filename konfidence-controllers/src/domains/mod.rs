@@ -17,6 +17,7 @@
 //! ```
 
 mod delivery;
+mod deployer;
 mod entry;
 mod landscape;
 mod parts;
@@ -28,7 +29,7 @@ pub use entry::{Context, Entry, Flags, parser};
 pub use parts::Parts;
 
 /// All domains. Their order is that of help texts, and of the facts in an explanation.
-pub const ALL: &[Entry] = &[promotion::ENTRY, landscape::ENTRY, upgrade::ENTRY, delivery::ENTRY];
+pub const ALL: &[Entry] = &[promotion::ENTRY, landscape::ENTRY, upgrade::ENTRY, delivery::ENTRY, deployer::ENTRY];
 
 /// Returns the domains that `konfidence-controllers` runs without `--domains`.
 pub fn defaults() -> impl Iterator<Item = Entry> {

@@ -28,7 +28,9 @@ fn groups(domains: &[&str]) -> Vec<Value> {
 
 /// Asserts that `exported` has every metric, label and label value that a query names, with `domain` turned on.
 pub(crate) fn assert_queries_match(domain: &str, exported: &str) {
-    for rule in groups(&[domain]).iter().flat_map(|group| group["rules"].as_array().unwrap()) {
+    // The chart refuses the deployer without delivery.
+    let domains = if domain == "deployer" { vec!["delivery", domain] } else { vec![domain] };
+    for rule in groups(&domains).iter().flat_map(|group| group["rules"].as_array().unwrap()) {
         let query = rule["expr"].as_str().unwrap();
         let grouping =
             query.split("by (").skip(1).flat_map(|rest| rest.split_once(')').unwrap().0.split([',', ' ', '_']));
@@ -48,7 +50,7 @@ pub(crate) fn assert_queries_match(domain: &str, exported: &str) {
 }
 
 /// Each alert, and a series (one value a minute) that makes it fire beside a leader.
-const CAUSES: [(&str, &str, &str, &str); 14] = [
+const CAUSES: [(&str, &str, &str, &str); 15] = [
     ("Down", "leader", r#"domain="promotion""#, "_"),
     ("NoLeader", "leader", r#"domain="upgrade""#, "1x5"),
     ("LeaseFlapping", "leader", r#"domain="upgrade""#, "1 0 1 0 1 0 1 0 1x20"),
@@ -61,6 +63,7 @@ const CAUSES: [(&str, &str, &str, &str); 14] = [
     ("PromotionFailed", "promotion_transitions_total", r#"reason="PromotionTimedOut""#, "0x10 1x10"),
     ("StageNotServing", "stages", r#"serving_reason="RouteRejected""#, "1x20"),
     ("ActivationFailed", "activations_total", r#"result="failed""#, "0x10 1x10"),
+    ("DeploymentBlocked", "vector_deployments", r#"reason="InvalidTemplate""#, "1x20"),
     ("UpgradeBlocked", "upgrade_runs_waiting", r#"reason="StartRefused""#, "1x20"),
     ("UpgradeFailed", "upgrade_run_duration_seconds_count", r#"reason="HealthCheckFailed""#, "0x10 1x10"),
 ];
@@ -78,7 +81,7 @@ fn each_alert_fires_for_its_cause_and_no_other() {
             "exp_samples": [{"labels": format!(r#"{{alertname="Konfidence{alert}"}}"#), "value": 1}],
         }]})
     });
-    let (shell, rules) = (Shell::new(), json!({"groups": groups(&["delivery", "upgrade"])}).to_string());
+    let (shell, rules) = (Shell::new(), json!({"groups": groups(&["delivery", "deployer", "upgrade"])}).to_string());
     assert_eq!(rules.matches(r#""alert":"#).count(), CAUSES.len());
     fs::write(shell.0.path().join("rules"), rules).unwrap();
     fs::write(shell.0.path().join("tests"), json!({"rule_files": ["rules"], "tests": tests}).to_string()).unwrap();

@@ -25,7 +25,7 @@ use jiff::SignedDuration;
 use crate::clock::SystemClock;
 use crate::event::NoEvents;
 use crate::kernel::Reconciler;
-use crate::naming::fnv;
+use crate::naming::{VECTOR_ID_HASH, fnv, split_vector_id};
 
 mod affected;
 mod content;
@@ -50,9 +50,6 @@ pub use steps::{Action, RouteWrite};
 /// Value of the label `konfidence.cloud/managed-by` on the routes of this domain.
 pub const MANAGER: &str = "delivery-controller";
 
-/// Characters of the hash at the end of a vector id.
-const ID_HASH: usize = 13;
-
 /// Returns the vector id: the name of the objects of one generation of a Stage, and the value of `x-vector-id`.
 ///
 /// ```
@@ -60,12 +57,12 @@ const ID_HASH: usize = 13;
 /// assert_eq!(konfidence_sdk::delivery::vector_id("dev", vector, 1), "dev-454d9sd667v7z");
 /// ```
 pub fn vector_id(stage: &str, vector: &str, generation: i64) -> String {
-    format!("{stage}-{}", fnv(&format!("{stage}-{vector}-{generation}"), ID_HASH))
+    format!("{stage}-{}", fnv(&format!("{stage}-{vector}-{generation}"), VECTOR_ID_HASH))
 }
 
 /// Returns the name of the Stage that `id` can be a vector id of.
 fn stage_of(id: &str) -> Option<&str> {
-    id.rsplit_once('-').filter(|(_, hash)| hash.len() == ID_HASH).map(|(stage, _)| stage)
+    split_vector_id(id).map(|(stage, _)| stage)
 }
 
 /// Configuration of this domain.

@@ -40,6 +40,8 @@
 mod audit;
 #[cfg(all(test, feature = "delivery"))]
 mod delivery;
+#[cfg(all(test, feature = "deployer"))]
+mod deployer;
 mod kernel;
 pub mod kratix;
 pub mod landscape;

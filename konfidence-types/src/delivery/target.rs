@@ -52,13 +52,18 @@ pub struct DeploymentTargetSpec {
     /// Where the routes of the landscape's stages attach.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ingress: Option<TargetIngress>,
+    /// Name of the template from which the domain `deployer` creates objects of Flux or Argo CD for each vector. It is
+    /// read only from the accepted target of the type `konfidence.cloud/services`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253), regex(pattern = DNS_NAME))]
+    pub template: Option<String>,
 }
 
 impl DeploymentTargetSpec {
     /// Describes a target of `type_` in this cluster.
     pub fn local(type_: impl Into<String>) -> Self {
         let connection = Connection { type_: LOCAL_CONNECTION.into(), reference: None };
-        Self { type_: type_.into(), connection, ingress: None }
+        Self { type_: type_.into(), connection, ingress: None, template: None }
     }
 }
 

@@ -1,0 +1,4 @@
+group: konfidence.cloud
+needs: [delivery]
+namespaceFlag: --template-namespace
+ownNamespace: true

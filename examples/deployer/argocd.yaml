@@ -1,0 +1,35 @@
+# A template for Argo CD 3.1 or later. The vector is an OCI artifact with a kustomization at its root.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  namespace: konfidence-system
+  name: argocd
+  labels:
+    konfidence.cloud/deployer-template: "true"
+data:
+  objects.yaml: |
+    apiVersion: argoproj.io/v1alpha1
+    kind: Application
+    metadata:
+      name: ${id}
+      # Without it, the workloads of a retired vector would keep running.
+      finalizers:
+      - resources-finalizer.argocd.argoproj.io
+    spec:
+      # One AppProject for each landscape, whose sourceNamespaces and destinations name only that namespace.
+      project: ${namespace}
+      source:
+        repoURL: oci://${repository}
+        targetRevision: ${version}
+        path: .
+        kustomize:
+          nameSuffix: -${hash}
+          # These labels also extend the selectors.
+          commonLabels:
+            konfidence.cloud/vector-deployment-name: ${id}
+      destination:
+        server: https://kubernetes.default.svc
+        namespace: ${namespace}
+      syncPolicy:
+        automated:
+          selfHeal: true

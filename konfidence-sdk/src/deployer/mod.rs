@@ -1,0 +1,86 @@
+//! The deployer: Flux or Argo CD runs the vector of each VectorDeployment.
+//!
+//! Neither tool can react to a VectorDeployment or report on it. This domain creates their objects from a template that
+//! the cluster's admin wrote, and copies their readiness. Delivery then finds the vector's Services (R7).
+//!
+//! ```text
+//!   DeploymentTarget ── spec.template ──► ConfigMap: one to eight objects with placeholders
+//!                                              │ created once for each vector id
+//!   VectorDeployment ──────── owns ──────► OCIRepository, Kustomization, HelmRelease or Application
+//!          ▲                                   │
+//!          └────────── VectorDeployed ─────────┘ ready
+//! ```
+//!
+//! Objects are created and never changed or deleted: they go with their VectorDeployment. The rules are R80 to R83 of
+//! `docs/spec/routing.md`. A pass decides for one VectorDeployment.
+
+use std::sync::Arc;
+
+use crate::clock::SystemClock;
+use crate::event::NoEvents;
+use crate::kernel::Reconciler;
+
+mod affected;
+mod decide;
+mod domain;
+mod explain;
+mod load;
+mod placeholders;
+mod steps;
+mod template;
+#[cfg(test)]
+mod tests;
+mod workload;
+
+pub use domain::{DeployerStore, Memory};
+pub use load::Snapshot;
+pub use steps::Action;
+pub use workload::WorkloadKind;
+
+/// Value of the label `konfidence.cloud/managed-by` on the objects of this domain.
+pub const MANAGER: &str = "deployer-controller";
+
+/// Configuration of this domain.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The namespace of the templates, which tenants must not be able to write to. `konfidence-system` by default.
+    pub namespace: String,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self { namespace: "konfidence-system".into() }
+    }
+}
+
+/// The domain of the deployer.
+#[derive(Clone, Debug, Default)]
+pub struct Deployer {
+    settings: Settings,
+}
+
+impl Deployer {
+    /// Returns the domain with `settings`.
+    pub fn new(settings: Settings) -> Self {
+        Self { settings }
+    }
+
+    /// Returns the reconciler of this domain over `store`, with the system clock and without events;
+    /// [`with_clock`](Reconciler::with_clock) and [`with_events`](Reconciler::with_events) replace them.
+    ///
+    /// ```
+    /// use konfidence_sdk::deployer::Deployer;
+    /// use konfidence_sdk::store::{Key, MemoryStore};
+    ///
+    /// # futures::executor::block_on(async {
+    /// let deployer = Deployer::default().over(MemoryStore::new());
+    /// let explained = deployer.explain(&Key::new("eu", "dev-454d9sd667v7z")).await?;
+    /// assert!(explained.text.starts_with("no template deploys VectorDeployment eu/dev-454d9sd667v7z"));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// # }).unwrap();
+    /// ```
+    pub fn over(self, store: impl DeployerStore + 'static) -> Reconciler<Self> {
+        Reconciler::new(self, Arc::new(store), Arc::new(SystemClock), Arc::new(NoEvents))
+    }
+}

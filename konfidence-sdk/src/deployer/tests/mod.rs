@@ -1,0 +1,5 @@
+//! Tests of the deployer, on a store in memory.
+
+mod objects;
+mod templates;
+mod world;

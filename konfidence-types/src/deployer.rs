@@ -1,0 +1,183 @@
+//! What the domain `deployer` reads and writes: its templates, the objects of Flux and Argo CD, and its reasons.
+//!
+//! Those tools install the definitions. The `spec` of their objects comes from a template and is passed on as it is.
+
+use std::borrow::Cow;
+
+use kube::core::{NamespaceResourceScope, ObjectMeta, Resource};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::catalogue::Kind;
+use crate::gateway::Reported;
+use crate::vocabulary::vocabulary;
+
+/// Label that makes a ConfigMap a template, with the value `true` (R80).
+pub const TEMPLATE_LABEL: &str = "konfidence.cloud/deployer-template";
+/// Key of a template that holds its objects as YAML documents (R80).
+pub const TEMPLATE_KEY: &str = "objects.yaml";
+/// Maximum number of objects in a template (R80).
+pub const MAX_OBJECTS: usize = 8;
+
+/// Returns the entries of the [catalogue](crate::catalogue) that the deployer adds.
+pub(crate) fn kinds() -> Vec<Kind> {
+    vec![
+        Kind::foreign::<OciRepository>(),
+        Kind::foreign::<Kustomization>(),
+        Kind::foreign::<HelmRelease>(),
+        Kind::foreign::<Application>(),
+    ]
+}
+
+vocabulary! {
+    /// Reasons of `VectorDeployed` that the deployer writes on a VectorDeployment (R82).
+    DeployerReason {
+        /// `True`: every object of the template is ready.
+        VectorDeployed,
+        /// `False`: an object is not ready.
+        Deploying,
+        /// `False`: the template does not exist, or lacks its label.
+        TemplateNotFound,
+        /// `False`: the template does not parse, or has an object that is not allowed or not served.
+        InvalidTemplate,
+        /// `False`: the vector cannot be put into the template.
+        InvalidVector,
+        /// `False`: an object of another owner has the name of one of the template's.
+        NameOccupied,
+        /// `False`: the API server refuses to create an object.
+        WriteRefused,
+    }
+}
+
+vocabulary! {
+    /// Reasons of the deployer's events, which are all about a VectorDeployment.
+    DeployerEvent {
+        /// An object of the template was created.
+        ObjectCreated,
+        /// Every object has become ready.
+        VectorDeployed,
+        /// Warning: the vector cannot be deployed, or is no longer ready.
+        VectorNotDeployed,
+        /// Warning: the API server refuses the write of the status.
+        WriteRefused,
+    }
+}
+
+/// An object of Flux or Argo CD that runs a vector, or fetches it.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct Workload {
+    /// Group and version of its kind.
+    pub api_version: String,
+    /// Name of its kind.
+    pub kind: String,
+    /// Name, owner and generation.
+    pub metadata: ObjectMeta,
+    /// What the template says.
+    pub spec: Value,
+    /// What the tool reports.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status: Option<WorkloadStatus>,
+}
+
+/// The fields of a status by which Flux and Argo CD report readiness.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct WorkloadStatus {
+    /// Flux: `Ready` and others. Argo CD: errors and warnings, which have no `status`.
+    pub conditions: Vec<Reported>,
+    /// Flux: the generation that it has reconciled last.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+    /// Argo CD: whether the cluster has the wanted manifests.
+    pub sync: Assessment,
+    /// Argo CD: the health of the deployed objects.
+    pub health: Assessment,
+}
+
+/// A verdict of Argo CD.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Assessment {
+    /// A word such as `Synced`, `Healthy` or `Degraded`. Empty: there is no verdict yet.
+    pub status: String,
+    /// Details for users.
+    pub message: String,
+}
+
+/// Defines a kind whose objects are [`Workload`]s.
+macro_rules! workload {
+    ($(#[$doc:meta])* $name:ident: $group:literal, $version:literal, $kind:literal, $plural:literal) => {
+        $(#[$doc])*
+        #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+        #[serde(transparent)]
+        pub struct $name(Workload);
+
+        impl From<Workload> for $name {
+            fn from(workload: Workload) -> Self {
+                Self(workload)
+            }
+        }
+
+        impl AsRef<Workload> for $name {
+            fn as_ref(&self) -> &Workload {
+                &self.0
+            }
+        }
+
+        impl AsMut<Workload> for $name {
+            fn as_mut(&mut self) -> &mut Workload {
+                &mut self.0
+            }
+        }
+
+        impl Resource for $name {
+            type DynamicType = ();
+            type Scope = NamespaceResourceScope;
+
+            fn kind((): &()) -> Cow<'_, str> {
+                $kind.into()
+            }
+
+            fn group((): &()) -> Cow<'_, str> {
+                $group.into()
+            }
+
+            fn version((): &()) -> Cow<'_, str> {
+                $version.into()
+            }
+
+            fn plural((): &()) -> Cow<'_, str> {
+                $plural.into()
+            }
+
+            fn meta(&self) -> &ObjectMeta {
+                &self.0.metadata
+            }
+
+            fn meta_mut(&mut self) -> &mut ObjectMeta {
+                &mut self.0.metadata
+            }
+        }
+    };
+}
+
+workload! {
+    /// Flux: an artifact in an OCI registry.
+    OciRepository: "source.toolkit.fluxcd.io", "v1", "OCIRepository", "ocirepositories"
+}
+workload! {
+    /// Flux: manifests that are applied from a source.
+    Kustomization: "kustomize.toolkit.fluxcd.io", "v1", "Kustomization", "kustomizations"
+}
+workload! {
+    /// Flux: a release of a Helm chart.
+    HelmRelease: "helm.toolkit.fluxcd.io", "v2", "HelmRelease", "helmreleases"
+}
+workload! {
+    /// Argo CD: manifests or a chart that are synchronized from a source.
+    Application: "argoproj.io", "v1alpha1", "Application", "applications"
+}
