@@ -1,6 +1,7 @@
 //! A real API server, a shell to operate it, and processes that stand in for pods.
 
 use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -73,8 +74,13 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) fn start() -> Option<Self> {
+        Self::start_with(&[])
+    }
+
+    /// Starts it with further flags for kube-apiserver.
+    pub(crate) fn start_with(flags: &[&str]) -> Option<Self> {
         (has(&["helm", "kubectl"]) && real_apiserver::is_available()).then(|| {
-            let (server, shell) = (Server::start(Disk::Unsynced).unwrap(), Shell::new());
+            let (server, shell) = (Server::start_with(Disk::Unsynced, flags).unwrap(), Shell::new());
             fs::copy(server.kubeconfig(Role::Admin), shell.0.path().join("admin")).unwrap();
             Self { server, shell }
         })
@@ -90,17 +96,30 @@ impl Cluster {
         Client::try_from(config).unwrap()
     }
 
-    /// Starts the binary with the arguments, environment and service account of an installed Deployment.
-    pub(crate) async fn pod(&self, namespace: &str, name: &str) -> Pod {
-        let text = |value: &Value| value.as_str().unwrap().to_owned();
-        let spec =
-            self.shell.run(&format!("kubectl -n {namespace} get deploy {name} -o jsonpath={{.spec.template.spec}}"));
-        let spec: Value = serde_json::from_str(&spec).unwrap();
+    fn pod_spec(&self, namespace: &str, name: &str) -> Value {
+        let get = format!("kubectl -n {namespace} get deploy {name} -o jsonpath={{.spec.template.spec}}");
+        serde_json::from_str(&self.shell.run(&get)).unwrap()
+    }
+
+    /// Returns a kubeconfig for the service account of an installed Deployment.
+    pub(crate) fn account(&self, namespace: &str, name: &str) -> PathBuf {
+        let spec = self.pod_spec(namespace, name);
         let token = self.shell.run(&format!("kubectl -n {namespace} create token {}", spec["serviceAccountName"]));
         let admin = fs::read_to_string(self.server.kubeconfig(Role::Admin)).unwrap();
         let kubeconfig = self.shell.0.path().join(format!("{namespace}.{name}"));
         fs::write(&kubeconfig, admin.replace(&Role::Admin.token(), token.trim())).unwrap();
+        kubeconfig
+    }
 
+    /// Starts the binary with the arguments, environment and service account of an installed Deployment.
+    pub(crate) async fn pod(&self, namespace: &str, name: &str) -> Pod {
+        self.pod_with(namespace, name, &self.account(namespace, name)).await
+    }
+
+    /// Starts it as [`pod`](Self::pod) does, with another kubeconfig.
+    pub(crate) async fn pod_with(&self, namespace: &str, name: &str, kubeconfig: &Path) -> Pod {
+        let text = |value: &Value| value.as_str().unwrap().to_owned();
+        let spec = self.pod_spec(namespace, name);
         let container = spec["containers"][0].clone();
         let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_konfidence-controllers"));
         command.env_clear().env("KUBECONFIG", kubeconfig).env("KONFIDENCE_LISTEN", "127.0.0.1:0");
@@ -122,7 +141,7 @@ impl Cluster {
                 eprintln!("{line}");
             }
         });
-        Pod { address: text(&first["fields"]["address"]), container, _process: process }
+        Pod { address: text(&first["fields"]["address"]), container, process }
     }
 
     pub(crate) async fn await_probes(&self, pod: &Pod) {
@@ -150,10 +169,16 @@ impl Cluster {
 pub(crate) struct Pod {
     address: String,
     container: Value,
-    _process: tokio::process::Child,
+    process: tokio::process::Child,
 }
 
 impl Pod {
+    /// Sends SIGKILL, and waits until it has ended.
+    #[allow(dead_code, reason = "for the test of real traffic")]
+    pub(crate) async fn kill(mut self) {
+        self.process.kill().await.unwrap();
+    }
+
     /// Returns the command that reads one of its endpoints.
     pub(crate) fn get(&self, path: &str) -> String {
         format!("kubectl --server http://{} get --raw {path}", self.address)

@@ -11,9 +11,11 @@
 //!
 //! Nothing of Kubernetes is in this repository: exact versions in `go.mod`, checksums in `go.sum`, and a file of
 //! imports. The ordinary `go` client fetches and builds them; the first build takes several minutes, later ones none.
-//! Without Go, an older release comes ready-made from conda-forge. [`tools`] has the other programs that tests need.
+//! Without Go, an older release comes ready-made from conda-forge. [`tools`] has the other programs that tests need,
+//! and [`definitions`] the kinds of other projects.
 
 mod build;
+pub mod definitions;
 mod process;
 mod role;
 mod server;

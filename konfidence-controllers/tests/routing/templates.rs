@@ -1,0 +1,36 @@
+//! The templates of `examples/deployer`, against the definitions of Flux and Argo CD.
+
+use crate::world::World;
+
+pub(crate) async fn fit_the_definitions_of_their_tools(world: &World) {
+    let shell = world.shell();
+    // A server drops an unknown field of a created object silently; a strict dry run refuses it.
+    let checked = shell.run(
+        r"for template in $(kubectl -n konfidence-system get configmaps -l konfidence.cloud/deployer-template -o name); do
+            kubectl -n konfidence-system get $template -o 'jsonpath={.data.objects\.yaml}' |
+                sed 's/${[^}]*digest}/sha256:0/g; s/${[^}]*}/value/g' |
+                kubectl create --dry-run=server --validate=strict -f -
+        done",
+    );
+    assert_eq!(checked.lines().count(), 3, "{checked}");
+
+    // The stage dev runs on the template for Flux. That for Argo CD gets a vector in the other landscape.
+    shell.run(
+        r#"kubectl -n bakery-lab get deploymenttarget services -o json |
+            sed 's/bakery-lab/bakery-eu/; s/"flux"/"argocd"/' | kubectl create -f -
+        kubectl -n bakery-eu patch stage prod --type merge -p '{"spec": {"vector": "registry.example/menu:7"}}'"#,
+    );
+    shell.until("kubectl -n bakery-eu get applications -o jsonpath={..spec.source.targetRevision}", "7").await;
+    shell.run(
+        r#"kubectl -n bakery-eu patch $(kubectl -n bakery-eu get applications -o name) --type merge --warnings-as-errors \
+            -p '{"status": {"sync": {"status": "Synced"}, "health": {"status": "Healthy"}}}'"#,
+    );
+    shell.until("kubectl -n bakery-eu get vectordeployments", "ResultsCollected").await;
+
+    let as_controllers = "kubectl --as system:serviceaccount:konfidence-system:konfidence-controllers";
+    let elsewhere = "kubectl -n bakery-lab get ocirepositories -o json | sed 's/bakery-lab/default/'";
+    shell.fails(
+        &format!("{elsewhere} | {as_controllers} create --validate=false -f -"),
+        "in the namespace of a Landscape",
+    );
+}
