@@ -18,6 +18,7 @@
 //! | `cargo xtask explore [--steps N] [--scenario NAME]` | explores every interleaving of small worlds |
 //! | `cargo xtask bench [--rows R] [--shrink N]` | measures the cost of promotions on a real API server |
 //! | `cargo xtask bench apiserver` | measures the embedded API server and a real one |
+//! | `cargo xtask bench routing [--stages N]` | measures flips of routes, and the cost of settled stages |
 //! | `cargo xtask bench upgrade [--server real]` | measures the upgrade of 10,000 resources |
 //! | `cargo xtask compat` | checks that nothing breaks a program written against the last release |
 //! | `cargo xtask release NAME` | records the work tree as a release in `tests/released/` |
@@ -154,7 +155,7 @@ enum Task {
     /// Run a benchmark
     #[command(disable_help_flag = true)]
     Bench {
-        /// Options, after `apiserver` or `upgrade` for those benchmarks; `--help` lists them
+        /// Options, after the name of another benchmark than that of promotions; `--help` lists them
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<OsString>,
     },

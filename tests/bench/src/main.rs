@@ -11,12 +11,13 @@
 //!          rounds in turn: each measures every load on every target; the median counts
 //! ```
 //!
-//! Both servers run without controllers. The other benchmarks are [`promotion`] and [`upgrade`].
+//! Both servers run without controllers. The other benchmarks are [`promotion`], [`routing`] and [`upgrade`].
 
 mod client;
 mod load;
 mod promotion;
 mod report;
+mod routing;
 mod serve;
 mod target;
 mod upgrade;
@@ -60,6 +61,10 @@ enum Command {
         #[arg(long, default_value_t = 5)]
         rounds: usize,
     },
+    /// Flips of routes beside a bare client, and the cost of settled stages
+    Routing(routing::Options),
+    #[command(hide = true)]
+    BareRouting { location: String },
     /// The upgrade of a fleet against the simulated Kratix
     Upgrade(upgrade::Options),
     #[command(hide = true)]
@@ -80,6 +85,8 @@ async fn main() -> ExitCode {
     let done = match cli.command {
         None => promotion::run(&cli.promotion).await,
         Some(Command::Apiserver { rounds }) => run(rounds).await,
+        Some(Command::Routing(options)) => Box::pin(routing::run(&options)).await,
+        Some(Command::BareRouting { location }) => tokio::task::block_in_place(|| routing::bare::run(&location)),
         Some(Command::Upgrade(options)) => upgrade::run(&options).await,
         Some(Command::Serve { kind, .. }) if kind == Kind::Floor.name() => serve::floor().await,
         Some(Command::Serve { directory, .. }) => serve::embedded(directory.as_deref()).await,

@@ -15,6 +15,7 @@ pub(crate) const TEMPLATES: &str = "vectortemplates";
 pub(crate) const CONFIGS: &str = "vectorpromotionconfigs";
 pub(crate) const STAGES: &str = "stages";
 pub(crate) const PROMOTIONS: &str = "vectorpromotions";
+pub(crate) const ROUTES: &str = "httproutes";
 pub(crate) const EVENTS: &str = "events";
 /// The kinds of a flow, owners before what they own.
 pub(crate) const KINDS: [&str; 4] = [TEMPLATES, CONFIGS, STAGES, PROMOTIONS];
@@ -80,8 +81,12 @@ pub(crate) fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
     object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
-fn group(kind: &str) -> String {
-    if kind == EVENTS { "/api/v1".into() } else { format!("/apis/{API_VERSION}") }
+pub(crate) fn group(kind: &str) -> String {
+    match kind {
+        EVENTS => "/api/v1".into(),
+        ROUTES => "/apis/gateway.networking.k8s.io/v1".into(),
+        _ => format!("/apis/{API_VERSION}"),
+    }
 }
 
 impl Connection {

@@ -22,7 +22,7 @@ use crate::{BenchResult, upgrade};
 pub(crate) const SEQUENCE: u64 = 10;
 
 /// Maximum number of operations in a transaction of etcd.
-const BATCH: usize = 128;
+pub(crate) const BATCH: usize = 128;
 
 /// A server, and the binary to run against it.
 pub(crate) struct Cluster {
@@ -36,9 +36,14 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts a server with projects and Landscapes, and no flow but the model.
     pub(crate) async fn start(options: &Options, shops: usize, flows_per_shop: usize) -> BenchResult<Self> {
+        Self::start_with(options.controllers.clone(), shops, flows_per_shop).await
+    }
+
+    /// Starts it for the controllers in `binary`, or else for those beside this program.
+    pub(crate) async fn start_with(binary: Option<PathBuf>, shops: usize, flows_per_shop: usize) -> BenchResult<Self> {
         let target = Target::start(Kind::Real).await?.ok_or("there is no Go toolchain to build the real server")?;
         upgrade::define(&konfidence_kube::client::connect(config(&target.location()).await?)?).await?;
-        let binary = options.controllers.clone().map_or_else(|| sibling("konfidence-controllers"), Ok)?;
+        let binary = binary.map_or_else(|| sibling("konfidence-controllers"), Ok)?;
         let mut cluster = Self { target, binary, flows_per_shop, model: Vec::new() };
         let controllers = Controllers::start(&cluster, &[]).await?;
 

@@ -42,8 +42,13 @@ pub(crate) async fn until_idle(process: u32) -> BenchResult {
 
 /// Starts the bare client, and waits until it watches.
 pub(crate) async fn start_bare(arguments: &[&str]) -> BenchResult<Child> {
+    start_helper("bare", arguments).await
+}
+
+/// Starts the bare client of a hidden command of this program, and waits until it watches.
+pub(crate) async fn start_helper(name: &str, arguments: &[&str]) -> BenchResult<Child> {
     let mut command = Command::new(std::env::current_exe()?);
-    let mut child = command.arg("bare").args(arguments).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
+    let mut child = command.arg(name).args(arguments).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
     let output = child.stdout.take().ok_or("the bare client has no output")?;
     BufReader::new(output).lines().next_line().await?.ok_or("the bare client does not start")?;
     Ok(child)
@@ -81,9 +86,14 @@ impl Controllers {
         Ok(Self { id, child, log, http: Connection::open(&address).await? })
     }
 
+    /// Waits until its caches are filled.
+    pub(crate) async fn until_ready(&mut self) -> BenchResult {
+        until("the controllers are ready", async || Ok(self.http.get("/readyz").await.is_ok())).await
+    }
+
     /// Waits for the end of start-up. Fails if it wrote: then the stored flows are not as the controllers leave them.
     pub(crate) async fn settle(&mut self) -> BenchResult {
-        until("the controllers are ready", async || Ok(self.http.get("/readyz").await.is_ok())).await?;
+        self.until_ready().await?;
         until_idle(self.id).await?;
         let writes = self.metric("konfidence_write_requests_total").await?;
         if writes > 0.0 { Err(format!("{writes} writes to flows that should be at rest").into()) } else { Ok(()) }
