@@ -23,6 +23,8 @@
 //! ```
 
 mod access;
+#[cfg(any(test, feature = "test-util"))]
+pub mod conformance;
 pub mod cosign;
 mod cryptography;
 mod digest;
@@ -56,3 +58,6 @@ pub use memory::MemoryRegistry;
 pub use port::{BlobStream, Registry, Target, blob_stream};
 pub use reference::{Reference, ReferenceError, Repository, is_tag};
 pub use secrecy::{ExposeSecret, SecretString};
+
+#[cfg(test)]
+mod tests;

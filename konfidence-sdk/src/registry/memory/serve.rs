@@ -18,17 +18,18 @@ pub(super) fn has_parts(stored: &Stored, manifest: &Manifest) -> bool {
 }
 
 impl Behaviour {
-    fn admit(&self, request: &Request) -> Answer<()> {
+    /// Checks whether a read or a write with this login is served.
+    pub fn admit(&self, credential: Option<&Credential>, is_write: bool) -> Result<(), RegistryError> {
         if let Some(error) = &self.outage {
             return Err(error.clone());
         }
-        let given = request.credential.as_ref().map(Credential::fingerprint);
+        let given = credential.map(Credential::fingerprint);
         let is_among = |logins: &[Credential]| logins.iter().any(|login| Some(login.fingerprint()) == given);
         if (self.writers.is_empty() && self.readers.is_empty()) || is_among(&self.writers) {
             Ok(())
         } else if !is_among(&self.readers) {
             Err(RegistryError::Unauthorized)
-        } else if request.verb.is_write() {
+        } else if is_write {
             Err(RegistryError::Forbidden)
         } else {
             Ok(())
@@ -80,7 +81,7 @@ impl MemoryRegistry {
         let (fault, admitted) = if self.is_direct {
             (gated, Ok(()))
         } else {
-            let admitted = behaviour.admit(&request);
+            let admitted = behaviour.admit(request.credential.as_ref(), verb.is_write());
             state.log.push(request);
             (gated.or_else(|| state.faults.next(verb)), admitted)
         };

@@ -1,0 +1,95 @@
+use k8s_openapi::ByteString;
+use k8s_openapi::api::core::v1::Secret;
+use konfidence_types::SignatureAlgorithm::{RsassaPkcs1V15, RsassaPss};
+use serde_json::json;
+
+use super::*;
+
+fn keyring(secrets: &[(&str, &str)]) -> Result<Keyring, SecretError> {
+    let mut keyring = Keyring::default();
+    for (index, (key, value)) in secrets.iter().enumerate() {
+        let mut secret = Secret::default();
+        secret.metadata.name = Some(format!("s{index}"));
+        secret.data = Some([((*key).to_owned(), ByteString(value.as_bytes().to_vec()))].into());
+        keyring.add_secret(&secret)?;
+    }
+    Ok(keyring)
+}
+
+fn login(keyring: &Keyring, text: &str) -> String {
+    match keyring.location(&reference(text)).access.credential {
+        Some(Credential::Password { username, password }) => format!("{username}:{}", password.expose_secret()),
+        Some(Credential::AccessToken(token)) => format!("access {}", token.expose_secret()),
+        Some(Credential::RefreshToken(token)) => format!("refresh {}", token.expose_secret()),
+        None => "anonymous".to_owned(),
+    }
+}
+
+const OCM: &str = r#"
+type: generic.config.ocm.software/v1
+configurations:
+- type: credentials.config.ocm.software
+  repositories:
+  - repository: {type: DockerConfig/v1, dockerConfig: '{"auths": {"inline.example": {"identitytoken": "hush"}}}'}
+  consumers:
+  - identity: {type: OCIRegistry/v1, hostname: r.example, port: 5000, path: "team/*"}
+    credentials: [{type: Credentials/v1, properties: {username: ann, password: 1234}}]
+  - identities: [{type: OCIRegistry, hostname: r.example, scheme: https}]
+    credentials: [{type: OCICredentials/v1, accessToken: hush}]
+  - identity: {type: RSA/v1alpha1, algorithm: RSASSA-PSS, signature: acme}
+    credentials: [{type: DirectCredentials, properties: {private_key_pem: hush, publicKeyPEM: public}}]
+"#;
+
+#[test]
+fn a57_an_ocmconfig_holds_logins_and_keys() {
+    let keyring = keyring(&[(".ocmconfig", &format!("\u{feff}{}", OCM.replace('\n', "\r\n")))]).unwrap();
+    for (text, expected) in [
+        ("r.example:5000/team/a/web", "ann:1234"),
+        ("r.example:5000/team", "access hush"),
+        ("r.example/team/a/web", "access hush"),
+        ("http://r.example/web", "anonymous"),
+        ("inline.example/web", "refresh hush"),
+    ] {
+        assert_eq!(login(&keyring, text), expected, "{text}");
+    }
+    assert_eq!(keyring.rsa_key("acme", RsassaPss).public_pem.as_deref(), Some("public"));
+    assert!(keyring.rsa_key("acme", RsassaPss).private_pem.is_some());
+    assert!(
+        keyring.rsa_key("acme", RsassaPkcs1V15).public_pem.or(keyring.rsa_key("other", RsassaPss).public_pem).is_none()
+    );
+    assert!(!format!("{keyring:?}").contains("hush"), "A64");
+}
+
+#[test]
+fn a59_the_longest_path_wins_and_then_the_first_secret() {
+    let config = |user: &str, keys: &[&str]| {
+        let auths = keys.iter().map(|key| (*key, json!({"username": user, "password": key})));
+        json!({"auths": auths.collect::<Value>()}).to_string()
+    };
+    let (first, second) = (config("a", &["r.example"]), config("b", &["r.example", "r.example/shop"]));
+    let hub = json!({"auths": {"https://index.docker.io/v1/": {"auth": "aHViOnA6dwo="}}}).to_string();
+    let keyring = keyring(&[&first, &second, &hub].map(|it| (".dockerconfigjson", it.as_str()))).unwrap();
+    assert_eq!(login(&keyring, "r.example/shop/web"), "b:r.example/shop");
+    assert_eq!(login(&keyring, "r.example/shopping"), "a:r.example");
+    assert_eq!(login(&keyring, "docker.io/nginx"), "hub:p:w");
+    assert_eq!(login(&keyring, "r.example.org/shop"), "anonymous");
+}
+
+/// A58, A64
+#[test]
+fn a_secret_that_cannot_be_used_is_refused_without_a_quote() {
+    for (key, value, why) in [
+        ("token", "hush", "has none of the keys"),
+        (".dockerconfigjson", r#"{"auths": hush"#, "is not JSON (line 1"),
+        (".dockerconfigjson", r#"{"credsStore": "hush"}"#, "credential helpers are not run"),
+        (".dockerconfigjson", r#"{"auths": {"r.example": {"auth": "hush!"}}}"#, "not base64"),
+        (".ocmconfig", "password: [hush", "is not YAML"),
+        (".ocmconfig", "hush", "does not have the type"),
+        (".ocmconfig", &OCM.replace("private_key_pem", "private_key_pem_file"), "names a file"),
+        (".ocmconfig", &OCM.replace("dockerConfig:", "dockerConfigFile:"), "names a file"),
+        ("ca.crt", "-----BEGIN CERTIFICATE-----\nhush", "not a list of certificates"),
+    ] {
+        let error = keyring(&[(key, value)]).unwrap_err().to_string();
+        assert!(error.starts_with("Secret \"s0\": ") && error.contains(why) && !error.contains("hush"), "{error}");
+    }
+}
