@@ -17,6 +17,7 @@
 mod build;
 pub mod definitions;
 mod process;
+pub mod registry;
 mod role;
 mod server;
 pub mod tools;

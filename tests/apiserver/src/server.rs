@@ -289,7 +289,7 @@ fn client_config(directory: &Path, port: u16, role: Role) -> Value {
 }
 
 /// Returns free ports. All are bound at once, so that they differ.
-fn free_ports<const N: usize>() -> Result<[u16; N], Error> {
+pub(crate) fn free_ports<const N: usize>() -> Result<[u16; N], Error> {
     let listeners: Vec<_> = (0..N)
         .map(|_| TcpListener::bind(("127.0.0.1", 0)))
         .collect::<Result<_, _>>()
