@@ -1,0 +1,159 @@
+//! The operations of the port, as requests of the distribution API.
+
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures::{StreamExt, TryStreamExt};
+use http::header::{ACCEPT, CONTENT_TYPE};
+use http::{HeaderValue, Method};
+use konfidence_sdk::registry::{
+    BlobStream, Descriptor, Digest, Location, MAX_MANIFEST_BYTES, RawManifest, Registry, RegistryError, Repository,
+    Target, is_tag, media_type,
+};
+use serde_json::Value;
+
+use super::HttpRegistry;
+use super::exchange::{Body, Call, url_of};
+
+const MAX_PAGES: usize = 100;
+const MAX_LIST_BYTES: u64 = 8 << 20;
+
+type Result<T> = std::result::Result<T, RegistryError>;
+
+/// Returns a request for `rest` below the repository, with the scope that its method needs.
+fn call(method: Method, at: &Location, rest: &str) -> Result<Call> {
+    let path = at.repository.endpoint().1;
+    let actions = match method {
+        Method::GET | Method::HEAD => "pull",
+        Method::DELETE => "delete",
+        _ => "pull,push",
+    };
+    Ok(Call::new(method, url_of(at, &format!("{path}/{rest}"))?, format!("repository:{path}:{actions}")))
+}
+
+fn manifest_call(method: Method, at: &Location, target: &Target) -> Result<Call> {
+    if matches!(target, Target::Tag(tag) if !is_tag(tag)) {
+        return Err(RegistryError::refused(400, "TAG_INVALID"));
+    }
+    let mut call = call(method, at, &format!("manifests/{target}"))?;
+    call.headers.insert(ACCEPT, header(&media_type::MANIFESTS.join(", "))?);
+    Ok(call)
+}
+
+fn header(media_type: &str) -> Result<HeaderValue> {
+    media_type.parse().map_err(|_| RegistryError::invalid("the media type cannot be sent in a header"))
+}
+
+impl HttpRegistry {
+    /// Returns the elements of the array `key` of every page, or fails if they are too many to hold (A105).
+    async fn pages<T>(&self, at: &Location, rest: &str, key: &str, read: fn(Value) -> Option<T>) -> Result<Vec<T>> {
+        let too_long = format!("the list of {key} has more than {MAX_PAGES} pages or 8 MiB");
+        let (mut all, mut room, mut next) = (Vec::new(), MAX_LIST_BYTES, None);
+        for _ in 0..MAX_PAGES {
+            let mut page = call(Method::GET, at, rest)?;
+            page.url = next.unwrap_or(page.url);
+            let answer = self.exchange(at, page).await?;
+            next = answer.next_page()?;
+            let bytes = answer.bytes(room, &too_long).await?;
+            room -= bytes.len() as u64;
+            match serde_json::from_slice(&bytes).ok().and_then(|mut it: Value| Some(it.as_object_mut()?.remove(key))) {
+                Some(Some(Value::Array(elements))) => all.extend(elements.into_iter().filter_map(read)),
+                Some(Some(Value::Null) | None) => {}
+                _ => return Err(RegistryError::invalid(format_args!("the registry's answer is no list of {key}"))),
+            }
+            if next.is_none() {
+                return Ok(all);
+            }
+        }
+        Err(RegistryError::invalid(too_long))
+    }
+}
+
+#[async_trait]
+impl Registry for HttpRegistry {
+    async fn ping(&self, at: &Location) -> Result<()> {
+        self.exchange(at, Call::new(Method::GET, url_of(at, "")?, String::new())).await.map(drop)
+    }
+
+    async fn head_manifest(&self, at: &Location, target: &Target) -> Result<Option<Digest>> {
+        let answer = self.exchange(at, manifest_call(Method::HEAD, at, target)?).await?;
+        Ok(answer.header("docker-content-digest").and_then(|digest| digest.parse().ok()))
+    }
+
+    async fn get_manifest(&self, at: &Location, target: &Target) -> Result<RawManifest> {
+        let answer = self.exchange(at, manifest_call(Method::GET, at, target)?).await?;
+        let media_type = answer.header(CONTENT_TYPE).and_then(|value| value.split(';').next()).unwrap_or_default();
+        let media_type = media_type.trim().to_owned();
+        let bytes = answer.bytes(MAX_MANIFEST_BYTES, "the manifest is larger than 4 MiB").await?;
+        Ok(RawManifest::new(&media_type, bytes.into_boxed_slice().into()))
+    }
+
+    async fn put_manifest(&self, at: &Location, target: &Target, manifest: &RawManifest) -> Result<()> {
+        let mut call = manifest_call(Method::PUT, at, target)?;
+        call.headers.insert(CONTENT_TYPE, header(manifest.media_type())?);
+        call.body = Body::Bytes(manifest.bytes().clone());
+        match self.exchange(at, call).await {
+            Err(RegistryError::Refused { status: 409, .. }) if matches!(target, Target::Tag(_)) => {
+                Err(RegistryError::Immutable)
+            }
+            result => result.map(drop),
+        }
+    }
+
+    async fn delete_manifest(&self, at: &Location, digest: Digest) -> Result<()> {
+        match self.exchange(at, manifest_call(Method::DELETE, at, &digest.into())?).await {
+            Err(RegistryError::Refused { status: 405, .. }) => Err(RegistryError::Unsupported),
+            result => result.map(drop),
+        }
+    }
+
+    async fn head_blob(&self, at: &Location, digest: Digest) -> Result<()> {
+        self.exchange(at, call(Method::HEAD, at, &format!("blobs/{digest}"))?).await.map(drop)
+    }
+
+    async fn get_blob(&self, at: &Location, digest: Digest) -> Result<BlobStream> {
+        let answer = self.exchange(at, call(Method::GET, at, &format!("blobs/{digest}"))?).await?;
+        Ok(answer.stream(self.settings.timeout))
+    }
+
+    async fn put_blob(&self, at: &Location, digest: Digest, size: u64, content: BlobStream) -> Result<()> {
+        let mut upload = call(Method::PUT, at, "")?;
+        upload.url = self.exchange(at, call(Method::POST, at, "blobs/uploads/")?).await?.location()?;
+        upload.url.query_pairs_mut().append_pair("digest", &digest.to_string());
+        upload.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
+        let failure = Arc::new(OnceLock::new());
+        let noted = Arc::clone(&failure);
+        let content = content.inspect_err(move |error| drop(noted.set(error.clone())));
+        upload.body = Body::Stream(Mutex::new(Some(content.boxed())), size);
+        self.exchange(at, upload).await.map(drop).map_err(|error| failure.get().cloned().unwrap_or(error))
+    }
+
+    async fn mount_blob(&self, at: &Location, digest: Digest, from: &Repository) -> Result<bool> {
+        if from.host() != at.repository.host() {
+            return Ok(false);
+        }
+        let from = from.endpoint().1;
+        let mut call = call(Method::POST, at, &format!("blobs/uploads/?mount={digest}&from={from}"))?;
+        call.scope = format!("{} repository:{from}:pull", call.scope);
+        // A registry that does not mount begins an upload instead, which it removes when nothing arrives.
+        Ok(self.exchange(at, call).await?.status() == 201)
+    }
+
+    async fn tags(&self, at: &Location) -> Result<Vec<String>> {
+        self.pages(at, "tags/list", "tags", |tag| serde_json::from_value(tag).ok()).await
+    }
+
+    async fn referrers(&self, at: &Location, digest: Digest) -> Result<Vec<Descriptor>> {
+        match self.pages(at, &format!("referrers/{digest}"), "manifests", |it| serde_json::from_value(it).ok()).await {
+            Err(RegistryError::NotFound | RegistryError::Refused { status: 400 | 405 | 406, .. }) => {
+                Err(RegistryError::Unsupported)
+            }
+            result => result,
+        }
+    }
+
+    fn pause(&self, at: &Location) -> Duration {
+        self.session(at).pause().max(self.host(at).health.pause())
+    }
+}

@@ -1,0 +1,160 @@
+//! Basic and token authentication (A60).
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
+use http::{HeaderValue, Method};
+use konfidence_sdk::registry::{Access, Credential, ExposeSecret, RegistryError};
+use reqwest::Url;
+use serde_json::Value;
+use tokio::time::Instant;
+
+use super::answer::Answer;
+use super::exchange::{Body, Call};
+use super::{HttpRegistry, Recent};
+use crate::lock;
+
+/// A token is not used in the last part of its life, so that it does not expire on the way.
+const MARGIN: Duration = Duration::from_secs(30);
+const MAX_TOKEN_BYTES: u64 = 1 << 20;
+
+/// How a registry asks for a login.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Challenge {
+    Basic,
+    Bearer { realm: Url, service: Option<String> },
+}
+
+impl Challenge {
+    /// Returns the challenge of a 401, and the scopes that it names.
+    pub(super) fn of(answer: &Answer) -> Option<(Self, String)> {
+        let values = answer.response.headers().get_all(WWW_AUTHENTICATE).iter().filter_map(|value| value.to_str().ok());
+        let all: Vec<_> =
+            values.flat_map(|value| http_auth::ChallengeParser::new(value).map_while(Result::ok)).collect();
+        let named = |scheme: &str| all.iter().find(|challenge| challenge.scheme.eq_ignore_ascii_case(scheme));
+        let Some(bearer) = named("bearer") else { return named("basic").map(|_| (Self::Basic, String::new())) };
+        let parameter = |name: &str| {
+            bearer.params.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.to_unescaped())
+        };
+        let realm = answer.response.url().join(&parameter("realm")?).ok()?;
+        Some((Self::Bearer { realm, service: parameter("service") }, parameter("scope").unwrap_or_default()))
+    }
+}
+
+type Token = tokio::sync::Mutex<Option<(HeaderValue, Instant)>>;
+
+/// What is known about one credential at one host.
+#[derive(Default)]
+pub(super) struct Session {
+    pub(super) challenge: Mutex<Option<Challenge>>,
+    /// The end of the pause after a 429.
+    pub(super) paused_until: Mutex<Option<Instant>>,
+    /// By scope. Requests that need the same token wait for one fetch.
+    tokens: Recent<String, Token>,
+}
+
+impl Session {
+    pub(super) fn pause(&self) -> Duration {
+        lock(&self.paused_until).map(|until| until - Instant::now()).unwrap_or_default()
+    }
+
+    fn token(&self, scope: &str) -> Arc<Token> {
+        self.tokens.get(scope.to_owned(), Token::default)
+    }
+
+    /// Drops a token that was refused, unless another request has replaced it already.
+    pub(super) async fn forget(&self, scope: &str, refused: &HeaderValue) {
+        self.token(scope).lock().await.take_if(|(token, _)| token == refused);
+    }
+}
+
+/// The `Authorization` of a request.
+#[derive(Default)]
+pub(super) struct Login {
+    pub(super) header: Option<HeaderValue>,
+    /// Whether it is a token from an earlier request, which a new one might succeed for.
+    pub(super) is_cached: bool,
+}
+
+impl HttpRegistry {
+    /// Answers a challenge for `scope`. `further` are scopes that the registry asked for besides.
+    pub(super) async fn login(
+        &self,
+        access: &Access,
+        session: &Session,
+        challenge: Option<&Challenge>,
+        (scope, further): (&str, &str),
+    ) -> Result<Login, RegistryError> {
+        let header = match (challenge, &access.credential) {
+            (_, Some(Credential::AccessToken(token))) => Some(secret("Bearer", token.expose_secret())?),
+            (Some(Challenge::Basic), credential) => basic(credential.as_ref())?,
+            (Some(Challenge::Bearer { realm, service }), _) => {
+                let slot = session.token(scope);
+                let mut slot = slot.lock().await;
+                if let Some((token, _)) = slot.as_ref().filter(|(_, until)| Instant::now() < *until) {
+                    return Ok(Login { header: Some(token.clone()), is_cached: true });
+                }
+                let mut scopes: Vec<_> = scope.split_whitespace().chain(further.split_whitespace()).collect();
+                scopes.sort_unstable();
+                scopes.dedup();
+                Some(slot.insert(self.fetch_token(access, realm, service.as_deref(), &scopes).await?).0.clone())
+            }
+            (None, _) => None,
+        };
+        Ok(Login { header, is_cached: false })
+    }
+
+    async fn fetch_token(
+        &self,
+        access: &Access,
+        realm: &Url,
+        service: Option<&str>,
+        scopes: &[&str],
+    ) -> Result<(HeaderValue, Instant), RegistryError> {
+        let (mut url, asked_at) = (realm.clone(), Instant::now());
+        let service = service.map(|service| ("service", service));
+        let mut call = if let Some(Credential::RefreshToken(token)) = &access.credential {
+            url.set_query(None);
+            let form = [("grant_type", "refresh_token"), ("client_id", "konfidence"), ("scope", &scopes.join(" "))];
+            url.query_pairs_mut()
+                .extend_pairs(form)
+                .extend_pairs(service)
+                .append_pair("refresh_token", token.expose_secret());
+            let mut call = Call::new(Method::POST, realm.clone(), String::new());
+            call.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
+            call.body = Body::Secret(url.query().unwrap_or_default().to_owned().into());
+            call
+        } else {
+            url.query_pairs_mut().extend_pairs(service).extend_pairs(scopes.iter().map(|scope| ("scope", scope)));
+            Call::new(Method::GET, url, String::new())
+        };
+        let login = basic(access.credential.as_ref())?;
+        let first = self.transmit(access, &mut call, realm, login.as_ref()).await?;
+        let answer = self.follow(access, &mut call, realm, login.as_ref(), first).await?;
+        let body = match answer.success().await {
+            // OAuth answers 400 to a refresh token that is no longer valid.
+            Err(RegistryError::Refused { .. } | RegistryError::NotFound) => return Err(RegistryError::Unauthorized),
+            answer => answer?.bytes(MAX_TOKEN_BYTES, "the token service's answer is larger than 1 MiB").await?,
+        };
+        let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let token = ["token", "access_token"].iter().find_map(|key| body[key].as_str().filter(|it| !it.is_empty()));
+        let life = Duration::from_secs(body["expires_in"].as_u64().unwrap_or(60).min(86_400));
+        Ok((secret("Bearer", token.ok_or(RegistryError::Unauthorized)?)?, asked_at + life.saturating_sub(MARGIN)))
+    }
+}
+
+fn basic(credential: Option<&Credential>) -> Result<Option<HeaderValue>, RegistryError> {
+    let Some(Credential::Password { username, password }) = credential else { return Ok(None) };
+    secret("Basic", &STANDARD.encode(format!("{username}:{}", password.expose_secret()))).map(Some)
+}
+
+/// Returns a value of `Authorization` that no log shows. A token with a line break inside cannot be sent.
+fn secret(scheme: &str, value: &str) -> Result<HeaderValue, RegistryError> {
+    let value = HeaderValue::try_from(format!("{scheme} {}", value.trim()));
+    let mut value = value.map_err(|_| RegistryError::Unauthorized)?;
+    value.set_sensitive(true);
+    Ok(value)
+}

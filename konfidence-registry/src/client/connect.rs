@@ -1,0 +1,164 @@
+//! Connections: trusted roots, the refusal of link-local addresses (A61), and what a failed one is reported as.
+
+use std::error::Error;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+use std::{fmt, io};
+
+use konfidence_sdk::registry::{Hasher, Outage, RegistryError};
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+use reqwest::{Client, Url, redirect};
+use rustls::{CertificateError, ClientConfig, RootCertStore};
+use rustls_pki_types::CertificateDer;
+
+use super::Recent;
+
+static SYSTEM_ROOTS: LazyLock<RootCertStore> = LazyLock::new(|| {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    roots
+});
+
+/// Returns whether an address is link-local. Clouds serve the credentials of a node at such addresses.
+pub fn is_link_local(address: IpAddr) -> bool {
+    match address.to_canonical() {
+        IpAddr::V4(address) => address.is_link_local(),
+        IpAddr::V6(address) => address.is_unicast_link_local(),
+    }
+}
+
+/// Checks a URL before anything is sent to it. Names are checked when they are resolved.
+pub(super) fn admit(url: &Url, may_be_http: bool) -> Result<(), RegistryError> {
+    if address_of(url).is_some_and(is_link_local) {
+        return Err(RegistryError::unavailable(Outage::LinkLocal));
+    }
+    let is_allowed = url.scheme() == "https" || (url.scheme() == "http" && may_be_http);
+    if is_allowed { Ok(()) } else { Err(RegistryError::unavailable(Outage::Downgrade)) }
+}
+
+fn address_of(url: &Url) -> Option<IpAddr> {
+    url.host_str()?.trim_matches(['[', ']']).parse().ok()
+}
+
+/// One pool of connections for each set of roots: a connection that one tenant trusts must not serve another.
+#[derive(Default)]
+pub(super) struct Connections(Recent<(konfidence_sdk::registry::Digest, bool), Result<Client, RegistryError>>);
+
+impl Connections {
+    pub(super) fn client(&self, url: &Url, roots: &[Vec<u8>], timeout: Duration) -> Result<Client, RegistryError> {
+        let is_loopback = url.host_str() == Some("localhost") || address_of(url).is_some_and(|it| it.is_loopback());
+        let mut hasher = Hasher::default();
+        roots.iter().for_each(|root| hasher.update(root));
+        (*self.0.get((hasher.finish(), is_loopback), || build(roots, is_loopback, timeout))).clone()
+    }
+}
+
+fn build(own_roots: &[Vec<u8>], is_loopback: bool, timeout: Duration) -> Result<Client, RegistryError> {
+    let failed = |why: &dyn fmt::Display| RegistryError::Certificate { why: format!("cannot be checked: {why}") };
+    let mut roots = SYSTEM_ROOTS.clone();
+    for root in own_roots {
+        roots.add(CertificateDer::from(root.as_slice())).map_err(|_| failed(&"ca.crt holds a broken certificate"))?;
+    }
+    let tls = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(|error| failed(&error))?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    let builder = Client::builder()
+        .tls_backend_preconfigured(tls)
+        .user_agent(concat!("konfidence/", env!("CARGO_PKG_VERSION")))
+        .redirect(redirect::Policy::none())
+        .dns_resolver(Resolver)
+        .connect_timeout(timeout);
+    if is_loopback { builder.no_proxy() } else { builder }.build().map_err(|error| failed(&error))
+}
+
+struct Resolver;
+
+impl Resolve for Resolver {
+    fn resolve(&self, name: Name) -> Resolving {
+        Box::pin(async move {
+            let found = tokio::net::lookup_host((name.as_str(), 0)).await;
+            let addresses: Addrs = Box::new(usable(found.into_iter().flatten().collect())?.into_iter());
+            Ok(addresses)
+        })
+    }
+}
+
+/// Returns the addresses of a name that may be connected to.
+fn usable(mut addresses: Vec<SocketAddr>) -> Result<Vec<SocketAddr>, RegistryError> {
+    let class = if addresses.is_empty() { Outage::Dns } else { Outage::LinkLocal };
+    addresses.retain(|address| !is_link_local(address.ip()));
+    if addresses.is_empty() { Err(RegistryError::unavailable(class)) } else { Ok(addresses) }
+}
+
+/// Returns what a failed request is reported as. The text of `error` is not used: it holds the URL, which may be signed.
+pub(super) fn classify(error: &reqwest::Error) -> RegistryError {
+    let mut cause: Option<&(dyn Error + 'static)> = Some(error);
+    while let Some(error) = cause {
+        if let Some(own) = error.downcast_ref::<RegistryError>() {
+            return own.clone();
+        }
+        if let Some(why) = error.downcast_ref().and_then(distrust) {
+            return RegistryError::Certificate { why: why.to_owned() };
+        }
+        // The source of an `io::Error` is not the error that it wraps, but that error's source.
+        cause = match error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
+            Some(inner) => Some(inner),
+            None => error.source(),
+        };
+    }
+    RegistryError::unavailable(if error.is_connect() {
+        Outage::Connect
+    } else if error.is_timeout() {
+        Outage::Timeout
+    } else {
+        Outage::Closed
+    })
+}
+
+/// Completes the sentence "certificate …", without the times that rustls would name (A42).
+fn distrust(error: &rustls::Error) -> Option<&'static str> {
+    use CertificateError as Why;
+    Some(match error {
+        rustls::Error::InvalidCertificate(why) => match why {
+            Why::UnknownIssuer | Why::BadSignature => "is signed by an unknown authority",
+            Why::Expired | Why::ExpiredContext { .. } => "has expired",
+            Why::NotValidYet | Why::NotValidYetContext { .. } => "is not valid yet",
+            Why::NotValidForName | Why::NotValidForNameContext { .. } => "is for another host",
+            _ => "is not valid for a server; it must be issued by a CA, and not be a CA itself",
+        },
+        rustls::Error::InvalidMessage(_) => {
+            "is missing, because the host does not use TLS; for plain HTTP write http://"
+        }
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A60, A61
+    #[test]
+    fn link_local_addresses_and_downgrades_are_refused() {
+        let refusal = |url: &str, may_be_http| admit(&url.parse().unwrap(), may_be_http).err();
+        let [link_local, downgrade] = [Outage::LinkLocal, Outage::Downgrade].map(RegistryError::unavailable).map(Some);
+        for host in ["169.254.7.7", "0xa9fe0707", "2851997447", "[fe80::7]", "[::ffff:169.254.7.7]"] {
+            assert_eq!(refusal(&format!("https://{host}/v2/"), true), link_local, "{host}");
+        }
+        assert_eq!(refusal("http://registry.example/", false), downgrade);
+        assert_eq!(refusal("file:///oven", true), downgrade);
+        assert_eq!(refusal("http://registry.example/", true).or(refusal("https://192.0.2.7/", false)), None);
+    }
+
+    /// A61
+    #[test]
+    fn a_name_resolves_only_to_addresses_that_are_not_link_local() {
+        let [near, far]: [SocketAddr; 2] = ["169.254.7.7:0", "192.0.2.7:0"].map(|it| it.parse().unwrap());
+        assert_eq!(usable(vec![near, far]), Ok(vec![far]));
+        assert_eq!(usable(vec![near]), Err(RegistryError::unavailable(Outage::LinkLocal)));
+        assert_eq!(usable(vec![]), Err(RegistryError::unavailable(Outage::Dns)));
+    }
+}
