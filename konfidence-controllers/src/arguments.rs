@@ -157,6 +157,7 @@ impl Arguments {
             namespace: Some(namespace.clone()),
             snapshot_namespace: self.snapshot_namespace,
             metrics: metrics.clone(),
+            ..Context::default()
         };
         let process =
             Process::new(client).with_clock(clock).with_tuning(tuning).with_telemetry(Arc::new(metrics.clone()));

@@ -8,6 +8,7 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::upgrade::UpgradeSettings;
 
+use super::registries::{Registries, RegistryFlags};
 use super::{ALL, Parts, named};
 use crate::metrics::Metrics;
 
@@ -81,13 +82,14 @@ pub fn parser() -> impl TypedValueParser<Value = Entry> {
 
 /// The flags of all domains, to be flattened into a command line. The default is that of an empty one.
 #[derive(Clone, Debug)]
-pub struct Flags(Vec<Arc<dyn Assemble>>);
+pub struct Flags(Vec<Arc<dyn Assemble>>, RegistryFlags);
 
 impl Flags {
     /// Builds the `chosen` domains, each once and in the order of the registry.
     pub fn assemble(&self, chosen: impl IntoIterator<Item = Entry>, context: &Context) -> Parts {
         let chosen: Vec<_> = chosen.into_iter().map(|entry| entry.name).collect();
         let mut parts = Parts::default();
+        let context = &Context { registries: Arc::new(Registries::new(self.1.clone())), ..context.clone() };
         for (_, flags) in ALL.iter().zip(&self.0).filter(|(entry, _)| chosen.contains(&entry.name)) {
             flags.assemble(context, &mut parts);
         }
@@ -97,13 +99,14 @@ impl Flags {
 
 impl Default for Flags {
     fn default() -> Self {
-        Self(ALL.iter().map(|entry| (entry.unset)()).collect())
+        Self(ALL.iter().map(|entry| (entry.unset)()).collect(), RegistryFlags::default())
     }
 }
 
 impl FromArgMatches for Flags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        ALL.iter().map(|entry| (entry.parse)(matches)).collect::<Result<_, _>>().map(Self)
+        let domains = ALL.iter().map(|entry| (entry.parse)(matches)).collect::<Result<_, _>>()?;
+        Ok(Self(domains, RegistryFlags::from_arg_matches(matches)?))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -116,7 +119,8 @@ impl Args for Flags {
     fn augment_args(command: Command) -> Command {
         // Only the arguments are taken: a derived `Args` also sets the command's description, and adds a group with the
         // name of its struct, which all domains share.
-        ALL.iter().fold(command, |command, entry| command.args((entry.declare)(Command::new("")).get_arguments()))
+        let declarations = ALL.iter().map(|entry| entry.declare).chain([RegistryFlags::augment_args as _]);
+        declarations.fold(command, |command, declare| command.args(declare(Command::new("")).get_arguments()))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -137,6 +141,10 @@ pub struct Context {
     pub snapshot_namespace: String,
     /// The metrics to which the domain adds its own.
     pub metrics: Metrics,
+    /// The registry that `konfidence dev --with-registry` serves over plain HTTP, as `HOST:PORT`.
+    pub embedded_registry: Option<String>,
+    /// The client behind [`registry`](Self::registry). [`Flags::assemble`] replaces it by one with its flags.
+    pub(crate) registries: Arc<Registries>,
 }
 
 impl Default for Context {
@@ -146,6 +154,8 @@ impl Default for Context {
             namespace: None,
             snapshot_namespace: UpgradeSettings::default().namespace,
             metrics: Metrics::default(),
+            embedded_registry: None,
+            registries: Arc::default(),
         }
     }
 }

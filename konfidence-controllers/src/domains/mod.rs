@@ -22,6 +22,7 @@ mod entry;
 mod landscape;
 mod parts;
 mod promotion;
+mod registries;
 mod upgrade;
 
 use entry::Assemble;
