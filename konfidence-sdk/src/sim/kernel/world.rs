@@ -189,7 +189,11 @@ impl<P: Plug> World<P> {
 
     /// Lets every process notice new jobs and wake-ups, which any step may have caused.
     pub(super) fn advance_jobs(&mut self) {
-        if self.controllers.iter_mut().fold(false, |woken, controller| controller.advance_jobs() || woken) {
+        let mut has_woken = false;
+        for controller in &mut self.controllers {
+            has_woken |= controller.advance_jobs();
+        }
+        if has_woken {
             self.hashes.fill(None);
             self.adopt_keys();
         }
