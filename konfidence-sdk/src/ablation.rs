@@ -150,6 +150,18 @@ mod enabled {
         RetiresOnCachedRoute,
         /// R58 of routing: the route is not fenced before a retirement.
         NoRouteFence,
+        /// A22: a version is the time of the clock, whatever was published before.
+        VersionIsTheClock,
+        /// A25: a reservation is resumed although a greater version is published.
+        ResumesOvertaken,
+        /// A13: the components that resolve are assembled without the others.
+        AssemblesWhatResolves,
+        /// A65: components are not verified.
+        VerifiesNothing,
+        /// A26: any vector under the reserved tag is kept.
+        AcceptsAnyVector,
+        /// A109: a reservation of another process causes no check.
+        TrustsOldAnswers,
     }
 
     thread_local! {

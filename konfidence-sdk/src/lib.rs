@@ -22,6 +22,8 @@
 #[macro_use]
 mod ablation;
 
+#[cfg(feature = "assembly")]
+pub mod assembly;
 pub mod clock;
 pub mod condition;
 #[cfg(feature = "delivery")]

@@ -45,6 +45,15 @@ pub const REQUIRE_SOURCE_ACTIVE: &str = "konfidence.cloud/require-source-active"
 /// Promotion: `<Stage uid>@<stageVersion>` of the activation that has served its vector for the soak (R70).
 pub const SOURCE_ACTIVE: &str = "konfidence.cloud/source-active";
 
+/// Template: [`MODE_ASSEMBLE`] if Konfidence assembles its vectors, [`MODE_EXTERNAL`] if a user's own pipeline does (A100).
+pub const MODE: &str = "konfidence.cloud/mode";
+
+/// The value of [`MODE`] for a template that Konfidence assembles.
+pub const MODE_ASSEMBLE: &str = "assemble";
+
+/// The value of [`MODE`] for a template that Konfidence leaves alone.
+pub const MODE_EXTERNAL: &str = "external";
+
 /// Template: the record of assembly, JSON in canonical form.
 pub const ASSEMBLY: &str = "konfidence.cloud/assembly";
 

@@ -13,7 +13,7 @@
 use std::any::TypeId;
 use std::sync::LazyLock;
 
-use k8s_openapi::api::core::v1::{ConfigMap, Namespace};
+use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::core::{ApiResource, ClusterResourceScope, CustomResourceExt, Resource};
 
@@ -23,7 +23,7 @@ use crate::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemp
 
 /// The kinds that each domain adds, in the order in which help texts list them.
 const DOMAINS: &[fn() -> Vec<Kind>] =
-    &[promotion, landscape, upgrade, crate::delivery::kinds, crate::pipeline::kinds, crate::deployer::kinds];
+    &[promotion, landscape, upgrade, assembly, crate::delivery::kinds, crate::pipeline::kinds, crate::deployer::kinds];
 
 fn promotion() -> Vec<Kind> {
     vec![
@@ -49,6 +49,10 @@ fn upgrade() -> Vec<Kind> {
         Kind::foreign::<PromiseRevision>(),
         Kind::foreign::<ConfigMap>(),
     ]
+}
+
+fn assembly() -> Vec<Kind> {
+    vec![Kind::foreign::<Secret>()]
 }
 
 /// Returns all kinds.

@@ -37,6 +37,8 @@
 //! println!("{}", trace.unwrap());
 //! ```
 
+#[cfg(all(test, feature = "assembly"))]
+mod assembly;
 mod audit;
 #[cfg(all(test, feature = "delivery"))]
 mod delivery;
