@@ -35,6 +35,16 @@ async fn a_vector_that_no_stage_can_carry_is_not_published() {
     assert_eq!(fixture.store.writes(), []);
 }
 
+#[tokio::test]
+async fn a110_an_assembled_template_takes_no_vector_by_hand() {
+    let fixture = Fixture::automatic().await;
+    let metadata = json!({"namespace": "bakery", "name": "shop", "annotations": {"konfidence.cloud/mode": "assemble"}});
+    let spec = json!({"uploadTarget": "registry.example.com/shop", "components": []});
+    fixture.memory().insert_raw::<VectorTemplate>(json!({"metadata": metadata, "spec": spec})).unwrap();
+    let refused = fixture.client().publish(&Key::new("bakery", "shop"), "1").await;
+    assert!(matches!(refused, Err(Refusal::Assembled { .. })));
+}
+
 async fn resolved(fixture: &Fixture, of: &str, text: &str) -> Result<(String, bool), Vec<String>> {
     match fixture.client().resolve_vector(&config(of), text).await {
         Ok(resolved) => Ok((resolved.vector, resolved.is_known)),

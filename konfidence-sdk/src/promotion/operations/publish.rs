@@ -1,6 +1,7 @@
 //! Publication of a vector, for pipelines that build vectors themselves.
 
-use konfidence_types::VectorTemplate;
+use konfidence_types::{VectorTemplate, annotation};
+use kube::core::ResourceExt;
 use serde_json::json;
 
 use super::refusal::Refusal;
@@ -20,7 +21,7 @@ impl Reconciler<Promotions> {
     /// registry is asked whether the vector exists.
     ///
     /// # Errors
-    /// A [`Refusal`] if the template does not exist, or if no Stage could carry the vector.
+    /// A [`Refusal`] if the template does not exist or is assembled by Konfidence, or if no Stage could carry the vector.
     pub async fn publish(
         &self,
         template: &Key<VectorTemplate>,
@@ -28,6 +29,9 @@ impl Reconciler<Promotions> {
     ) -> Result<Edited<VectorTemplate>, Refusal> {
         let not_found = || Refusal::TemplateNotFound { template: template.clone() };
         let judge = |read: &VectorTemplate| {
+            if read.annotations().get(annotation::MODE).is_some_and(|mode| mode == annotation::MODE_ASSEMBLE) {
+                return Err(Refusal::Assembled { template: template.clone() });
+            }
             let vector =
                 if is_version(vector) { format!("{}:{vector}", read.spec.upload_target) } else { vector.into() };
             if vector.trim().is_empty() || vector.chars().any(char::is_control) || vector.chars().count() > MAX_VECTOR {

@@ -240,6 +240,15 @@ pub enum Refusal {
         /// What is wrong with the annotation, and the remedy.
         why: String,
     },
+    /// Konfidence assembles the template, and would replace a vector that is published by hand (A110).
+    #[error(
+        "template {template} is assembled by Konfidence: ask for a vector with `konfidence vector assemble`, or set its \
+         annotation konfidence.cloud/mode to external"
+    )]
+    Assembled {
+        /// Key of the template.
+        template: Key<VectorTemplate>,
+    },
 }
 
 const SUPERSEDED: &str = "that is final; choose a newer one, or retry it to promote its vector again";
