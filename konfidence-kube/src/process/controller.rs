@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use konfidence_sdk::kernel::{Domain, DomainKey, NoObserver, Observer, Reconciler, StoreOver};
 use konfidence_sdk::store::Object;
 use tokio::sync::watch;
@@ -52,12 +53,16 @@ impl<Q: DomainKey> Waker<Q> {
 /// Registers a callback with a cache.
 type Subscription = Box<dyn FnOnce(&KubeStore) + Send + Sync>;
 
+/// Starts a task that runs beside the workers.
+type Companion = Box<dyn FnOnce(KubeStore, watch::Receiver<bool>) -> BoxFuture<'static, ()> + Send + Sync>;
+
 /// A domain with options, for [`Process::with`].
 #[must_use]
 pub struct Controller<D: Domain> {
     domain: D,
     observer: Arc<dyn Observer<D>>,
     subscriptions: Vec<Subscription>,
+    companions: Vec<Companion>,
     waker: Waker<D::Key>,
     tuning: Option<Tuning>,
 }
@@ -75,6 +80,7 @@ impl<D: Domain> Controller<D> {
             domain,
             observer: Arc::new(NoObserver),
             subscriptions: Vec::new(),
+            companions: Vec::new(),
             waker: Waker::default(),
             tuning: None,
         }
@@ -94,6 +100,16 @@ impl<D: Domain> Controller<D> {
     /// objects come first, as additions. It runs under the cache's lock and must not block.
     pub fn on_change<K: Object>(mut self, callback: impl Fn(&Change<K>) + Send + Sync + 'static) -> Self {
         self.subscriptions.push(Box::new(|store| store.observe(callback)));
+        self
+    }
+
+    /// Runs `task` with or without the lease, from the start of the caches until the controller ends: a webhook, for
+    /// instance. It gets the domain's store, and whether this process leads.
+    pub fn beside<F: Future<Output = ()> + Send + 'static>(
+        mut self,
+        task: impl FnOnce(KubeStore, watch::Receiver<bool>) -> F + Send + Sync + 'static,
+    ) -> Self {
+        self.companions.push(Box::new(|store, leads| Box::pin(task(store, leads))));
         self
     }
 
@@ -151,6 +167,9 @@ impl<D: Domain> Controller<D> {
         tasks.spawn(report_leadership(D::NAME, leads.clone(), telemetry.clone()));
         for follower in watches.followers {
             tasks.spawn(follower);
+        }
+        for start in self.companions {
+            tasks.spawn(start(store.clone(), leads.clone()));
         }
         health.progress(format!("{}/queue", D::NAME), {
             let (queue, leads, complete) = (queue.clone(), leads.clone(), definitions.complete());
