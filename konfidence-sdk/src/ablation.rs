@@ -160,8 +160,6 @@ mod enabled {
         VerifiesNothing,
         /// A26: any vector under the reserved tag is kept.
         AcceptsAnyVector,
-        /// A109: a reservation of another process causes no check.
-        TrustsOldAnswers,
     }
 
     thread_local! {

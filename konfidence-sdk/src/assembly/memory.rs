@@ -77,7 +77,6 @@ impl Memory {
 
     /// Returns whether `requests` asks for a refresh that has not begun.
     pub(super) fn is_refreshed_by(&self, requests: &Requests) -> bool {
-        ablate!(TrustsOldAnswers => return self.requests.as_ref().is_some_and(|it| it.annotations != requests.annotations));
         self.requests.as_ref().is_some_and(|served| served != requests)
     }
 

@@ -82,3 +82,15 @@ fn a40_a_restart_writes_nothing() {
     world.wait(3600);
     assert!(world.recorded.writes().is_empty() && world.reasons().is_empty());
 }
+
+#[test]
+fn a109_an_older_answer_does_not_undo_another_process() {
+    let mut world = World::published();
+    let paused = world.process.take();
+    let web = world.push("web:latest", "web 2");
+    world.restart(Settings::default());
+    world.run();
+    world.process = paused;
+    world.wait(1);
+    assert_eq!((world.digest("dev", "web"), world.vectors()), (web, 2));
+}

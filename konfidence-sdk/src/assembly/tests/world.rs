@@ -37,7 +37,7 @@ pub(super) struct World {
     pub(super) clock: ManualClock,
     pub(super) events: RecordedEvents,
     held: Arc<Mutex<Held>>,
-    process: Option<(Assembly, Runner<'static, Assembly>)>,
+    pub(super) process: Option<(Assembly, Runner<'static, Assembly>)>,
 }
 
 pub(super) fn key(name: &str) -> Key<VectorTemplate> {

@@ -2,7 +2,7 @@
 
 use super::{Templates, UserAction};
 use crate::ablation::{Ablation, with_ablation};
-use crate::sim::kernel::run::{drive, drive_only, play};
+use crate::sim::kernel::run::{drive_only, play};
 use crate::sim::{Disturbance, SimStep, Statistics, Survey, World};
 
 fn survey(steps: u64) -> Statistics<UserAction> {
@@ -11,7 +11,7 @@ fn survey(steps: u64) -> Statistics<UserAction> {
     report.statistics
 }
 
-/// I1, I2, I3, I4, I5, I6, I7, I8, I9, I10, A109
+/// I1, I2, I3, I4, I5, I6, I7, I8, I9, I10
 #[test]
 fn the_invariants_hold_in_random_worlds() {
     let statistics = survey(40_000);
@@ -32,16 +32,11 @@ fn a_missing_rule_violates_its_invariant() {
         (Ablation::ResumesOvertaken, "I2"),
         (Ablation::VerifiesNothing, "I5"),
         (Ablation::AssemblesWhatResolves, "I10"),
-        (Ablation::TrustsOldAnswers, "I9"),
     ];
     for (rule, statement) in rules {
         let violates = |seed| {
-            let mut world = World::new(&Templates::scenario(seed));
-            // Only liveness needs the world to come to rest, which takes most of the time.
-            let run = if statement == "I9" { drive } else { drive_only };
-            run(&mut world, seed, if statement == "I9" { 600 } else { 1500 })
-                .1
-                .is_some_and(|it| it.statement == statement)
+            let (_, violation) = drive_only(&mut World::new(&Templates::scenario(seed)), seed, 1500);
+            violation.is_some_and(|violation| violation.statement == statement)
         };
         assert!(with_ablation(Some(rule), || (0..40).any(violates)), "{rule:?} is not noticed");
     }
