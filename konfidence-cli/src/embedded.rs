@@ -82,6 +82,9 @@ impl Setup<'_> {
         context.clock = clock.clone();
         let parts =
             self.flags.assemble(self.domains.map_or_else(|| domains::defaults().collect(), <[_]>::to_vec), &context);
+        if let Some(why) = parts.failure() {
+            return Err(Failure::other(why));
+        }
         let namespaces = Api::<Namespace>::all(client.clone());
         let needed: BTreeSet<_> = parts.permissions().into_iter().filter_map(|it| it.namespace).collect();
         for name in needed {

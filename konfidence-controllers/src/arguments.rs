@@ -60,7 +60,7 @@ pub struct Arguments {
     #[arg(long, env = "KONFIDENCE_LEASE_SECONDS", default_value_t = Election::DEFAULT_SECONDS, value_parser = clap::value_parser!(u16).range(i64::from(Election::MIN_SECONDS)..=i64::from(Election::MAX_SECONDS)))]
     pub lease_seconds: u16,
 
-    /// Work only in these namespaces: those of the projects and of their Landscapes. For promotion alone. Default: all.
+    /// Work only in these namespaces: those of the projects and of their Landscapes. For promotion and assembly only. Default: all.
     #[arg(long, env = "KONFIDENCE_NAMESPACES", value_delimiter = ',', value_parser = namespace_name)]
     pub namespaces: Vec<String>,
 
@@ -93,7 +93,9 @@ pub(crate) fn namespace_name(name: &str) -> Result<String, &'static str> {
 #[derive(Debug, thiserror::Error)]
 enum StartError {
     /// A domain would take a part of the cluster for the whole (P62).
-    #[error("the controllers of {0} have to see all namespaces; use --namespaces with --domains=promotion alone")]
+    #[error(
+        "the controllers of {0} have to see all namespaces; use --namespaces only with the domains promotion and assembly"
+    )]
     Confined(String),
     /// No cluster is configured, or its configuration is invalid.
     #[error("{0}; set KUBECONFIG, or run in a pod with a service account")]
@@ -106,6 +108,9 @@ enum StartError {
         /// The error of the socket.
         source: std::io::Error,
     },
+    /// A domain cannot use what its flags name.
+    #[error("{0}")]
+    Domain(String),
     /// Signals cannot be caught.
     #[error("signals cannot be caught: {0}")]
     Signals(std::io::Error),
@@ -161,7 +166,11 @@ impl Arguments {
         };
         let process =
             Process::new(client).with_clock(clock).with_tuning(tuning).with_telemetry(Arc::new(metrics.clone()));
-        let mut process = flags.assemble(domains, &context).join(process);
+        let parts = flags.assemble(domains, &context);
+        if let Some(why) = parts.failure() {
+            return Err(StartError::Domain(why.to_owned()));
+        }
+        let mut process = parts.join(process);
         if !self.namespaces.is_empty() {
             process = process.with_namespaces(self.namespaces);
         }

@@ -46,8 +46,13 @@ fn exposed(metrics: &Metrics, health: &health::Health) -> Response {
 }
 
 /// Serves the endpoints until the handle is dropped, which closes all connections: a client must not delay the exit.
-pub(crate) fn serve(mut listener: TcpListener, health: health::Health, metrics: Metrics) -> AbortOnDropHandle<()> {
-    let service = TowerToHyperService::new(router(health, metrics));
+pub(crate) fn serve(listener: TcpListener, health: health::Health, metrics: Metrics) -> AbortOnDropHandle<()> {
+    serve_routes(listener, router(health, metrics))
+}
+
+/// Serves `routes` as [`serve`] serves the endpoints.
+pub(crate) fn serve_routes(mut listener: TcpListener, routes: Router) -> AbortOnDropHandle<()> {
+    let service = TowerToHyperService::new(routes);
     AbortOnDropHandle::new(tokio::spawn(async move {
         let mut open = VecDeque::<AbortOnDropHandle<_>>::new();
         loop {

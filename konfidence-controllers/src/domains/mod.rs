@@ -16,6 +16,7 @@
 //! assert_eq!(parts.leases(), ["konfidence-promotion", "konfidence-landscape", "konfidence-upgrade"]);
 //! ```
 
+mod assembly;
 mod delivery;
 mod deployer;
 mod entry;
@@ -30,7 +31,8 @@ pub use entry::{Context, Entry, Flags, parser};
 pub use parts::Parts;
 
 /// All domains. Their order is that of help texts, and of the facts in an explanation.
-pub const ALL: &[Entry] = &[promotion::ENTRY, landscape::ENTRY, upgrade::ENTRY, delivery::ENTRY, deployer::ENTRY];
+pub const ALL: &[Entry] =
+    &[promotion::ENTRY, landscape::ENTRY, upgrade::ENTRY, delivery::ENTRY, deployer::ENTRY, assembly::ENTRY];
 
 /// Returns the domains that `konfidence-controllers` runs without `--domains`.
 pub fn defaults() -> impl Iterator<Item = Entry> {

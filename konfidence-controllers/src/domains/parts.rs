@@ -32,6 +32,7 @@ struct Part {
 pub struct Parts {
     controllers: Vec<Part>,
     explainers: Vec<(&'static Kind, Explainer)>,
+    failure: Option<String>,
 }
 
 impl Parts {
@@ -68,6 +69,16 @@ impl Parts {
                 Ok(Some(kernel::explain(&*domain, &*D::Store::over(store), &*clock, &key).await?))
             }
         });
+    }
+
+    /// Notes why a domain cannot start.
+    pub(super) fn fail(&mut self, why: String) {
+        self.failure.get_or_insert(why);
+    }
+
+    /// Returns why a domain cannot start, such as an address that is in use. A program should report it and end.
+    pub fn failure(&self) -> Option<&str> {
+        self.failure.as_deref()
     }
 
     /// Adds all controllers to `process`.
