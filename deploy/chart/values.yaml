@@ -14,6 +14,16 @@ domains:
     enabled: true
   landscape:
     enabled: true
+  assembly:
+    # Lets the controllers get Secrets and reach `registries`: see docs/assembly/reference.md.
+    enabled: false
+    # Whether templates without the annotation konfidence.cloud/mode are assembled too.
+    assembleByDefault: false
+    hook:
+      # A Secret in the release's namespace whose key `token` is the bearer token of notifications. Empty: no hook.
+      tokenSecret: ""
+      # Peers that may send notifications. Empty: all.
+      from: []
   delivery:
     # Needs the Gateway API, a Gateway and a deployer: see docs/routing/gateway.md. Its flags go into `extraEnv`.
     enabled: false
@@ -26,6 +36,18 @@ domains:
     enabled: false
     # Namespace of the snapshots. It has to exist.
     namespace: kratix-platform-system
+
+# OCI registries, for the domains that use them.
+registries:
+  # Hosts that objects may name, such as "*.example.com". Empty: all.
+  hosts: []
+  # Hosts that may be reached without TLS. Empty: loopback addresses and the Services of the cluster.
+  plainHttp: []
+  # Requests per second to one host.
+  qps: 20
+  # What the NetworkPolicy opens besides DNS. Token services and blob stores count too. Empty peers: all.
+  ports: [443]
+  peers: []
 
 # combined: one Deployment for all domains. separate: a Deployment and a service account for each.
 layout: combined
@@ -84,7 +106,7 @@ networkPolicy:
   enabled: true
   # Peers that may read metrics and health. Empty: all.
   metricsFrom: []
-  # The only egress. Ports are those of the API server itself, behind the Service `kubernetes`. Empty peers: all.
+  # The only egress besides `registries`. Ports are those of the API server itself, behind the Service `kubernetes`. Empty peers: all.
   apiServerPorts: [443, 6443, 8443, 16443]
   apiServerPeers: []
 

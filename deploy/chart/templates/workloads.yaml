@@ -2,6 +2,7 @@
 {{- $image := .Values.image }}
 {{- range $name, $process := $release.processes }}
 {{- $labels := printf "%s\napp.kubernetes.io/component: %s" (include "konfidence.labels" $) .component }}
+{{- $network := include "konfidence.network" (list $ $release $name) | fromJson }}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -23,7 +24,7 @@ spec:
       serviceAccountName: {{ $name }}
       enableServiceLinks: false
       securityContext: {{ toJson $.Values.podSecurityContext }}
-      {{- range $field, $value := merge (dict "imagePullSecrets" $image.pullSecrets "volumes" $.Values.extraVolumes) (pick $.Values "priorityClassName" "nodeSelector" "tolerations" "affinity") }}
+      {{- range $field, $value := merge (dict "imagePullSecrets" $image.pullSecrets "volumes" (concat $network.volumes ($.Values.extraVolumes | default list))) (pick $.Values "priorityClassName" "nodeSelector" "tolerations" "affinity") }}
       {{- if $value }}
       {{ $field }}: {{ toJson $value }}
       {{- end }}
@@ -44,7 +45,7 @@ spec:
         {{- with $.Values.namespaces }}
         - --namespaces={{ join "," . }}
         {{- end }}
-        {{- range concat .arguments $.Values.extraArgs }}
+        {{- range concat .arguments $network.arguments $.Values.extraArgs }}
         - {{ toYaml . }}
         {{- end }}
         env:
@@ -64,11 +65,14 @@ spec:
         {{- with $.Values.extraEnvFrom }}
         envFrom: {{ toJson . }}
         {{- end }}
-        {{- with $.Values.extraVolumeMounts }}
+        {{- with concat $network.mounts ($.Values.extraVolumeMounts | default list) }}
         volumeMounts: {{ toJson . }}
         {{- end }}
         ports:
         - {name: http, containerPort: 8080}
+        {{- if $network.hook }}
+        - {name: hook, containerPort: 8081}
+        {{- end }}
         livenessProbe:
           httpGet: {path: /healthz, port: http}
           periodSeconds: 20

@@ -30,8 +30,24 @@ fn groups(domains: &[&str]) -> Vec<Value> {
 pub(crate) fn assert_queries_match(domain: &str, exported: &str) {
     // The chart refuses the deployer without delivery.
     let domains = if domain == "deployer" { vec!["delivery", domain] } else { vec![domain] };
-    for rule in groups(&domains).iter().flat_map(|group| group["rules"].as_array().unwrap()) {
-        let query = rule["expr"].as_str().unwrap();
+    assert_exported(&queries(&domains), exported);
+}
+
+/// As [`assert_queries_match`], for the queries of `domain` alone.
+pub(crate) fn assert_own_queries_match(domain: &str, exported: &str) {
+    let (mut own, others) = (queries(&[domain]), queries(&["promotion"]));
+    own.retain(|query| !others.contains(query));
+    assert!(!own.is_empty());
+    assert_exported(&own, exported);
+}
+
+fn queries(domains: &[&str]) -> Vec<String> {
+    let rules = groups(domains).into_iter().flat_map(|group| group["rules"].as_array().unwrap().clone());
+    rules.map(|rule| rule["expr"].as_str().unwrap().to_owned()).collect()
+}
+
+fn assert_exported(queries: &[String], exported: &str) {
+    for query in queries {
         let grouping =
             query.split("by (").skip(1).flat_map(|rest| rest.split_once(')').unwrap().0.split([',', ' ', '_']));
         assert!(query.contains("konfidence_"), "{query}");
@@ -50,7 +66,7 @@ pub(crate) fn assert_queries_match(domain: &str, exported: &str) {
 }
 
 /// Each alert, and a series (one value a minute) that makes it fire beside a leader.
-const CAUSES: [(&str, &str, &str, &str); 15] = [
+const CAUSES: [(&str, &str, &str, &str); 16] = [
     ("Down", "leader", r#"domain="promotion""#, "_"),
     ("NoLeader", "leader", r#"domain="upgrade""#, "1x5"),
     ("LeaseFlapping", "leader", r#"domain="upgrade""#, "1 0 1 0 1 0 1 0 1x20"),
@@ -64,6 +80,7 @@ const CAUSES: [(&str, &str, &str, &str); 15] = [
     ("StageNotServing", "stages", r#"serving_reason="RouteRejected""#, "1x20"),
     ("ActivationFailed", "activations_total", r#"result="failed""#, "0x10 1x10"),
     ("DeploymentBlocked", "vector_deployments", r#"reason="InvalidTemplate""#, "1x20"),
+    ("TemplateNotReady", "templates", r#"reason="TagNotFound""#, "1x20"),
     ("UpgradeBlocked", "upgrade_runs_waiting", r#"reason="StartRefused""#, "1x20"),
     ("UpgradeFailed", "upgrade_run_duration_seconds_count", r#"reason="HealthCheckFailed""#, "0x10 1x10"),
 ];
@@ -81,7 +98,8 @@ fn each_alert_fires_for_its_cause_and_no_other() {
             "exp_samples": [{"labels": format!(r#"{{alertname="Konfidence{alert}"}}"#), "value": 1}],
         }]})
     });
-    let (shell, rules) = (Shell::new(), json!({"groups": groups(&["delivery", "deployer", "upgrade"])}).to_string());
+    let (shell, rules) =
+        (Shell::new(), json!({"groups": groups(&["assembly", "delivery", "deployer", "upgrade"])}).to_string());
     assert_eq!(rules.matches(r#""alert":"#).count(), CAUSES.len());
     fs::write(shell.0.path().join("rules"), rules).unwrap();
     fs::write(shell.0.path().join("tests"), json!({"rule_files": ["rules"], "tests": tests}).to_string()).unwrap();

@@ -1,5 +1,6 @@
 image: {tag: adopted}
 domains:
+  assembly: {enabled: true}
   delivery: {enabled: true}
   upgrade: {enabled: true}
 projects:

@@ -1,0 +1,5 @@
+group: konfidence.cloud
+namespaced: true
+usesRegistries: true
+flags:
+  assembleByDefault: --assemble-by-default
