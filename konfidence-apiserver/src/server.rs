@@ -162,7 +162,7 @@ impl ApiServer {
         listener: TcpListener,
         shutdown: impl Future<Output = ()> + Send + 'static,
     ) -> io::Result<()> {
-        let hosts = Hosts { address: listener.local_addr()?.ip(), patterns: self.accepted.clone() };
+        let hosts = Hosts { address: listener.local_addr()?.ip(), patterns: self.accepted.clone(), needs_type: true };
         let stop = async {
             shutdown.await;
             self.end();
@@ -177,6 +177,17 @@ impl ApiServer {
             () = serve(listener, self.service(), hosts, stop) => {}
             () = late => {}
         }
+        Ok(())
+    }
+
+    /// Serves other routes on another port, until the future is dropped. It refuses the hosts and origins that
+    /// [`serve`](Self::serve) refuses, but accepts writes without a content type.
+    ///
+    /// # Errors
+    /// When the listener fails.
+    pub async fn serve_beside(&self, listener: TcpListener, routes: Router) -> io::Result<()> {
+        let hosts = Hosts { address: listener.local_addr()?.ip(), patterns: self.accepted.clone(), needs_type: false };
+        serve(listener, routes, hosts, std::future::pending()).await;
         Ok(())
     }
 

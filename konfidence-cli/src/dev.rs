@@ -50,6 +50,13 @@ pub(crate) struct Dev {
     #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::AnyPath)]
     kubeconfig: Option<PathBuf>,
 
+    /// Also serve an OCI registry on this address, over plain HTTP and without a login; port 0 takes a free one
+    ///
+    /// `registry: http://ADDR` is printed after the ready line. References to it begin with http://. Its content is in
+    /// memory, also with a data directory.
+    #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
+    with_registry: Option<String>,
+
     /// Serve the resource bindings and promise revisions of Kratix, and simulate the upgrades of their resources
     ///
     /// An upgrade succeeds after three seconds, unless an annotation of the binding says otherwise, such as
@@ -83,6 +90,7 @@ impl Dev {
         let setup = Setup {
             accept_hosts: &self.accept_hosts,
             data_dir: self.data_dir.as_deref(),
+            with_registry: self.with_registry.as_deref(),
             clock: self.clock.clock(),
             simulate_kratix: self.simulate_kratix,
             simulate_gateway: self.simulators.gateway,
@@ -128,7 +136,8 @@ impl Dev {
         if let Some(clock) = &setup.clock {
             clock.start();
         }
-        say(format!("ready: {}", embedded.url()))
+        say(format!("ready: {}", embedded.url()))?;
+        embedded.registry().map_or(Ok(()), |(host, _)| say(format!("registry: http://{host}")))
     }
 }
 

@@ -17,6 +17,7 @@ use konfidence_controllers::domains::{self, Context, Entry, Flags};
 use konfidence_kube::health::Health;
 use konfidence_kube::process::Process;
 use konfidence_sdk::clock::{Clock, ScaledClock, SystemClock};
+use konfidence_sdk::registry::MemoryRegistry;
 use konfidence_sdk::sim::kratix::{self, Kratix};
 use konfidence_sdk::store::engine::{Options, seeded};
 use kube::api::{ObjectMeta, PostParams};
@@ -27,6 +28,7 @@ use tokio::task::{AbortHandle, JoinHandle};
 use tokio_util::sync::CancellationToken;
 
 use crate::failure::Failure;
+use crate::format::complain;
 use crate::simulate::gateway;
 
 /// Interval of polling the readiness of the controllers.
@@ -62,6 +64,8 @@ pub(crate) struct Setup<'a> {
     pub(crate) simulate_gateway: bool,
     /// Whether the kinds of Kratix are served, with a simulated Kratix.
     pub(crate) simulate_kratix: bool,
+    /// The address on which a registry in memory is served.
+    pub(crate) with_registry: Option<&'a str>,
     /// The domains to run. `None`: those that the controllers run by default.
     pub(crate) domains: Option<&'a [Entry]>,
     /// The flags of the domains.
@@ -77,8 +81,14 @@ impl Setup<'_> {
     }
 
     /// Returns the controllers, after creating the namespaces that they need.
-    async fn controllers(&self, client: Client, clock: Arc<dyn Clock>) -> Result<Process, Failure> {
+    async fn controllers(
+        &self,
+        client: Client,
+        clock: Arc<dyn Clock>,
+        registry: Option<String>,
+    ) -> Result<Process, Failure> {
         let mut context = Context::default();
+        context.embedded_registry = registry;
         context.clock = clock.clone();
         let parts =
             self.flags.assemble(self.domains.map_or_else(|| domains::defaults().collect(), <[_]>::to_vec), &context);
@@ -104,6 +114,8 @@ pub(crate) struct Embedded {
     server: ApiServer,
     controllers: Part,
     serving: Part,
+    /// The registry by its `HOST:PORT`, and the task that serves it until it is dropped.
+    registry: Option<((String, MemoryRegistry), Part)>,
 }
 
 /// A task that runs until it is stopped.
@@ -174,17 +186,19 @@ impl Drop for Part {
 impl Embedded {
     /// Starts on `listen`, `HOST:PORT`; port 0 takes a free one.
     pub(crate) async fn start(listen: &str, setup: &Setup<'_>) -> Result<(Self, Parts), Failure> {
-        let listener = TcpListener::bind(listen).await.map_err(|error| {
-            Failure::Other(match error.kind() {
-                ErrorKind::AddrInUse => {
-                    format!("{listen} is in use: choose another address with --listen, port 0 for a free one")
+        let (listener, address) = bind(listen, "--listen").await?;
+        let registry = match setup.with_registry {
+            Some(listen) => {
+                let (listener, address) = bind(listen, "--with-registry").await?;
+                if !address.ip().is_loopback() {
+                    complain(format!("warning: every client that reaches {address} may push and pull"));
                 }
-                _ => format!("cannot listen on {listen}: {error}; name another address with --listen HOST:PORT"),
-            })
-        })?;
-        let address = listener.local_addr().map_err(Failure::other)?;
-        let named = HostPattern::exactly(listen.rsplit_once(':').map_or(listen, |(host, _)| host));
-        let hosts = setup.accept_hosts.iter().cloned().chain(named.ok());
+                Some((listener, host_of(listen, address)))
+            }
+            None => None,
+        };
+        let named = [listen].into_iter().chain(setup.with_registry).map(|listen| HostPattern::exactly(name_of(listen)));
+        let hosts = setup.accept_hosts.iter().cloned().chain(named.flatten());
         let mut server = setup.server().accept_hosts(hosts);
         let mut clock: Arc<dyn Clock> = Arc::new(SystemClock);
         if let Some(own) = &setup.clock {
@@ -199,9 +213,16 @@ impl Embedded {
         }
         let server = server.build().map_err(Failure::other)?;
         server.engine().committed().await.map_err(Failure::other)?;
-        let process = setup.controllers(in_process(&server), clock).await?;
-        let (ended, parts) = channel(2);
+        let process = setup.controllers(in_process(&server), clock, registry.as_ref().map(|it| it.1.clone())).await?;
+        let (ended, parts) = channel(3);
         let mut parts = Parts(parts);
+        let registry = registry.map(|(listener, host)| {
+            // Nothing reads the log of requests here, so it must not grow.
+            let (memory, server) = (MemoryRegistry::new().direct(), server.clone());
+            let routes = konfidence_registry::server::router(memory.clone(), &host);
+            let serve = |_| async move { server.serve_beside(listener, routes).await };
+            ((host, memory), Part::start("the registry", ended.clone(), serve))
+        });
         let serving = Part::start("the server", ended.clone(), |stop| {
             let server = server.clone();
             async move { server.serve(listener, stop.cancelled_owned()).await }
@@ -215,7 +236,7 @@ impl Embedded {
             () = until_ready(&health) => {}
             failure = parts.failure() => return Err(failure),
         }
-        Ok((Self { address, server, controllers, serving }, parts))
+        Ok((Self { address, server, controllers, serving, registry }, parts))
     }
 
     /// Returns the address that it listens on.
@@ -233,6 +254,11 @@ impl Embedded {
         format!("http://{}", self.reached_at())
     }
 
+    /// Returns the registry of [`Setup::with_registry`] with its `HOST:PORT`. It is served over plain HTTP.
+    pub(crate) fn registry(&self) -> Option<&(String, MemoryRegistry)> {
+        self.registry.as_ref().map(|(registry, _)| registry)
+    }
+
     /// Returns a client that needs no socket.
     pub(crate) fn client(&self) -> Client {
         in_process(&self.server)
@@ -244,6 +270,33 @@ impl Embedded {
         let served = self.serving.stop().await;
         controllers.unwrap_or(Ok(()))?;
         served
+    }
+}
+
+/// Listens on `listen`, which is the value of `flag`.
+async fn bind(listen: &str, flag: &str) -> Result<(TcpListener, SocketAddr), Failure> {
+    let listener = TcpListener::bind(listen).await.map_err(|error| {
+        Failure::Other(match error.kind() {
+            ErrorKind::AddrInUse => {
+                format!("{listen} is in use: choose another address with {flag}, port 0 for a free one")
+            }
+            _ => format!("cannot listen on {listen}: {error}; name another address with {flag} HOST:PORT"),
+        })
+    })?;
+    let address = listener.local_addr().map_err(Failure::other)?;
+    Ok((listener, address))
+}
+
+fn name_of(listen: &str) -> &str {
+    listen.rsplit_once(':').map_or(listen, |(host, _)| host)
+}
+
+/// Returns the host that references name: the one that the user wrote, with the port that was taken.
+fn host_of(listen: &str, address: SocketAddr) -> String {
+    if address.ip().is_unspecified() {
+        reached_at(address).to_string()
+    } else {
+        format!("{}:{}", name_of(listen).to_ascii_lowercase(), address.port())
     }
 }
 

@@ -49,6 +49,8 @@ pub(crate) struct Hosts {
     pub(crate) address: IpAddr,
     /// Additional accepted hosts.
     pub(crate) patterns: Vec<HostPattern>,
+    /// Whether a write needs a content type.
+    pub(crate) needs_type: bool,
 }
 
 impl Hosts {
@@ -96,7 +98,7 @@ impl Hosts {
         };
         // A browser sends a body without a type without a CORS preflight. A blank type counts as none, because the body
         // would be decoded as JSON.
-        if has_body && media_type(headers).is_empty() {
+        if self.needs_type && has_body && media_type(headers).is_empty() {
             return Err(ApiError::unsupported_media_type(&["application/json"]));
         }
         Ok(())
@@ -134,6 +136,7 @@ mod tests {
     #[test]
     fn only_own_and_configured_hosts_are_accepted() {
         let at = |address: &str, patterns: &[&str]| Hosts {
+            needs_type: true,
             address: address.parse().expect("an address"),
             patterns: patterns.iter().map(|pattern| pattern.parse().expect("a pattern")).collect(),
         };
@@ -171,7 +174,7 @@ mod tests {
 
     #[test]
     fn foreign_origins_and_untyped_bodies_are_refused() {
-        let hosts = Hosts { address: [127, 0, 0, 1].into(), patterns: Vec::new() };
+        let hosts = Hosts { address: [127, 0, 0, 1].into(), patterns: Vec::new(), needs_type: true };
         let json = ("content-type", "application/json");
         for (method, headers, body, wanted) in [
             ("POST", vec![json], "{}", 200),

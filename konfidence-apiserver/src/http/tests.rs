@@ -210,7 +210,7 @@ async fn a_streamed_list_equals_a_buffered_one() {
 /// Opens an in-memory connection that buffers 64 KiB, and sends `request`.
 async fn connect(server: &ApiServer, request: &str) -> DuplexStream {
     let (mut client, stream) = tokio::io::duplex(64 << 10);
-    let hosts = Arc::new(cross_site::Hosts { address: [127, 0, 0, 1].into(), patterns: Vec::new() });
+    let hosts = Arc::new(cross_site::Hosts { address: [127, 0, 0, 1].into(), patterns: Vec::new(), needs_type: true });
     let router = server.service();
     tokio::spawn(async move {
         let running = tokio::sync::watch::Sender::new(());

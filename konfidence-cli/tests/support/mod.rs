@@ -92,6 +92,8 @@ pub(crate) struct Dev {
     child: Child,
     stderr: PathBuf,
     pub(crate) url: String,
+    /// `HOST:PORT` of `--with-registry`, if that is among the arguments.
+    pub(crate) registry: String,
     pub(crate) folder: PathBuf,
 }
 
@@ -121,9 +123,13 @@ impl Dev {
                 let _ = sender.send(line);
             }
         });
-        let mut dev = Self { child, stderr, url: String::new(), folder };
+        let mut dev = Self { child, stderr, url: String::new(), registry: String::new(), folder };
         let ready = lines.recv_timeout(DEADLINE).unwrap_or_else(|_| panic!("not ready: {}", dev.stderr()));
         ready.strip_prefix("ready: ").unwrap_or_else(|| panic!("not the ready line: {ready}")).clone_into(&mut dev.url);
+        if arguments.contains(&"--with-registry") {
+            let line = lines.recv_timeout(DEADLINE).expect("a second line");
+            line.strip_prefix("registry: http://").expect("the registry's line").clone_into(&mut dev.registry);
+        }
         dev
     }
 
