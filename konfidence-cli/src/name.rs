@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use konfidence_sdk::promotion::is_version;
+use konfidence_sdk::registry::Reference;
 
 use crate::kind::Kind;
 
@@ -79,12 +80,13 @@ pub(crate) fn vector(text: &str) -> Result<String, String> {
         Some([repository, component, version])
     });
     let printable = |part: &&str| !part.is_empty() && !part.chars().any(|it| it.is_whitespace() || it.is_control());
-    if parts.is_some_and(|parts| parts.iter().all(printable)) && text.len() <= MAX_BYTES {
+    let is_plain = text.parse::<Reference>().is_ok_and(|reference| reference.target().is_some());
+    if (is_plain || parts.is_some_and(|parts| parts.iter().all(printable))) && text.len() <= MAX_BYTES {
         Ok(text.to_owned())
     } else {
         Err(format!(
-            "<repository>//<component>:<version> is expected, such as registry.example/bakery//menu:1.0.0, of at most \
-             {MAX_BYTES} bytes"
+            "<host>/<path>:<version> or <repository>//<component>:<version> is expected, such as \
+             registry.example/bakery//menu:1.0.0, of at most {MAX_BYTES} bytes"
         ))
     }
 }
@@ -100,6 +102,18 @@ pub(crate) fn vector_or_version(text: &str) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a108_a_plain_vector_names_host_path_and_version() {
+        assert!(
+            ["registry.example/shop/vector:1", "http://localhost:5000/vector:1"].iter().all(|it| vector(it).is_ok())
+        );
+        assert!(
+            ["shop/vector:1", "registry.example/vector", "registry.example/vector:^1"]
+                .iter()
+                .all(|it| vector(it).is_err())
+        );
+    }
 
     #[test]
     fn a_vector_names_repository_component_and_version() {

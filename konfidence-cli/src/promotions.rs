@@ -115,7 +115,8 @@ pub(crate) struct Promote {
     #[arg(value_parser = name::config)]
     config: String,
 
-    /// The vector, `<repository>//<component>:<version>`, or a version alone of the component that the flow carries
+    /// The vector, `<host>/<path>:<version>` or `<repository>//<component>:<version>`, or a version alone
+    /// of the component that the flow carries
     #[arg(value_parser = name::vector_or_version)]
     vector: String,
 

@@ -16,7 +16,8 @@ pub(crate) struct Publish {
     #[arg(value_parser = name::template)]
     template: String,
 
-    /// The vector, `<repository>//<component>:<version>`, or a version alone of the template's upload target
+    /// The vector, `<host>/<path>:<version>` or `<repository>//<component>:<version>`, or a version alone
+    /// of the template's upload target
     #[arg(value_parser = name::vector_or_version)]
     vector: String,
 
