@@ -6,8 +6,10 @@ use konfidence_types::VectorPromotionConfig;
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;
+use crate::kind::Kind;
 use crate::name;
 use crate::outcome::ResultArgs;
+use crate::vector::request;
 
 /// Arguments of the operations on a config.
 #[derive(Args)]
@@ -20,9 +22,40 @@ pub(crate) struct ConfigArgs {
     result: ResultArgs,
 }
 
+/// Arguments of `suspend` and `resume`.
+#[derive(Args)]
+pub(crate) struct SuspensionArgs {
+    /// The config, or template/NAME
+    #[arg(value_name = "CONFIG", value_parser = config_or_template)]
+    config: (Kind, String),
+
+    #[command(flatten)]
+    result: ResultArgs,
+}
+
+fn config_or_template(text: &str) -> Result<(Kind, String), String> {
+    match text.split_once('/').map_or(Ok(Kind::Configs), |(kind, _)| Kind::parse(kind)) {
+        Ok(Kind::Configs) => Ok((Kind::Configs, name::config(text)?)),
+        Ok(Kind::Templates) => Ok((Kind::Templates, name::template(text)?)),
+        _ => Err("NAME or config/NAME is expected, or template/NAME".into()),
+    }
+}
+
+impl SuspensionArgs {
+    /// Runs `konfidence suspend` or `konfidence resume`.
+    pub(crate) async fn run(self, is_suspended: bool) -> Result<(), Failure> {
+        let Self { config: (kind, config), result } = self;
+        if kind == Kind::Templates {
+            return request::set_suspended(&result, &config, is_suspended).await;
+        }
+        let config = ConfigArgs { config, result };
+        if is_suspended { config.suspend().await } else { config.resume().await }
+    }
+}
+
 impl ConfigArgs {
     /// Runs `konfidence suspend`.
-    pub(crate) async fn suspend(self) -> Result<(), Failure> {
+    async fn suspend(self) -> Result<(), Failure> {
         let (cluster, key) = self.connect().await?;
         let done = cluster.promotions().suspend(&key).await?;
         let change = if done.changed { "suspended" } else { "was suspended already" };
@@ -30,7 +63,7 @@ impl ConfigArgs {
     }
 
     /// Runs `konfidence resume`.
-    pub(crate) async fn resume(self) -> Result<(), Failure> {
+    async fn resume(self) -> Result<(), Failure> {
         let (cluster, key) = self.connect().await?;
         let done = cluster.promotions().resume(&key).await?;
         let change = if done.changed { "resumed" } else { "was not suspended" };

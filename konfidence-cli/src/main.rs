@@ -27,6 +27,7 @@ mod retry;
 mod simulate;
 mod status;
 mod upgrade;
+mod vector;
 mod version;
 mod wait;
 
@@ -93,10 +94,11 @@ enum Command {
     Promote(promotions::Promote),
     /// Let a config follow its source again, after a manual promotion
     Release(configs::ConfigArgs),
-    /// Stop creating and starting promotions of a config; one in progress finishes
-    Suspend(configs::ConfigArgs),
-    /// Continue a suspended config
-    Resume(configs::ConfigArgs),
+    /// Stop the promotions of a config, or the assembly of a template; what is in progress finishes
+    Suspend(configs::SuspensionArgs),
+    /// Continue a suspended config or template
+    Resume(configs::SuspensionArgs),
+    Vector(vector::Vector),
     Upgrade(upgrade::Upgrade),
     /// Print the custom resource definitions
     Crds,
@@ -120,8 +122,9 @@ impl Command {
             Self::Retry(command) => command.run().await,
             Self::Promote(command) => command.run().await,
             Self::Release(command) => command.release().await,
-            Self::Suspend(command) => command.suspend().await,
-            Self::Resume(command) => command.resume().await,
+            Self::Suspend(command) => command.run(true).await,
+            Self::Resume(command) => command.run(false).await,
+            Self::Vector(command) => command.run().await,
             Self::Upgrade(command) => command.run().await,
             Self::Crds => crds::run(),
             Self::Version(command) => command.run().await,

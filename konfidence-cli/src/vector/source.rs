@@ -1,0 +1,182 @@
+//! The ways to name a vector (A85), and reading it from its registry.
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueHint};
+use konfidence_registry::{DockerLogin, HttpRegistry};
+use konfidence_sdk::registry::vector::{self, StoredVector};
+use konfidence_sdk::registry::{
+    self, Access, HostPattern, HostPolicy, Keyring, Logins, Reference, RegistryError, Repository,
+};
+use konfidence_sdk::store::Object;
+use konfidence_types::{Landscape, Stage, VectorPromotion, VectorTemplate};
+use kube::Api;
+use kube::core::NamespaceResourceScope;
+
+use crate::cluster::{Cluster, ClusterArgs};
+use crate::failure::Failure;
+use crate::kind::Kind;
+use crate::name;
+
+/// Maximum size of a file with keys or certificates.
+const MAX_PEM_BYTES: u64 = 1 << 20;
+
+/// Help text of an argument that names a vector.
+pub(super) const FORMS: &str = "A reference with a version, template/NAME, stage/LANDSCAPE/NAME or promotion/NAME";
+
+/// A vector, or an object that names one.
+#[derive(Clone, Debug)]
+pub(super) enum Source {
+    Reference(Reference),
+    Template(String),
+    /// The landscape, unless the Stage is in the command's namespace, and the name.
+    Stage(Option<String>, String),
+    Promotion(String),
+}
+
+impl Source {
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let (kind, rest) = text.split_once('/').unwrap_or_default();
+        match (Kind::parse(kind), rest.split_once('/')) {
+            (Ok(Kind::Templates), None) => name::object(rest).map(Self::Template),
+            (Ok(Kind::Promotions), None) => name::object(rest).map(Self::Promotion),
+            (Ok(Kind::Stages), None) => Ok(Self::Stage(None, name::object(rest)?)),
+            (Ok(Kind::Stages), Some((landscape, name))) => {
+                Ok(Self::Stage(Some(name::object(landscape)?), name::object(name)?))
+            }
+            _ => reference(text).map(Self::Reference).map_err(|why| {
+                format!("{why}; a vector is a reference, template/NAME, stage/LANDSCAPE/NAME or promotion/NAME")
+            }),
+        }
+    }
+}
+
+fn reference(text: &str) -> Result<Reference, String> {
+    let reference: Reference = text.parse().map_err(|why| format!("{why}"))?;
+    if reference.target().is_some() { Ok(reference) } else { Err("needs a version or a digest".into()) }
+}
+
+/// Arguments of the commands that read registries.
+#[derive(Args)]
+pub(super) struct ReadArgs {
+    /// Trust the certificates in this PEM file besides the system's; may be repeated
+    #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::FilePath)]
+    ca_file: Vec<PathBuf>,
+
+    /// The hosts for which a reference may say http:// [default: localhost, loopback addresses, *.svc,
+    /// *.svc.cluster.local]
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
+    plain_http: Option<Vec<HostPattern>>,
+
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Reads vectors with the user's Docker login.
+pub(super) struct Reader {
+    pub(super) registry: HttpRegistry,
+    logins: DockerLogin,
+    roots: Keyring,
+    hosts: HostPolicy,
+    cluster: ClusterArgs,
+}
+
+impl Logins for Reader {
+    fn access(&self, repository: &Repository, is_http: bool) -> Access {
+        let mut access = self.roots.access(repository, is_http);
+        access.credential = self.logins.access(repository, is_http).credential;
+        access
+    }
+}
+
+impl ReadArgs {
+    pub(super) fn reader(self) -> Result<Reader, Failure> {
+        let mut roots = Keyring::default();
+        for path in &self.ca_file {
+            let broken = |_| Failure::Other(format!("{} is not a list of certificates in PEM", path.display()));
+            roots.add_roots("", read_pem(path)?.as_bytes()).map_err(broken)?;
+        }
+        let hosts = self.plain_http.into_iter().fold(HostPolicy::default(), HostPolicy::with_plain_http);
+        Ok(Reader {
+            registry: HttpRegistry::default(),
+            logins: DockerLogin::default(),
+            roots,
+            hosts,
+            cluster: self.cluster,
+        })
+    }
+}
+
+impl Reader {
+    /// Returns the vector and its reference. The cluster is asked only for an object.
+    pub(super) async fn read(&self, source: &Source) -> Result<(Reference, StoredVector), Failure> {
+        let (object, vector) = match source {
+            Source::Reference(reference) => (String::new(), Some(reference.to_string())),
+            Source::Template(name) => {
+                let template: VectorTemplate = get(&self.cluster.connect().await?, None, name).await?;
+                (format!("template/{name}"), template.status.and_then(|status| status.latest_vector))
+            }
+            Source::Promotion(name) => {
+                let promotion: VectorPromotion = get(&self.cluster.connect().await?, None, name).await?;
+                (format!("promotion/{name}"), Some(promotion.spec.vector))
+            }
+            Source::Stage(landscape, name) => {
+                let cluster = self.cluster.connect().await?;
+                let mut namespace = None;
+                if let Some(landscape) = landscape {
+                    let status = get::<Landscape>(&cluster, None, landscape).await?.status;
+                    let missing = || Failure::NotFound(format!("landscape {landscape} has no namespace yet"));
+                    namespace = Some(status.and_then(|status| status.namespace).ok_or_else(missing)?);
+                }
+                (format!("stage/{name}"), Some(get::<Stage>(&cluster, namespace, name).await?.spec.vector))
+            }
+        };
+        let vector = vector.filter(|vector| !vector.is_empty()).ok_or_else(|| {
+            Failure::NotFound(format!("{object} has no vector yet: `konfidence explain {object}` shows why"))
+        })?;
+        let reference = reference(&vector)
+            .map_err(|why| Failure::Other(format!("the vector {vector:?} of {object} is in no registry: it {why}")))?;
+        self.admit(&reference)?;
+        let stored = vector::read(&self.registry, self, &reference).await?;
+        Ok((reference, stored))
+    }
+
+    /// Refuses plain HTTP to a host that the user has not allowed: an object or a vector could expose their login.
+    pub(super) fn admit(&self, reference: &Reference) -> Result<(), Failure> {
+        self.hosts.admit(reference).map_err(|why| Failure::Refused(format!("{reference}: {why}")))
+    }
+}
+
+async fn get<K>(cluster: &Cluster, namespace: Option<String>, name: &str) -> Result<K, Failure>
+where
+    K: Object + kube::Resource<DynamicType = (), Scope = NamespaceResourceScope>,
+{
+    let api = Api::<K>::namespaced(cluster.client.clone(), namespace.as_deref().unwrap_or(&cluster.namespace));
+    api.get(name).await.map_err(|error| cluster.failure(error))
+}
+
+/// Reads a file with keys or certificates.
+pub(super) fn read_pem(path: &Path) -> Result<String, Failure> {
+    use std::io::Read;
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(MAX_PEM_BYTES + 1).read_to_end(&mut bytes));
+    match read.map_err(|error| Failure::Other(format!("cannot read {}: {error}", path.display())))? {
+        size if size as u64 > MAX_PEM_BYTES => Err(Failure::Other(format!("{} is larger than 1 MiB", path.display()))),
+        _ => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+    }
+}
+
+impl From<registry::Failure> for Failure {
+    fn from(failure: registry::Failure) -> Self {
+        match &failure.error {
+            RegistryError::NotFound => Self::NotFound(failure.to_string()),
+            RegistryError::Unauthorized | RegistryError::Forbidden => {
+                Self::Refused(format!("{failure}: log in with `docker login {}`", failure.repository.host()))
+            }
+            RegistryError::Certificate { why } if why.contains("unknown authority") => {
+                Self::Other(format!("{failure}: name its CA with --ca-file"))
+            }
+            _ => Self::other(failure),
+        }
+    }
+}
