@@ -160,6 +160,26 @@ mod enabled {
         VerifiesNothing,
         /// A26: any vector under the reserved tag is kept.
         AcceptsAnyVector,
+        /// K54 of pipelines: a soak runs on during a pause and after the end of its entry.
+        PausesCount,
+        /// K46 of pipelines: an entry that ended as degraded qualifies.
+        DegradedQualifies,
+        /// K26 of pipelines: the owner of a Preparation is not checked.
+        AnyPreparationIsOwn,
+        /// K48 of pipelines: deployment records are not read.
+        TrustsRecordDigest,
+        /// K79 of pipelines: every Application may be changed.
+        AnyApplicationIsOwn,
+        /// K80 of pipelines: only the health of an Application is read.
+        TrustsArgoHealth,
+        /// K119 of pipelines: nothing is read live before a step of a promotion.
+        PromotesOnCaches,
+        /// K119 of pipelines: nothing is read live before an Application is written.
+        DeploysOnCaches,
+        /// K119 of pipelines: an upstream stage's Applications are not read.
+        TrustsOpenEntry,
+        /// K34 of pipelines: votes are sealed without a target.
+        SealsAnyPreparation,
     }
 
     thread_local! {

@@ -15,25 +15,45 @@
 //! deploys its candidate when the gates are open, keeps a history of what Argo CD reports, and stores signed records of
 //! both in the registry. The next stage reads that history and verifies those records.
 //!
-//! The rules are those of `docs/spec/pipeline.md`.
+//! Three domains of the kernel share one [`Ports`]: [`Orders`] renders, [`Servings`] deploys, and [`Platform`] keeps the
+//! status of what admins write. [`Pipelines`] has the views, and [`promote`], [`withdraw`], [`vote`] and [`history()`] are
+//! what users do. The rules are those of `docs/spec/pipeline.md`.
 
 mod access;
 mod attempt;
 pub mod backend;
+mod gates;
+mod history;
 pub mod indexes;
 mod keys;
+mod operations;
 pub mod orders;
 pub mod platform;
 mod ports;
+mod records;
 mod render;
+pub mod serving;
 mod settings;
 mod store;
+#[cfg(test)]
+mod tests;
+mod views;
 
 pub use access::DEFAULT_REGISTRY;
 pub use keys::{KITCHEN, SIGNING_SECRET};
+pub use operations::{
+    Deployment, History, Link, Promoted, RecordCheck, RecordKind, RecordState, Refusal, Subject, Unchanged, User,
+    Verifier, history, kitchen_keys, promote, vote, withdraw,
+};
 pub use orders::Orders;
 pub use platform::{ClusterProbe, Platform, ProbeError};
 pub use ports::Ports;
+pub use records::{APPROVAL_RECORD, DEPLOYMENT_RECORD, PROMOTION_RECORD};
 pub use render::{Helm, MAX_BYTES, RENDERED, Release, product_revision};
+pub use serving::{ServingAction, ServingUnit, Servings, Transition, application_name};
 pub use settings::Settings;
 pub use store::PipelineStore;
+pub use views::{
+    Column, Edge, Graph, GraphEnvironment, GraphStage, NextPreparation, OpenPromotion, Pipelines, UserStep, ViewStore,
+    Viewer,
+};

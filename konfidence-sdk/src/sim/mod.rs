@@ -37,6 +37,8 @@
 //! println!("{}", trace.unwrap());
 //! ```
 
+#[cfg(feature = "pipeline")]
+pub mod argocd;
 #[cfg(all(test, feature = "assembly"))]
 mod assembly;
 mod audit;

@@ -13,7 +13,7 @@ mod product;
 mod signature;
 mod stages;
 #[cfg(test)]
-pub(super) mod tests;
+pub(crate) mod tests;
 
 use std::fmt;
 use std::sync::Arc;

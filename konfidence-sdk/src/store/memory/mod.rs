@@ -212,12 +212,13 @@ impl<K: Object> ObjectStore<K> for MemoryStore {
 fn resource_type(resource: ApiResource, namespaced: bool) -> ResourceType {
     ResourceType {
         counts_generations: !resource.group.is_empty(),
+        // Argo CD's definitions have none.
+        status_subresource: resource.group != "argoproj.io",
         group: resource.group.into(),
         version: resource.version.into(),
         kind: resource.kind.into(),
         plural: resource.plural.into(),
         namespaced,
-        status_subresource: true,
     }
 }
 
