@@ -46,6 +46,10 @@ vocabulary! {
         NameOccupied,
         /// `False`: the API server refuses to create an object.
         WriteRefused,
+        /// `False`: the template names components, and the vector cannot be read from its registry (R89).
+        VectorUnreadable,
+        /// `False`: the template names a component that the vector does not have (R89).
+        ComponentNotFound,
     }
 }
 

@@ -3,6 +3,12 @@ leases:
 - konfidence-deployer
 rules:
 - apiGroups:
+  - ""
+  resources:
+  - namespaces
+  verbs:
+  - get
+- apiGroups:
   - argoproj.io
   resources:
   - applications

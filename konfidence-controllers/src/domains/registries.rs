@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use konfidence_registry::{HttpRegistry, RustCrypto, Settings};
-use konfidence_sdk::registry::{Cryptography, HostPattern, HostPolicy, Registry};
+use konfidence_sdk::registry::{Cryptography, HostPattern, HostPolicy, Keyring, Prefix, Registry};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -28,11 +29,24 @@ pub(super) struct RegistryFlags {
     /// Registries: requests per second to one host, with bursts of twice that
     #[arg(long, env = "KONFIDENCE_REGISTRY_QPS", value_name = "NUMBER", default_value_t = Settings::default().qps)]
     registry_qps: NonZeroU32,
+    /// Registries: where the deployer and the console may read vectors, such as registry.example.com/{project}
+    /// [default: nowhere; the registry of konfidence dev]
+    #[arg(long, env = "KONFIDENCE_REGISTRY", value_name = "PREFIXES", value_delimiter = ',')]
+    registry: Vec<Prefix>,
+    /// Registries: a Docker config.json with the logins for --registry
+    #[arg(long, env = "KONFIDENCE_REGISTRY_CONFIG", value_name = "PATH", value_parser = docker_config)]
+    registry_config: Option<PathBuf>,
 }
 
 impl Default for RegistryFlags {
     fn default() -> Self {
-        Self { registries: None, plain_http: None, registry_qps: Settings::default().qps }
+        Self {
+            registries: None,
+            plain_http: None,
+            registry_qps: Settings::default().qps,
+            registry: Vec::new(),
+            registry_config: None,
+        }
     }
 }
 
@@ -71,6 +85,38 @@ impl Context {
         let policy = registries.into_iter().fold(HostPolicy::default(), HostPolicy::with_registries);
         plain_http.into_iter().fold(policy, HostPolicy::with_plain_http)
     }
+
+    /// Returns the values of `--registry`, or without any the embedded registry.
+    pub fn prefixes(&self) -> Vec<Prefix> {
+        match &*self.registries.flags.registry {
+            [] => self.embedded_registry.iter().filter_map(|host| host.parse().ok()).collect(),
+            prefixes => prefixes.to_vec(),
+        }
+    }
+
+    /// Reads the logins of `--registry-config`, for requests on behalf of `namespace`. Call it for each use, since a
+    /// mounted Secret changes.
+    ///
+    /// # Errors
+    /// A message if the file can no longer be read.
+    pub fn keyring(&self, namespace: &str) -> Result<Keyring, String> {
+        let mut keyring = Keyring::of_namespace(namespace);
+        if let Some(path) = &self.registries.flags.registry_config {
+            add_logins(&mut keyring, path)
+                .map_err(|why| format!("the file of --registry-config is unusable: {why}"))?;
+        }
+        Ok(keyring)
+    }
+}
+
+fn add_logins(keyring: &mut Keyring, path: &Path) -> Result<(), String> {
+    let json = std::fs::read(path).map_err(|error| error.to_string())?;
+    keyring.add_docker_config("", &json).map_err(|error| error.why)
+}
+
+/// Accepts a file with logins, so that a wrong one is noticed at the start and not with the next vector.
+fn docker_config(path: &str) -> Result<PathBuf, String> {
+    add_logins(&mut Keyring::default(), Path::new(path)).map(|()| path.into())
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -109,6 +155,34 @@ mod tests {
         let admits = |reference: &str| hosts.admit(&reference.parse().unwrap()).is_ok();
         assert!(admits("eu.example.com/web") && admits("http://mirror:5000/web"));
         assert!(!admits("example.org/web") && !admits("http://eu.example.com/web") && !admits("mirror:5001/web"));
+    }
+
+    /// R89
+    #[test]
+    fn prefixes_and_logins_come_from_the_flags() {
+        use konfidence_sdk::registry::Logins;
+
+        let context = |line: &[&str]| {
+            let matches =
+                RegistryFlags::augment_args(Command::new("c")).try_get_matches_from([&["c"], line].concat())?;
+            let registries = Arc::new(Registries::new(RegistryFlags::from_arg_matches(&matches)?));
+            Ok::<_, clap::Error>(Context {
+                registries,
+                embedded_registry: Some("127.0.0.1:5000".into()),
+                ..Context::default()
+            })
+        };
+        assert_eq!(context(&[]).unwrap().prefixes()[0].to_string(), "127.0.0.1:5000");
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let line = ["--registry", "a.example/{project}/", "--registry-config", file.path().to_str().unwrap()];
+        assert!(context(&line).is_err() && context(&["--registry", "https://a.example"]).is_err());
+
+        std::fs::write(&file, r#"{"auths": {"a.example": {"username": "anna", "password": "rye"}}}"#).unwrap();
+        let (context, repository) = (context(&line).unwrap(), "a.example/bakery/menu".parse().unwrap());
+        assert_eq!(context.prefixes().iter().map(|it| it.admits(&repository, "bakery")).collect::<Vec<_>>(), [true]);
+        assert!(context.keyring("eu").unwrap().access(&repository, false).credential.is_some());
+        drop(file);
+        assert!(context.keyring("eu").unwrap_err().contains("--registry-config"));
     }
 
     #[test]

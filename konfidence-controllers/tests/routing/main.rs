@@ -50,7 +50,7 @@ const KILLS: [After; 6] = [
     After { resource: "httproutes", text: "", nth: 3 },
 ];
 
-/// C4, R70, R83, R84, R88
+/// C4, R70, R83, R84, R88, R89
 #[test]
 fn twenty_flips_lose_no_request() {
     match env::var(DEFINITIONS) {
@@ -62,7 +62,9 @@ fn twenty_flips_lose_no_request() {
 /// A real API server refuses endpoints on loopback, so the test needs an address of its own.
 fn repeat_in_a_network_namespace() {
     let what = "real traffic on a real API server";
-    if !tools::has(&["helm", "kubectl", "traefik", "ip", "unshare"], what) || !real_apiserver::is_available() {
+    if !tools::has(&["helm", "kubectl", "traefik", "docker-registry", "ip", "unshare"], what)
+        || !real_apiserver::is_available()
+    {
         return;
     }
     // With a process namespace, everything that the test starts ends with it.
@@ -104,6 +106,7 @@ async fn run(definitions: &str) {
         // The drain begins anew with each write of the route, so vectors are retired only in a pause.
         if number == KILLS.len() {
             templates::fit_the_definitions_of_their_tools(&world).await;
+            templates::name_the_components_of_a_vector(&world).await;
         }
         if number == KILLS.len() || number == FLIPS {
             world.flux.until_only_one_runs("dev").await;
@@ -120,8 +123,7 @@ async fn run(definitions: &str) {
     assert!(test[0].iter().all(|version| *version == 0), "the other stage is not affected");
     eprintln!("{} requests over {FLIPS} flips, none failed", dev.iter().map(Vec::len).sum::<usize>());
     let metrics = world.shell().run(&world.controllers().get("/metrics"));
-    // Those of dev and test, and the one of the template for Argo CD.
-    assert!(metrics.contains(r#"konfidence_vector_deployments{reason="VectorDeployed"} 3"#), "{metrics}");
+    assert!(metrics.contains(r#"konfidence_vector_deployments{reason="VectorDeployed"} 2"#), "{metrics}");
     let created =
         format!(r#"konfidence_deployer_objects_created_total{{kind="Kustomization"}} {}"#, FLIPS - KILLS.len());
     assert!(metrics.contains(&created), "{metrics}");

@@ -8,6 +8,7 @@ use konfidence_sdk::types::VectorTemplate;
 use konfidence_sdk::types::gateway::HttpRoute;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
+use real_apiserver::registry::{Distribution, Login, Options};
 use real_apiserver::tools;
 use serde_json::json;
 use tokio::process::{Child, Command};
@@ -55,15 +56,17 @@ pub(crate) async fn until(what: &str, holds: impl AsyncFn() -> bool) {
     }
 }
 
-/// Returns the YAML blocks of a page of `docs/routing` as one text.
+/// Returns the manifests on a page of `docs/routing` as one text.
 fn manifests_of(page: &str) -> String {
     let page = fs::read_to_string(format!("../docs/routing/{page}")).unwrap();
-    page.split("```").filter_map(|block| block.strip_prefix("yaml\n")).collect::<Vec<_>>().join("---\n")
+    let blocks = page.split("```").filter_map(|block| block.strip_prefix("yaml\n"));
+    blocks.filter(|block| block.starts_with("apiVersion:")).collect::<Vec<_>>().join("---\n")
 }
 
 pub(crate) struct World {
     pub(crate) flux: Flux,
     pub(crate) tripwire: Tripwire,
+    pub(crate) registry: Distribution,
     controllers: Option<Pod>,
     admin: Client,
     _traefik: Child,
@@ -87,11 +90,18 @@ impl World {
             &format!("--entrypoints.inner.address={ADDRESS}:8001"),
         ]);
         let traefik = traefik.spawn().unwrap();
+        let registry = Distribution::start(Options { login: Login::Password, ..Options::default() }).unwrap();
+        fs::write(folder.join("login"), registry.docker_config().to_string()).unwrap();
+        let vectors = [
+            format!("--registry={}/{{project}}", registry.host()),
+            format!("--registry-config={}/login", folder.display()),
+        ];
         // A killed leader's lease would hold up its successor for 15 seconds. The drain has to outlast the lag of Traefik.
+        let arguments = json!([vectors[0], vectors[1], "--drain-period=15s"]);
         shell.run(&format!(
             "helm -n {SYSTEM} install konfidence deploy/chart --create-namespace \
                 --set domains.delivery.enabled=true,domains.deployer.enabled=true \
-                --set 'extraArgs={{--drain-period=15s}}'
+                --set-json 'extraArgs={arguments}'
             kubectl -n {SYSTEM} get deploy {DEPLOYMENT} -o json |
                 sed -E 's/--leader-elect(=true)?/--leader-elect=false/' | kubectl replace -f -"
         ));
@@ -109,7 +119,7 @@ impl World {
         );
         let admin = cluster.client("admin+system:masters").await;
         let flux = Flux::start(admin.clone());
-        Self { flux, tripwire, controllers: Some(controllers), admin, _traefik: traefik, cluster }
+        Self { flux, tripwire, registry, controllers: Some(controllers), admin, _traefik: traefik, cluster }
     }
 
     pub(crate) fn shell(&self) -> &Shell {

@@ -14,7 +14,7 @@ use super::workload::Tool;
 use super::{Deployer, MANAGER, template};
 use crate::kernel::ApiVerb::{Create, Get};
 use crate::kernel::{self, CacheScope, Changed, KindUse, KindVisitor, keys};
-use crate::store::{Index, Key, Object, Query, StoreError};
+use crate::store::{Index, Key, Namespace, Object, Query, StoreError};
 
 type Row<K> = KindUse<K, Deployer>;
 type Keys = kernel::Keys<Deployer>;
@@ -33,6 +33,7 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Deployer>) {
         .scoped(|deployer| CacheScope::Namespace(deployer.settings.namespace.clone()))
         .only_in(|deployer| &deployer.settings.namespace);
     kinds.kind(template.trimmed(keep_templates));
+    kinds.kind(Row::<Namespace>::live());
     kinds.kind(workloads::<OciRepository>());
     kinds.kind(workloads::<Kustomization>());
     kinds.kind(workloads::<HelmRelease>());

@@ -7,18 +7,19 @@ use jiff::SignedDuration;
 use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
 use konfidence_types::deployer::DeployerReason::{
-    Deploying, InvalidTemplate, NameOccupied, VectorDeployed, WriteRefused,
+    Deploying, InvalidTemplate, NameOccupied, VectorDeployed, VectorUnreadable, WriteRefused,
 };
 use konfidence_types::deployer::{DeployerEvent, Workload};
 use konfidence_types::{Condition, condition, label};
 
-use super::load::{Slot, Subject, Verdict, View};
+use super::load::{Reading, Slot, Subject, Verdict, View};
+use super::placeholders::Placeholders;
 use super::steps::{self, STYLE, Step, write_id};
 use super::workload::Readiness;
-use super::{Deployer, MANAGER};
+use super::{Action, Deployer, MANAGER};
 use crate::clock::after;
 use crate::condition::foreign;
-use crate::kernel::{Facts, Notes, Plan, RefusedWrite, Seen, Task};
+use crate::kernel::{Facts, JobState, Notes, Plan, RefusedWrite, Seen, Task};
 
 /// Interval at which an object is read again that no watch reports, because it lacks our label.
 const LOOK_AGAIN: SignedDuration = SignedDuration::from_secs(15);
@@ -56,10 +57,10 @@ pub(super) fn judge(facts: &Facts<'_, Deployer>, view: &View) -> (Plan<Deployer>
             None => plan.push(report),
         }
     }
-    if !creates.is_empty() {
+    if creates.iter().any(|step| matches!(step.action, Action::Create(_))) {
         plan.push(steps::confirm_deployment(deployment));
-        plan.steps.extend(creates.into_iter().map(Step::continuing));
     }
+    plan.steps.extend(creates.into_iter().map(Step::continuing));
     (plan, verdict)
 }
 
@@ -67,7 +68,7 @@ pub(super) fn reported(deployment: &VectorDeployment) -> Option<&Condition> {
     condition(&deployment.status.as_ref()?.conditions, VECTOR_DEPLOYED)
 }
 
-/// Returns the verdict on the objects, and the steps that create the missing ones.
+/// Returns the verdict on the objects, and the steps towards the missing ones.
 fn follow(
     facts: &Facts<'_, Deployer>,
     view: &View,
@@ -84,9 +85,14 @@ fn follow(
     if let Some(obstacle) = slots.iter().find_map(|slot| obstacle(slot, view)) {
         return (obstacle, Vec::new());
     }
+    let components = match view.vector.as_ref().map(|reading| components(facts, view, reading, plan)).transpose() {
+        Ok(components) => components,
+        Err((verdict, read)) => return (verdict, read),
+    };
     let mut creates = Vec::new();
     for slot in slots.iter().filter(|slot| slot.is_missing()) {
-        let create = steps::create(&view.deployment, slot);
+        let object = components.as_ref().map_or_else(|| slot.wanted.clone(), |values| values.fill_object(&slot.wanted));
+        let create = steps::create(&view.deployment, slot, object);
         if let Some(refused) = delaying(facts, &create) {
             plan.wake_at(refused.until);
             let message = format!("{}; correct the template {}, or the role or policy", refused.message, view.template);
@@ -104,6 +110,35 @@ fn follow(
         None => (VectorDeployed, format!("the objects of the template {} are ready", view.template.name())),
     };
     (verdict, creates)
+}
+
+/// Returns the values of the vector's components (R89). Until they are known, returns the verdict, and the step that
+/// reads the vector if that is due.
+fn components(
+    facts: &Facts<'_, Deployer>,
+    view: &View,
+    reading: &Reading,
+    plan: &mut Plan<Deployer>,
+) -> Result<Placeholders, (Verdict, Vec<Step>)> {
+    let (attempts, mut read) = (&facts.memory.attempts, Vec::new());
+    let failed = match reading {
+        Reading::Started(JobState::Done(Ok(components))) => {
+            return Placeholders::of_components(&view.components, components).map_err(|verdict| (verdict, read));
+        }
+        Reading::Started(state) => attempts.failure(state, facts.now).or_else(|| attempts.failed.clone()),
+        Reading::Wanted(effect) => {
+            if attempts.failed.as_ref().is_none_or(|(_, due)| *due <= facts.now) {
+                read.push(Step::effect(Action::ReadVector, effect.clone()));
+            }
+            attempts.failed.clone()
+        }
+    };
+    // The last error stays during the next attempt, which thus costs no write.
+    let Some((error, due)) = failed else { return Err(((Deploying, "the vector is being read".into()), read)) };
+    if facts.now < due {
+        plan.wake_at(due);
+    }
+    Err(((VectorUnreadable, error), read))
 }
 
 /// Returns the state of an object that is ours or missing. A missing one has the text that it will have once it is

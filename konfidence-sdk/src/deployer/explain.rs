@@ -22,12 +22,14 @@ impl Explain for Deployer {
                 let (_, (reason, message)) = judge(facts, view);
                 let template = Fact::new("template", Note, format!("template: {}", view.template));
                 let verdict = Fact::new("verdict", state_of(reason), format!("{reason}: {message}"));
-                // Only the controller remembers a refusal.
+                // Only the controller remembers a refusal, and only it has read the vector.
                 let is_refused = reported(&view.deployment).is_some_and(|it| it.reason == WriteRefused.as_str());
-                root(state_of(reason), &view.deployment)
-                    .with([template.object(ObjectRef::named(&view.template)), verdict.reason(reason.as_str())])
+                let is_known = !is_refused && view.vector.is_none();
+                let verdict =
+                    last_reported(&view.deployment).filter(|_| !is_known).unwrap_or(verdict.reason(reason.as_str()));
+                root(verdict.state, &view.deployment)
+                    .with([template.object(ObjectRef::named(&view.template)), verdict])
                     .with(view.objects.iter().flatten().map(|slot| object(slot, view)))
-                    .with(last_reported(&view.deployment).filter(|_| is_refused))
                     .with(next(plan))
             }
             Subject::Withheld(deployment, refusal) => root(Note, deployment)

@@ -1,19 +1,23 @@
 //! All that a decision reads: the VectorDeployment, its template, and the objects that the template names.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_types::delivery::{ASSISTED_TYPE, DeploymentTarget, VectorDeployment};
 use konfidence_types::deployer::DeployerReason::{self, InvalidTemplate, InvalidVector, TemplateNotFound};
 use konfidence_types::deployer::{TEMPLATE_LABEL, Workload};
+use konfidence_types::label;
 use kube::core::ResourceExt;
 
-use super::placeholders::Placeholders;
+use super::components::Outcome;
+use super::placeholders::{Placeholders, find_components};
 use super::template::{self, Template};
-use super::{DeployerStore, Settings, WorkloadKind};
-use crate::kernel::{Reader, Seen, controller_of};
+use super::{DeployerStore, Memory, ReadVector, Settings, WorkloadKind};
+use crate::kernel::{Job, JobState, Reader, Seen, controller_of};
 use crate::naming::split_vector_id;
-use crate::store::{Key, Listed, ObjectRef, Query, StoreError};
+use crate::registry::Reference;
+use crate::store::{Key, Listed, Namespace, ObjectRef, Query, StoreError};
 
 pub(super) type Read<'a> = Reader<'a, dyn DeployerStore>;
 
@@ -23,12 +27,18 @@ pub(super) type Verdict = (DeployerReason, String);
 /// All that one decision reads from the store.
 pub struct Snapshot(pub(super) Subject);
 
+impl Snapshot {
+    pub(super) fn vector(&self) -> Option<&Reading> {
+        if let Subject::Templated(view) = &self.0 { view.vector.as_ref() } else { None }
+    }
+}
+
 pub(super) enum Subject {
     /// The VectorDeployment is gone, or no template applies to it.
     Nothing,
     /// The user who asks for an explanation may not read all of it; the text is the server's refusal.
     Withheld(Arc<VectorDeployment>, String),
-    Templated(View),
+    Templated(Box<View>),
 }
 
 pub(super) struct View {
@@ -36,6 +46,16 @@ pub(super) struct View {
     pub(super) template: Key<ConfigMap>,
     /// The objects in the order of the template, or why it gives none.
     pub(super) objects: Result<Vec<Slot>, Verdict>,
+    /// The components that the objects name. Their placeholders are still in the objects.
+    pub(super) components: BTreeSet<String>,
+    /// Set if an object is missing and there are such components.
+    pub(super) vector: Option<Reading>,
+}
+
+/// The read of the vector from its registry (R89).
+pub(super) enum Reading {
+    Wanted(ReadVector),
+    Started(JobState<Outcome>),
 }
 
 /// One object of the template, and what is stored under its name.
@@ -63,6 +83,7 @@ pub(super) async fn load(
     read: &Read<'_>,
     settings: &Settings,
     key: &Key<VectorDeployment>,
+    memory: &Memory,
 ) -> Result<Snapshot, StoreError> {
     let is_of_a_stage = |it: &VectorDeployment| {
         controller_of(it).is_some_and(|owner| owner.kind == "StageVersion") && split_vector_id(key.name()).is_some()
@@ -73,8 +94,8 @@ pub(super) async fn load(
     let targets = read.list(&Query::within(key.namespace())).await?;
     let Some(name) = chosen_template(&targets) else { return Ok(Snapshot(Subject::Nothing)) };
     let template = Key::new(&settings.namespace, name);
-    Ok(Snapshot(match slots(read, &template, &deployment).await {
-        Ok(objects) => Subject::Templated(View { deployment, template, objects }),
+    Ok(Snapshot(match view(read, template, deployment.clone(), memory).await {
+        Ok(view) => Subject::Templated(Box::new(view)),
         Err(StoreError::Forbidden { message, .. }) if read.is_dry_run() => Subject::Withheld(deployment, message),
         Err(error) => return Err(error),
     }))
@@ -88,6 +109,41 @@ fn chosen_template(targets: &Listed<DeploymentTarget>) -> Option<&str> {
     let oldest = of_the_type.min_by_key(|target| (target.creation_timestamp(), target.name_any()))?;
     // An unreadable target may be an older one.
     oldest.spec.template.as_deref().filter(|_| oldest.is_local() && targets.unreadable.is_empty())
+}
+
+async fn view(
+    read: &Read<'_>,
+    template: Key<ConfigMap>,
+    deployment: Arc<VectorDeployment>,
+    memory: &Memory,
+) -> Result<View, StoreError> {
+    let objects = slots(read, &template, &deployment).await?;
+    let mut view = View { deployment, template, objects, components: BTreeSet::new(), vector: None };
+    for slot in view.objects.iter().flatten() {
+        find_components(&serde_json::to_value(&slot.wanted).unwrap_or_default(), &mut view.components);
+    }
+    if view.components.is_empty() || !view.objects.iter().flatten().any(Slot::is_missing) {
+        return Ok(view);
+    }
+    match (plain_vector(&view.deployment.spec.vector), memory.attempts.job.as_ref().map(Job::state)) {
+        (Err(why), _) => view.objects = Err((InvalidVector, format!("the template names components, but {why}"))),
+        (Ok(_), Some(state)) => view.vector = Some(Reading::Started(state)),
+        (Ok(reference), None) => {
+            let deployment = Key::of(&*view.deployment);
+            let namespace = read.get(&Key::<Namespace>::cluster(deployment.namespace())).await?;
+            let project = namespace.found().and_then(|it| it.labels().get(label::PROJECT)).cloned().unwrap_or_default();
+            view.vector = Some(Reading::Wanted(ReadVector { reference, deployment, project }));
+        }
+    }
+    Ok(view)
+}
+
+fn plain_vector(vector: &str) -> Result<Reference, String> {
+    match vector.parse::<Reference>() {
+        Ok(reference) if reference.component().is_none() => Ok(reference),
+        Ok(_) => Err("the vector is an OCM component, which needs a deployer in full mode".into()),
+        Err(why) => Err(format!("the vector is not a reference into a registry ({why}); promote an assembled one")),
+    }
 }
 
 async fn slots(

@@ -11,16 +11,20 @@
 //!          └────────── VectorDeployed ─────────┘ ready
 //! ```
 //!
-//! Objects are created and never changed or deleted: they go with their VectorDeployment. The rules are R80 to R83 of
+//! Objects are created and never changed or deleted: they go with their VectorDeployment. The rules are R80 to R83 and R89 of
 //! `docs/spec/routing.md`. A pass decides for one VectorDeployment.
 
 use std::sync::Arc;
 
+use konfidence_types::delivery::VectorDeployment;
+
 use crate::clock::SystemClock;
 use crate::event::NoEvents;
-use crate::kernel::Reconciler;
+use crate::kernel::{Background, Reconciler};
+use crate::store::Key;
 
 mod affected;
+mod components;
 mod decide;
 mod domain;
 mod explain;
@@ -32,6 +36,7 @@ mod template;
 mod tests;
 mod workload;
 
+pub use components::{ReadVector, VectorSource};
 pub use domain::{DeployerStore, Memory};
 pub use load::Snapshot;
 pub use steps::Action;
@@ -58,12 +63,20 @@ impl Default for Settings {
 #[derive(Clone, Debug, Default)]
 pub struct Deployer {
     settings: Settings,
+    vectors: Option<VectorSource>,
+    background: Background<Key<VectorDeployment>>,
 }
 
 impl Deployer {
     /// Returns the domain with `settings`.
     pub fn new(settings: Settings) -> Self {
-        Self { settings }
+        Self { settings, ..Self::default() }
+    }
+
+    /// Lets templates name the components of a vector, which is then read from `source` (R89).
+    #[must_use]
+    pub fn with_vectors(self, source: VectorSource) -> Self {
+        Self { vectors: Some(source), ..self }
     }
 
     /// Returns the reconciler of this domain over `store`, with the system clock and without events;

@@ -1,13 +1,20 @@
-//! The placeholders of a template, and their values for one VectorDeployment (R81).
+//! The placeholders of a template, and their values for one VectorDeployment (R81, R89).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_types::delivery::VectorDeployment;
+use konfidence_types::deployer::DeployerReason::{ComponentNotFound, InvalidVector};
+use konfidence_types::deployer::Workload;
 use kube::core::ResourceExt;
 use serde_json::Value;
 
+use super::load::Verdict;
 use crate::condition::foreign;
 use crate::naming::split_vector_id;
+use crate::registry::vector::Component;
+
+/// What a placeholder `${component.NAME.FIELD}` can ask for.
+const FIELDS: [&str; 3] = ["repository", "version", "digest"];
 
 /// The values of placeholders, by the text between `${` and `}`.
 pub(super) struct Placeholders(BTreeMap<String, String>);
@@ -28,6 +35,34 @@ impl Placeholders {
             ("version", version),
         ];
         Ok(Self(values.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()))
+    }
+
+    /// Returns the values of the components with these names.
+    pub(super) fn of_components(names: &BTreeSet<String>, components: &[Component]) -> Result<Self, Verdict> {
+        let mut values = BTreeMap::new();
+        for name in names {
+            let Some(component) = components.iter().find(|component| component.name == *name) else {
+                let remedy = "add it to the VectorTemplate, or choose another template";
+                return Err((ComponentNotFound, format!("the vector has no component {}; {remedy}", foreign(name))));
+            };
+            let repository = component.repository.as_ref().map(ToString::to_string).unwrap_or_default();
+            for (field, value) in
+                FIELDS.into_iter().zip([repository, component.version.clone(), component.digest.to_string()])
+            {
+                check(&value).map_err(|why| {
+                    (InvalidVector, format!("the {field} of the component {name} {why}; promote another vector"))
+                })?;
+                values.insert(format!("component.{name}.{field}"), value);
+            }
+        }
+        Ok(Self(values))
+    }
+
+    /// Replaces the placeholders in an object whose shape has been checked.
+    pub(super) fn fill_object(&self, object: &Workload) -> Workload {
+        let filled = serde_json::to_value(object).and_then(|object| serde_json::from_value(self.fill(&object)));
+        // Only strings change, so it always parses again.
+        filled.unwrap_or_else(|_| object.clone())
     }
 
     /// Replaces the placeholders in all string values. It works on parsed objects, so no value can change their structure.
@@ -51,6 +86,20 @@ impl Placeholders {
             }
         }
         filled
+    }
+}
+
+/// Adds the components that placeholders in `value` name to `names`.
+pub(super) fn find_components(value: &Value, names: &mut BTreeSet<String>) {
+    match value {
+        Value::String(text) => {
+            let placeholders = text.split("${").skip(1).filter_map(|piece| Some(piece.split_once('}')?.0));
+            let named = placeholders.filter_map(|placeholder| placeholder.strip_prefix("component.")?.rsplit_once('.'));
+            names.extend(named.filter(|(_, field)| FIELDS.contains(field)).map(|(name, _)| name.to_owned()));
+        }
+        Value::Array(items) => items.iter().for_each(|item| find_components(item, names)),
+        Value::Object(fields) => fields.values().for_each(|field| find_components(field, names)),
+        _ => {}
     }
 }
 

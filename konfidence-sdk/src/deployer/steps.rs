@@ -3,7 +3,7 @@
 use std::fmt;
 
 use konfidence_types::delivery::VectorDeployment;
-use konfidence_types::deployer::DeployerEvent;
+use konfidence_types::deployer::{DeployerEvent, Workload};
 use serde_json::{Value, json};
 
 use super::load::Slot;
@@ -27,6 +27,8 @@ pub enum Action {
     Report,
     /// Reads the VectorDeployment live, before its objects are created.
     ConfirmDeployment,
+    /// Starts to read the vector from its registry (R89).
+    ReadVector,
     /// Creates an object of the template (R81).
     Create(WorkloadKind),
 }
@@ -37,6 +39,7 @@ impl fmt::Display for Action {
         match self {
             Self::Report => f.write_str("update the status of the VectorDeployment"),
             Self::ConfirmDeployment => f.write_str("read the VectorDeployment again"),
+            Self::ReadVector => f.write_str("read the vector from its registry"),
             Self::Create(kind) => write!(f, "create the {kind}"),
         }
     }
@@ -52,9 +55,9 @@ pub(super) fn report(deployment: &VectorDeployment, notes: Notes) -> Step {
     notes.events.into_iter().fold(Step::write(Action::Report, write).on_failure(informing()), Step::event)
 }
 
-pub(super) fn create(deployment: &VectorDeployment, slot: &Slot) -> Step {
+pub(super) fn create(deployment: &VectorDeployment, slot: &Slot, object: Workload) -> Step {
     let (reason, note) = (DeployerEvent::ObjectCreated.as_str(), format!("{} {} was created", slot.kind, slot.name()));
-    let step = Step::write(Action::Create(slot.kind), slot.kind.create(slot.wanted.clone()));
+    let step = Step::write(Action::Create(slot.kind), slot.kind.create(object));
     step.on_failure(informing()).event(STYLE.event(ObjectRef::of(deployment), Severity::Normal, reason, note))
 }
 

@@ -39,6 +39,7 @@ pub mod media_type;
 pub mod memory;
 pub mod ocm;
 mod port;
+mod prefix;
 mod reference;
 pub mod referrers;
 pub mod vector;
@@ -56,6 +57,7 @@ pub use keyring::{Keyring, RsaKey, SecretError};
 pub use manifest::{Artifact, Descriptor, Manifest, RawManifest};
 pub use memory::MemoryRegistry;
 pub use port::{BlobStream, Registry, Target, blob_stream};
+pub use prefix::Prefix;
 pub use reference::{Reference, ReferenceError, Repository, is_tag};
 pub use secrecy::{ExposeSecret, SecretString};
 

@@ -2,3 +2,4 @@ group: konfidence.cloud
 needs: [delivery]
 namespaceFlag: --template-namespace
 ownNamespace: true
+usesRegistries: true

@@ -5,7 +5,7 @@ mod metrics;
 use std::sync::Arc;
 
 use konfidence_kube::process::Controller;
-use konfidence_sdk::deployer::{Deployer, Settings};
+use konfidence_sdk::deployer::{Deployer, Settings, VectorSource};
 
 use self::metrics::DeployerMetrics;
 use super::{Assemble, Context, Entry, Parts};
@@ -27,7 +27,12 @@ impl Assemble for Flags {
         if let Some(namespace) = self.template_namespace.as_ref().or(context.namespace.as_ref()) {
             settings.namespace.clone_from(namespace);
         }
-        let deployer = Deployer::new(settings);
+        let (mut deployer, prefixes) = (Deployer::new(settings), context.prefixes());
+        if !prefixes.is_empty() {
+            let (source, context) = (VectorSource::new(context.registry(), prefixes), context.clone());
+            let source = source.with_hosts(context.hosts());
+            deployer = deployer.with_vectors(source.with_credentials(move |namespace| context.keyring(namespace)));
+        }
         let metrics = Arc::new(context.metrics.registry.add(DeployerMetrics::register));
         let controller = Controller::new(deployer.clone()).observed_by(metrics.clone());
         parts.run(controller.on_change(move |change| metrics.count_deployments(change)));

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures::FutureExt;
 use futures::executor::block_on;
 use jiff::SignedDuration;
 pub(super) use k8s_openapi::api::core::v1::ConfigMap;
@@ -12,7 +13,7 @@ pub(super) use serde_json::{Value, json};
 use crate::clock::ManualClock;
 use crate::deployer::Deployer;
 use crate::event::RecordedEvents;
-use crate::kernel::{Fact, Outcome, Reconciler};
+use crate::kernel::{Due, Fact, Outcome, Reconciler};
 use crate::store::engine::{Collector, Engine, Options};
 pub(super) use crate::store::{Fault, Verb};
 use crate::store::{FaultyStore, Key, MemoryStore, Object, ObjectStore, Patch, Precondition, RecordingStore, Version};
@@ -98,8 +99,16 @@ impl World {
         block_on(self.store.delete(&key::<K>(name), &Precondition::NONE)).unwrap();
     }
 
+    /// Runs a pass. If that starts to read the vector, runs that job and the pass after it too.
     pub(super) fn pass(&self) -> Outcome {
-        block_on(self.controller.reconcile(&key(ID))).unwrap()
+        let mut outcome = block_on(self.controller.reconcile(&key(ID))).unwrap();
+        while let Some(due) = self.controller.domain().background.next().now_or_never() {
+            match due {
+                Due::Job(job) => block_on(job),
+                Due::Key(key) => outcome = block_on(self.controller.reconcile(&key)).unwrap(),
+            }
+        }
+        outcome
     }
 
     pub(super) fn after(&self, seconds: i64) -> Outcome {

@@ -1,0 +1,112 @@
+//! The components of an assembled vector, for templates that name them (R89).
+//!
+//! The vector is read only while an object is missing. A restart therefore asks no registry about running vectors, and
+//! an outage of the registry turns none of them back.
+
+use std::fmt;
+use std::sync::Arc;
+
+use jiff::{SignedDuration, Timestamp};
+use konfidence_types::delivery::VectorDeployment;
+
+use crate::condition::foreign;
+use crate::kernel::{BackOff, Job, JobState};
+use crate::registry::vector::{self, Component};
+use crate::registry::{HostPolicy, Keyring, Prefix, Reference, Registry};
+use crate::store::Key;
+
+/// Delay before a vector that could not be read is read again.
+const RETRIES: BackOff = BackOff::new(SignedDuration::from_secs(5), SignedDuration::from_mins(5));
+
+/// The components of a vector, or why it cannot be read.
+pub(super) type Outcome = Result<Arc<[Component]>, String>;
+
+type Keyrings = dyn Fn(&str) -> Result<Keyring, String> + Send + Sync;
+
+/// Where the deployer may read vectors, and with which credentials.
+#[derive(Clone)]
+pub struct VectorSource {
+    registry: Arc<dyn Registry>,
+    prefixes: Vec<Prefix>,
+    hosts: HostPolicy,
+    keyrings: Arc<Keyrings>,
+}
+
+impl VectorSource {
+    /// Reads below `prefixes` only, anonymously and with the default [`HostPolicy`].
+    pub fn new(registry: Arc<dyn Registry>, prefixes: Vec<Prefix>) -> Self {
+        let keyrings = Arc::new(|namespace: &str| Ok(Keyring::of_namespace(namespace)));
+        Self { registry, prefixes, hosts: HostPolicy::default(), keyrings }
+    }
+
+    /// Sets the hosts that may be reached, and those that may be reached without TLS.
+    #[must_use]
+    pub fn with_hosts(self, hosts: HostPolicy) -> Self {
+        Self { hosts, ..self }
+    }
+
+    /// Sets the credentials. `keyring` is called with the Stage's namespace before each read, so they may rotate.
+    #[must_use]
+    pub fn with_credentials(self, keyring: impl Fn(&str) -> Result<Keyring, String> + Send + Sync + 'static) -> Self {
+        Self { keyrings: Arc::new(keyring), ..self }
+    }
+}
+
+impl fmt::Debug for VectorSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("VectorSource").field("prefixes", &self.prefixes).finish_non_exhaustive()
+    }
+}
+
+/// The effect of this domain: reading a vector from its registry.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ReadVector {
+    pub(super) reference: Reference,
+    pub(super) deployment: Key<VectorDeployment>,
+    /// The project of the Stage's namespace; empty if it has none.
+    pub(super) project: String,
+}
+
+impl ReadVector {
+    pub(super) async fn run(self, source: Option<VectorSource>) -> Outcome {
+        let (reference, repository) = (&self.reference, self.reference.repository());
+        let is_allowed = |source: &VectorSource| source.prefixes.iter().any(|it| it.admits(&repository, &self.project));
+        let Some(source) = source.filter(is_allowed) else {
+            let remedy = "the cluster's admin can add one to the controllers";
+            return Err(format!("{repository} is below no prefix of --registry for this project; {remedy}"));
+        };
+        source.hosts.admit(reference).map_err(|error| error.to_string())?;
+        let keyring = (source.keyrings)(self.deployment.namespace())?;
+        let stored =
+            vector::read(&*source.registry, &keyring, reference).await.map_err(|it| foreign(&it.to_string()))?;
+        Ok(stored.vector.content.components.into())
+    }
+}
+
+/// What a process remembers of its attempts to read one vector.
+#[derive(Debug, Default)]
+pub(super) struct Attempts {
+    pub(super) job: Option<Job<Outcome>>,
+    failures: u32,
+    /// The last error, and the time of the next attempt.
+    pub(super) failed: Option<(String, Timestamp)>,
+}
+
+impl Attempts {
+    /// Returns the error of an attempt that has just ended in `state`, and the time of the next one.
+    pub(super) fn failure(&self, state: &JobState<Outcome>, now: Timestamp) -> Option<(String, Timestamp)> {
+        let error = match state {
+            JobState::Done(Err(error)) => error.clone(),
+            JobState::Lost => "the read was interrupted".into(),
+            JobState::Running | JobState::Done(Ok(_)) => return None,
+        };
+        Some((error, RETRIES.until(self.failures.saturating_add(1), now)))
+    }
+
+    /// Notes the `state` that a decision has seen.
+    pub(super) fn note(&mut self, state: &JobState<Outcome>, now: Timestamp) {
+        if let Some(failed) = self.failure(state, now) {
+            *self = Self { job: None, failures: self.failures.saturating_add(1), failed: Some(failed) };
+        }
+    }
+}
