@@ -11,8 +11,9 @@
 //!          rounds in turn: each measures every load on every target; the median counts
 //! ```
 //!
-//! Both servers run without controllers. The other benchmarks are [`promotion`], [`routing`] and [`upgrade`].
+//! Both servers run without controllers. The other benchmarks are [`assembly`], [`promotion`], [`routing`] and [`upgrade`].
 
+mod assembly;
 mod client;
 mod load;
 mod promotion;
@@ -61,6 +62,8 @@ enum Command {
         #[arg(long, default_value_t = 5)]
         rounds: usize,
     },
+    /// The assembly of vectors in a real registry, beside a bare client
+    Assembly(assembly::Options),
     /// Flips of routes beside a bare client, and the cost of settled stages
     Routing(routing::Options),
     #[command(hide = true)]
@@ -85,6 +88,7 @@ async fn main() -> ExitCode {
     let done = match cli.command {
         None => promotion::run(&cli.promotion).await,
         Some(Command::Apiserver { rounds }) => run(rounds).await,
+        Some(Command::Assembly(options)) => Box::pin(assembly::run(&options)).await,
         Some(Command::Routing(options)) => Box::pin(routing::run(&options)).await,
         Some(Command::BareRouting { location }) => tokio::task::block_in_place(|| routing::bare::run(&location)),
         Some(Command::Upgrade(options)) => upgrade::run(&options).await,
