@@ -81,8 +81,8 @@ impl Domain for Assembly {
     }
 
     fn note(memory: &mut Memory, _: &Snapshot, report: &Report<Self>) -> Vec<Event> {
-        if report.result.is_ok() {
-            memory.done(&report.step.action, report.at);
+        if let Ok(written) = &report.result {
+            memory.done(&report.step.action, written, report.at);
         }
         Vec::new()
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_types::{VectorTemplate, annotation};
+use konfidence_types::{Condition, VectorTemplate, annotation, condition, condition_type};
 
 use super::checks::{Answer, Question, Subscription};
 use super::fault::Fault;
@@ -11,8 +11,8 @@ use super::keys::Keys;
 use super::push::{self, Order, Pushed};
 use super::record::Record;
 use super::steps::{Requests, Work};
-use super::{Action, Assembly, Effect, Snapshot, annotated};
-use crate::kernel::{Job, JobState};
+use super::{Action, Assembly, Effect, Snapshot, Template, annotated};
+use crate::kernel::{Job, JobState, Written};
 use crate::registry::Digest;
 use crate::registry::ocm::Progress;
 
@@ -31,6 +31,8 @@ pub struct Memory {
     pub(super) collisions: u32,
     /// Answers about the vector that was just published, which save reading it back.
     known: Vec<(Question, Answer)>,
+    /// The last `Ready` that this process wrote, and when.
+    pub(super) reported: Option<(Condition, Timestamp)>,
     pub(super) has_warned_of_record: bool,
     pub(super) has_warned_of_clock: bool,
 }
@@ -129,7 +131,11 @@ impl Memory {
     }
 
     /// Notes a step that succeeded, which was decided at `now`.
-    pub(super) fn done(&mut self, action: &Action, now: Timestamp) {
+    pub(super) fn done(&mut self, action: &Action, written: &Written, now: Timestamp) {
+        if matches!(action, Action::Report(_) | Action::Publish { .. }) {
+            let ready = |it: Arc<Template>| condition(&it.status.as_ref()?.conditions, condition_type::READY).cloned();
+            self.reported = written.object().and_then(ready).map(|ready| (ready, now));
+        }
         match *action {
             Action::Reserve { version, is_after_collision, is_ahead } => {
                 self.requests.iter_mut().for_each(|served| served.reserved = Some(version));

@@ -1,6 +1,7 @@
 //! The status of a template: `Ready`, the published vector, and the events that go with them (A27, A40, A42, A88).
 
-use konfidence_types::{Changes, VectorTemplateReason as Reason, VectorTemplateStatus, condition_type};
+use jiff::{SignedDuration, Timestamp};
+use konfidence_types::{Changes, Condition, VectorTemplateReason as Reason, VectorTemplateStatus, condition_type};
 
 use super::Decider;
 use crate::assembly::checks::{Answer, Held};
@@ -8,9 +9,13 @@ use crate::assembly::fault::Fault;
 use crate::assembly::push::Order;
 use crate::assembly::steps::STYLE;
 use crate::assembly::{Action, Template, latest_vector};
+use crate::clock::after;
 use crate::kernel::{Notes, Step, Write};
 use crate::registry::Reference;
 use crate::registry::vector::{Content, Difference};
+
+/// Minimum time before a process writes the same `Ready` again (A112).
+const REPEAT: SignedDuration = SignedDuration::from_secs(10);
 
 /// Returns whether `reason` is a failure, rather than a success or a wait that a user has chosen.
 fn is_failure(reason: Reason) -> bool {
@@ -87,12 +92,27 @@ impl Decider<'_> {
         })
     }
 
+    /// Returns when `ready` may be written, if this process has just written it and another writer has replaced it.
+    /// Two processes can see a registry differently for a while, and each write of one wakes the other.
+    fn contested_until(&self, ready: &Condition) -> Option<Timestamp> {
+        let (own, at) = self.memory.reported.as_ref()?;
+        let is_same = (&own.reason, &own.message, own.observed_generation)
+            == (&ready.reason, &ready.message, ready.observed_generation);
+        Some(after(*at, REPEAT)).filter(|until| is_same && (*at..*until).contains(&self.now))
+    }
+
     /// Writes the status, unless it is as it should be.
     fn write_status(&mut self, action: Action, notes: Notes, change: impl FnOnce(&mut VectorTemplateStatus)) {
+        let contested = notes.get(condition_type::READY).and_then(|ready| self.contested_until(ready));
         let mut status = self.template.status.clone().unwrap_or_default();
         (status.conditions, status.observed_generation) = (notes.conditions, self.template.metadata.generation);
         change(&mut status);
-        if Some(&status) != self.template.status.as_ref() {
+        if Some(&status) == self.template.status.as_ref() {
+            return;
+        }
+        if let (Action::Report(_), Some(until)) = (action, contested) {
+            self.plan.wake_at(until);
+        } else {
             let write = Write::edit_status::<Template>(self.template, |template| template.status = Some(status));
             self.plan.push(notes.events.into_iter().fold(Step::write(action, write), Step::event));
         }

@@ -149,3 +149,14 @@ fn a14_an_answer_to_one_credential_serves_no_other() {
     world.wait(1);
     assert_eq!(world.ready("other/dev"), "Unauthorized: r.example refused pull of shop/web (401) anonymously");
 }
+
+#[test]
+fn a112_a_replaced_condition_is_restored_after_a_pause() {
+    let mut world = World::new();
+    world.template("dev", json!({"suspend": true}));
+    world.change("dev", json!({"status": {"conditions": null}}));
+    world.wait(9);
+    assert_eq!(world.ready("dev"), "");
+    world.wait(1);
+    assert_eq!(world.ready("dev"), "Suspended: suspended");
+}

@@ -197,3 +197,15 @@ fn a88_a_long_copy_reports_its_progress() {
     world.release();
     assert_eq!(world.reasons(), ["CopyingComponents", "CopyingComponents", "VectorCreated"]);
 }
+
+#[test]
+fn c4_a_descriptor_is_not_kept_for_the_next_verification() {
+    for (spec, blobs) in [(json!({}), 0), (json!({"verifyArtifacts": rsa_policy()}), 2)] {
+        let mut world = world();
+        component(&world, "far.example/ci", "latest", 1, Some("ci"));
+        ocm(&mut world, spec);
+        world.forget();
+        world.wait(3600);
+        assert_eq!(world.count(Verb::GetBlob), blobs);
+    }
+}
