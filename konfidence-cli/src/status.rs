@@ -127,9 +127,11 @@ fn needs_approval(promotion: &PromotionOverview) -> bool {
     promotion.waits.iter().any(|wait| wait.reason == "Approval")
 }
 
-/// Returns a line for each thing that waits or is wrong, which begins with its stage.
+/// Returns a line for each thing that waits or is wrong, which begins with its template or stage.
 fn notes(chain: &Chain, project: &str) -> Vec<String> {
     let (usual, mut notes) = (component(chain), Vec::new());
+    notes
+        .extend(chain.template.iter().filter_map(|it| Some(format!("template {}: {}", it.name, it.problem.as_ref()?))));
     for stage in &chain.stages {
         let mut note = |text: String| notes.push(format!("{}: {text}", stage_name(stage)));
         for type_ in [condition_type::READY, condition_type::SERVING] {

@@ -40,6 +40,9 @@ pub struct TemplateOverview {
     /// Its latest vector, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vector: Option<String>,
+    /// Why it gets no new vectors: the status, reason and message of its condition `Ready`, unless that is true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
 }
 
 /// A Stage in a [`Chain`].

@@ -116,7 +116,11 @@ fn chains(project: &Project, mut flows: Flows) -> Vec<Chain> {
 
 fn template(project: &Project, name: String) -> TemplateOverview {
     let found = project.templates.iter().find(|template| template.name_any() == name);
-    TemplateOverview { name, found: found.is_some(), vector: found.and_then(|it| latest_vector(it)).map(str::to_owned) }
+    let ready = found.and_then(|it| condition(&it.status.as_ref()?.conditions, condition_type::READY));
+    let unmet = ready.filter(|ready| ready.status != "True");
+    let problem = unmet.map(|it| format!("Ready is {} ({}): {}", it.status, it.reason, it.message));
+    let vector = found.and_then(|it| latest_vector(it)).map(str::to_owned);
+    TemplateOverview { name, found: found.is_some(), vector, problem }
 }
 
 fn stage(project: &Project, landscape: String, name: String, flows: Vec<FlowOverview>) -> StageOverview {
