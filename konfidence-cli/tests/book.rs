@@ -117,5 +117,55 @@ fn manifests_of_our_kinds_are_valid() {
     let file = folder().join("book.yaml");
     fs::write(&file, manifests.join("---\n")).expect("a file");
     // It is not ready if a manifest is refused, and unlike an API server it also validates schedules and patterns.
-    Dev::start(&["--apply", &three_stages(), "--apply", file.to_str().expect("text")]);
+    // The hosts that the templates of the book name must not be contacted.
+    Dev::start(&["--registries=localhost", "--apply", &three_stages(), "--apply", file.to_str().expect("text")]);
+}
+
+/// Returns the words of an output, without those that differ from run to run: versions of vectors, digests and ages.
+fn lasting_words(output: &str) -> Vec<&str> {
+    let varies = |word: &str| {
+        let is_digest = word.len() >= 12 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
+        is_digest || (word.starts_with(|first: char| first.is_ascii_digit()) && word.ends_with(['Z', 's']))
+    };
+    output.split([' ', '\n', ':', ',']).filter(|word| !word.is_empty() && !varies(word)).collect()
+}
+
+/// A block `sh` that a block `text` follows only reads, and is repeated until it prints that text.
+#[test]
+fn the_guide_of_assembly_shows_what_its_commands_print() {
+    if !real_apiserver::tools::has(&["kubectl", "oras", "cosign", "openssl"], "the guide of assembly") {
+        return;
+    }
+    let port = std::net::TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).expect("a free port").port();
+    let (host, work) = (format!("localhost:{port}"), folder());
+    let read = |path| fs::read_to_string(Path::new(ROOT).join(path)).expect("a file").replace("localhost:5050", &host);
+    let manifest = work.join("shop.yaml");
+    fs::write(&manifest, read("examples/assembly/shop.yaml")).expect("a file");
+    let dev = Dev::start(&["--with-registry", &host, "--apply", manifest.to_str().expect("text")]);
+
+    let guide = read("docs/assembly/guide.md");
+    let local =
+        guide.split("\n## Push the images").nth(1).and_then(|rest| rest.split("\n## Use it in a cluster").next());
+    let blocks: Vec<_> = local.expect("the sections").split("```").skip(1).step_by(2).collect();
+    let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder").display();
+    for (number, script) in blocks.iter().enumerate().filter_map(|(at, block)| Some((at, block.strip_prefix("sh\n")?)))
+    {
+        let shown = blocks.get(number + 1).and_then(|block| block.strip_prefix("text\n"));
+        let mut shell = Command::new("sh");
+        shell
+            .args(["-ec", script])
+            .current_dir(&work)
+            .env("HOME", &work)
+            .env("KUBECONFIG", dev.folder.join("kubeconfig"));
+        shell.env("PATH", format!("{programs}:{}", real_apiserver::tools::path().display()));
+        let began = Instant::now();
+        loop {
+            let ended = run(&mut shell);
+            if ended.code == Some(0) && shown.is_none_or(|shown| lasting_words(shown) == lasting_words(&ended.stdout)) {
+                break;
+            }
+            assert!(shown.is_some() && began.elapsed() < DEADLINE, "{script}{}{}", ended.stdout, ended.stderr);
+            thread::sleep(Duration::from_millis(500));
+        }
+    }
 }

@@ -42,9 +42,11 @@ async fn manifests_of_the_repository_are_valid_and_defaulted() {
 
 #[test]
 fn every_folder_with_manifests_is_tested() {
+    // examples/assembly is tested with its guide, in tests/book.rs.
     // examples/deployer is tested in the tests of real traffic of konfidence-controllers.
     // examples/fleet-upgrade is tested in tests/upgrade.rs, and examples/routing in tests/routing.rs.
     let known = [
+        "examples/assembly",
         "examples/deployer",
         "examples/fleet-upgrade",
         "examples/fleet-upgrade/runs",
