@@ -17,11 +17,12 @@ use crate::BenchResult;
 use crate::client::Connection;
 use crate::promotion::api::{EVENTS, ROUTES, STAGES, Watch};
 use crate::promotion::driver::PAUSE;
-use crate::promotion::process::{Controllers, start_helper, until_idle};
+use crate::promotion::process::{start_helper, until_idle};
 use crate::promotion::proxy::Proxy;
 use crate::promotion::slices::{SLICE, alternate};
 use crate::promotion::table::Limit::{AtLeast, AtMost};
 use crate::promotion::table::{Figures, percentile};
+use crate::target::cpu_seconds;
 
 /// What a route has once it is flipped.
 const FLIPPED: &str = r#""konfidence.cloud/stage-generation":"2""#;
@@ -59,15 +60,9 @@ pub(super) async fn measure(options: &Options, fleets: [&Fleet; 2], figures: &mu
         if is_last {
             let medians = times.each_ref().map(|times| percentile(times, 50));
             figures.compare("Ready to the route's write, p50", "ms", medians).must(AtMost(1.25)).aim(AtMost(1.1));
-            let [of_ours, of_bare] = &mut drivers;
-            let (all, bare) = (take(stages), bare.id().ok_or("the bare client has ended")?);
-            let groups =
-                [(group(sides[0], ours.id)?, of_ours.flip(all.clone())), (group(sides[1], bare)?, of_bare.flip(all))];
-            let rates = alternate(SLICE, groups).await?.map(|took| stages as f64 / took.as_secs_f64());
-            figures
-                .compare(&format!("{stages} stages flipped at once"), "a second", rates)
-                .must(AtLeast(0.85))
-                .aim(AtLeast(0.95));
+            let bare = bare.id().ok_or("the bare client has ended")?;
+            let groups = [group(sides[0], ours.id)?, group(sides[1], bare)?];
+            all_at_once(take(stages), groups, &mut drivers, figures).await?;
         }
         bare.kill().await?;
         ours.stop().await?;
@@ -82,6 +77,29 @@ pub(super) async fn measure(options: &Options, fleets: [&Fleet; 2], figures: &mu
     }
     until_idle(ours.id).await?;
     ours.stop().await
+}
+
+/// Lets both sides flip the stages `numbers`. `groups` are the processes of each side.
+async fn all_at_once(
+    numbers: Range<usize>,
+    groups: [[u32; 3]; 2],
+    [ours, bare]: &mut [Driver; 2],
+    figures: &mut Figures,
+) -> BenchResult {
+    let count = numbers.len();
+    let cpu = |index: usize| BenchResult::Ok([cpu_seconds(groups[0][index])?, cpu_seconds(groups[1][index])?]);
+    let before = [cpu(0)?, cpu(1)?];
+    let times = alternate(SLICE, [(groups[0], ours.flip(numbers.clone())), (groups[1], bare.flip(numbers))]).await?;
+    let rates = times.map(|took| count as f64 / took.as_secs_f64());
+    figures
+        .compare(&format!("{count} stages flipped at once"), "a second", rates)
+        .must(AtLeast(0.85))
+        .aim(AtLeast(0.95));
+    for (index, name) in ["CPU for a flip", "CPU of kube-apiserver for a flip"].into_iter().enumerate() {
+        let after = cpu(index)?;
+        figures.compare(name, "ms", [0, 1].map(|side| (after[side] - before[index][side]) * 1e3 / count as f64));
+    }
+    Ok(())
 }
 
 async fn start_bare(location: String) -> BenchResult<Child> {
@@ -110,7 +128,7 @@ async fn compare_requests(fleet: &Fleet, first: usize, figures: &mut Figures) ->
     let mut bare = start_bare(proxy.url.clone()).await?;
     let of_bare = requests(first, bare.id().ok_or("the bare client has ended")?).await?;
     bare.kill().await?;
-    let ours: Controllers = fleet.start_settled(&[proxy.variable()]).await?;
+    let ours = fleet.start_settled(&[proxy.variable()]).await?;
     let of_ours = requests(first + 1, ours.id).await?;
     ours.stop().await?;
     figures.add("requests for a flip, of either side", of_ours.len() as f64);
