@@ -66,6 +66,8 @@ impl Drop for Running {
 pub(super) struct Caches {
     /// `None`: all.
     namespaces: Option<BTreeSet<String>>,
+    /// The kinds that the domain uses in one namespace of its settings, which need not be among `namespaces`.
+    unconfined: Mutex<BTreeSet<TypeId>>,
     pool: Arc<Mutex<Vec<Arc<Running>>>>,
     chosen: Mutex<HashMap<TypeId, Arc<Running>>>,
 }
@@ -77,7 +79,14 @@ impl Caches {
 
     /// Returns the namespaces that requests for `K` are confined to, if they are.
     pub(super) fn namespaces<K: Object>(&self) -> Option<&BTreeSet<String>> {
-        self.namespaces.as_ref().filter(|_| TypeId::of::<K::Scope>() != TypeId::of::<ClusterResourceScope>())
+        let namespaces = self.namespaces.as_ref()?;
+        let is_unconfined = self.unconfined.lock().unwrap_or_else(PoisonError::into_inner).contains(&TypeId::of::<K>());
+        (!is_unconfined && TypeId::of::<K::Scope>() != TypeId::of::<ClusterResourceScope>()).then_some(namespaces)
+    }
+
+    /// Exempts `K` from the confinement. Call it before its cache starts.
+    pub(super) fn unconfine<K: Object>(&self) {
+        self.unconfined.lock().unwrap_or_else(PoisonError::into_inner).insert(TypeId::of::<K>());
     }
 
     /// Returns an empty choice from the same pool.

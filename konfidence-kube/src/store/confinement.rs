@@ -1,4 +1,5 @@
-//! Confinement of a store to a set of namespaces (P62). Cluster-scoped kinds are not affected.
+//! Confinement of a store to a set of namespaces (P62). Cluster-scoped kinds are not affected, nor are watched kinds
+//! that a domain uses in one fixed namespace, such as the Applications of Argo CD.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

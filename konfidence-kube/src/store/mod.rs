@@ -136,6 +136,9 @@ impl KubeStore {
 
     /// Starts the cache that a row of `domain`'s table asks for, if any. The first scope given for a kind stays.
     pub fn start_cache<K: Object, D: Domain>(&self, domain: &D, usage: &KindUse<K, D>) {
+        if let Some(caches) = self.caches.as_ref().filter(|_| usage.scope.is_some() && usage.only_in.is_some()) {
+            caches.unconfine::<K>();
+        }
         if let (Some(caches), Some(scope)) = (&self.caches, usage.scope)
             && let Some(parts) = caches.start(&self.client, &scope(domain), usage.optional, usage.trim)
         {
