@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::command::{cargo, output};
 use crate::compile::{Architecture, rustc};
+use crate::helm::Helm;
 use crate::layer::DATA_CRATES;
 use crate::layout::{Image, Revision, sha256};
 use crate::{PROGRAM, REPOSITORY, Result, VERSION};
@@ -32,7 +33,13 @@ pub(crate) fn crates(checkout: &Path, architecture: Architecture) -> Result<Vec<
 }
 
 /// Returns the components of the manifest with the hash `manifest`, in `CycloneDX` 1.6.
-pub(crate) fn sbom(checkout: &Path, revision: &Revision, architecture: Architecture, manifest: &str) -> Result<Value> {
+pub(crate) fn sbom(
+    checkout: &Path,
+    revision: &Revision,
+    architecture: Architecture,
+    manifest: &str,
+    helm: Option<&Helm>,
+) -> Result<Value> {
     let rust = rustc("release")?;
     let others = [
         json!({"type": "library", "name": "rust-std", "version": rust}),
@@ -52,7 +59,7 @@ pub(crate) fn sbom(checkout: &Path, revision: &Revision, architecture: Architect
                 "purl": format!("pkg:oci/{PROGRAM}@sha256:{manifest}?arch={architecture}"),
             },
         },
-        "components": crates(checkout, architecture)?.into_iter().chain(others).collect::<Vec<_>>(),
+        "components": crates(checkout, architecture)?.into_iter().chain(others).chain(helm.map(Helm::component)).collect::<Vec<_>>(),
     }))
 }
 

@@ -7,6 +7,7 @@
 mod attestation;
 mod command;
 mod compile;
+mod helm;
 mod layer;
 mod layout;
 mod licenses;
@@ -23,6 +24,7 @@ use clap::Parser;
 
 use crate::command::output;
 use crate::compile::Architecture;
+use crate::helm::Helm;
 use crate::layout::{Image, Revision};
 
 /// Name of the package, of its program, and of the image.
@@ -41,6 +43,9 @@ struct Arguments {
     /// Architectures to build; by default all whose Rust target and C compiler are installed
     #[arg(long, value_delimiter = ',')]
     arch: Vec<Architecture>,
+    /// Add this static helm as /helm, for the domain pipeline; name one for each architecture
+    #[arg(long, value_name = "FILE")]
+    helm: Vec<PathBuf>,
     /// Also push the image to a temporary registry and pull it back, then build it again in a new clone and compare
     #[arg(long)]
     verify: bool,
@@ -60,9 +65,13 @@ fn run(arguments: Arguments) -> Result {
     let mut architectures = if arguments.arch.is_empty() { Architecture::installed()? } else { arguments.arch };
     architectures.sort();
     architectures.dedup();
+    let helms = arguments.helm.iter().map(|path| Helm::read(path)).collect::<Result<Vec<_>>>()?;
+    if let Some(lacking) = architectures.iter().find(|it| !helms.is_empty() && helm_for(&helms, **it).is_none()) {
+        return Err(format!("no --helm is for {lacking}: add one, or leave the architecture out with --arch").into());
+    }
     if let Some(directory) = arguments.files {
         let [architecture] = architectures[..] else { return Err("--files needs one architecture: set --arch".into()) };
-        let program = program_layer(&checkout, architecture)?;
+        let program = program_layer(&checkout, architecture, &helms)?;
         tar::Archive::new(&program[..]).unpack(directory.join("program"))?;
         return Ok(tar::Archive::new(&layer::data()?[..]).unpack(directory.join("data"))?);
     }
@@ -71,7 +80,7 @@ fn run(arguments: Arguments) -> Result {
     if arguments.verify && revision.is_modified {
         return Err("--verify builds the last commit again: commit or stash your changes".into());
     }
-    let image = build(&checkout, &revision, &architectures)?;
+    let image = build(&checkout, &revision, &architectures, &helms)?;
     let layout = checkout.join(OUTPUT).join("oci");
     println!("built oci:{}:{VERSION} sha256:{}", layout.display(), image.index);
 
@@ -93,24 +102,29 @@ fn run(arguments: Arguments) -> Result {
         let clone = tempfile::tempdir()?;
         let clone = clone.path().canonicalize()?;
         output(Command::new("git").arg("clone").args([&checkout, &clone]))?;
-        build(&clone, &Revision::of(&clone)?, &architectures)?;
+        build(&clone, &Revision::of(&clone)?, &architectures, &helms)?;
         verify::compare(&checkout.join(OUTPUT), &clone.join(OUTPUT))?;
         println!("a build in another directory gives the same bytes");
     }
     Ok(())
 }
 
-fn program_layer(checkout: &Path, architecture: Architecture) -> Result<Vec<u8>> {
+fn helm_for(helms: &[Helm], architecture: Architecture) -> Option<&Helm> {
+    helms.iter().find(|helm| helm.architecture == architecture)
+}
+
+fn program_layer(checkout: &Path, architecture: Architecture, helms: &[Helm]) -> Result<Vec<u8>> {
     // First, so that a missing text is reported before minutes of compilation.
-    let licenses = licenses::collect(checkout, architecture, licenses::musl()?)?;
-    layer::program(compile::program(checkout, architecture)?, licenses)
+    let mut others = licenses::collect(checkout, architecture, licenses::musl()?)?;
+    others.extend(helm_for(helms, architecture).map(Helm::files).transpose()?.unwrap_or_default());
+    layer::program(compile::program(checkout, architecture)?, others)
 }
 
 /// Replaces the output directory of `checkout` with the image, its SBOMs and its provenance.
-fn build(checkout: &Path, revision: &Revision, architectures: &[Architecture]) -> Result<Image> {
+fn build(checkout: &Path, revision: &Revision, architectures: &[Architecture], helms: &[Helm]) -> Result<Image> {
     let mut programs = Vec::new();
     for &architecture in architectures {
-        programs.push((architecture, program_layer(checkout, architecture)?));
+        programs.push((architecture, program_layer(checkout, architecture, helms)?));
     }
     let directory = checkout.join(OUTPUT);
     if directory.exists() {
@@ -118,7 +132,7 @@ fn build(checkout: &Path, revision: &Revision, architectures: &[Architecture]) -
     }
     let image = layout::write(&directory.join("oci"), revision, programs)?;
     for (architecture, manifest) in &image.manifests {
-        let sbom = attestation::sbom(checkout, revision, *architecture, manifest)?;
+        let sbom = attestation::sbom(checkout, revision, *architecture, manifest, helm_for(helms, *architecture))?;
         fs::write(directory.join(format!("sbom-{architecture}.cdx.json")), format!("{sbom:#}\n"))?;
     }
     let mut toolchain = compile::toolchain(architectures)?;

@@ -57,7 +57,7 @@ pub(crate) fn can_change_root() -> bool {
     output(change_root(Path::new("/"), "1", "1").arg("true")).is_ok()
 }
 
-fn change_root(root: &Path, user: &str, group: &str) -> Command {
+pub(crate) fn change_root(root: &Path, user: &str, group: &str) -> Command {
     let mut command = Command::new("unshare");
     command.env_clear().arg("--root").arg(root);
     if output(Command::new("id").arg("-u")).is_ok_and(|id| id == "0") {
