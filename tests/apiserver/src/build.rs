@@ -51,7 +51,7 @@ impl Binaries {
 }
 
 /// The folder of the Go modules.
-const MODULES: &str = env!("CARGO_MANIFEST_DIR");
+pub(crate) const MODULES: &str = env!("CARGO_MANIFEST_DIR");
 
 /// The packages of conda-forge with the servers, with kubectl and with etcd.
 const READY_MADE: [&str; 3] = ["kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "etcd=3.4.16"];
@@ -89,13 +89,13 @@ pub fn build() -> Result<Binaries, Error> {
     let _lock = tools::lock(&tools::cache("apiserver")?)?;
     fs::create_dir_all(&binaries.servers).map_err(Error::file(format!("create {}", binaries.servers.display())))?;
     if !binaries.etcd().exists() {
-        go_build(&modules.join("etcd"), ".", "-s -w", &binaries.etcd())?;
+        go_build(&modules.join("etcd"), ".", &["-ldflags=-s -w"], &binaries.etcd())?;
     }
     for command in COMMANDS {
         let binary = binaries.servers.join(command);
         if !binary.exists() {
             let package = format!("k8s.io/kubernetes/cmd/{command}");
-            go_build(&modules.join("kubernetes"), &package, &stamp(&binaries.version), &binary)?;
+            go_build(&modules.join("kubernetes"), &package, &["-ldflags", &stamp(&binaries.version)], &binary)?;
         }
     }
     Ok(binaries)
@@ -105,7 +105,15 @@ pub fn build() -> Result<Binaries, Error> {
 fn pinned() -> Result<Binaries, Error> {
     let modules = Path::new(MODULES);
     let version = kubernetes_version(&modules.join("kubernetes/go.mod"))?;
-    let directory = tools::cache("apiserver")?.join(hash_of(modules)?);
+    let files = [
+        "kubernetes/go.mod",
+        "kubernetes/go.sum",
+        "kubernetes/commands.go",
+        "etcd/go.mod",
+        "etcd/go.sum",
+        "etcd/main.go",
+    ];
+    let directory = tools::cache("apiserver")?.join(hash_of(modules, &files)?);
     Ok(Binaries { servers: directory.clone(), client: directory.clone(), etcd: directory, version })
 }
 
@@ -117,12 +125,14 @@ fn stamp(version: &str) -> String {
     format!("-s -w -X {of}.gitVersion={version} -X {of}.gitMajor={major} -X {of}.gitMinor={minor}")
 }
 
-fn go_build(module: &Path, package: &str, ldflags: &str, binary: &Path) -> Result<(), Error> {
+pub(crate) fn go_build(module: &Path, package: &str, flags: &[&str], binary: &Path) -> Result<(), Error> {
     eprintln!("building {} (minutes on a cold cache)", binary.display());
     let unfinished = binary.with_extension("unfinished");
     let output = Command::new("go")
         .current_dir(module)
-        .args(["build", "-trimpath", "-ldflags", ldflags, "-o"])
+        .args(["build", "-trimpath"])
+        .args(flags)
+        .arg("-o")
         .arg(&unfinished)
         .arg(package)
         .env("CGO_ENABLED", "0")
@@ -137,16 +147,9 @@ fn go_build(module: &Path, package: &str, ldflags: &str, binary: &Path) -> Resul
     fs::rename(&unfinished, binary).map_err(Error::file(format!("name {}", binary.display())))
 }
 
-fn hash_of(modules: &Path) -> Result<String, Error> {
+pub(crate) fn hash_of(modules: &Path, files: &[&str]) -> Result<String, Error> {
     let mut hasher = DefaultHasher::new();
-    for file in [
-        "kubernetes/go.mod",
-        "kubernetes/go.sum",
-        "kubernetes/commands.go",
-        "etcd/go.mod",
-        "etcd/go.sum",
-        "etcd/main.go",
-    ] {
+    for file in files {
         let path = modules.join(file);
         fs::read(&path).map_err(Error::file(format!("read {}", path.display())))?.hash(&mut hasher);
     }

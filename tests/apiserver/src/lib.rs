@@ -14,6 +14,7 @@
 //! Without Go, an older release comes ready-made from conda-forge. [`tools`] has the other programs that tests need,
 //! and [`definitions`] the kinds of other projects.
 
+pub mod argocd;
 mod build;
 pub mod definitions;
 mod process;
