@@ -1,5 +1,6 @@
 //! An entry of the registry, and the flags of all entries.
 
+use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use super::{ALL, Parts, named};
 use crate::metrics::Metrics;
 
 /// The flags of one domain, which build it.
-pub(super) trait Assemble: fmt::Debug + Send + Sync + 'static {
+pub(super) trait Assemble: Any + fmt::Debug + Send + Sync {
     /// Adds the domain's controllers and explanations to `parts`, and its metrics to those of `context`.
     fn assemble(&self, context: &Context, parts: &mut Parts);
 }
@@ -94,6 +95,13 @@ impl Flags {
             flags.assemble(context, &mut parts);
         }
         parts
+    }
+}
+
+impl Flags {
+    /// Returns the flags of one domain.
+    pub(super) fn of<F: Assemble>(&self) -> Option<&F> {
+        self.0.iter().find_map(|flags| (&**flags as &dyn Any).downcast_ref())
     }
 }
 

@@ -22,6 +22,7 @@ mod deployer;
 mod entry;
 mod landscape;
 mod parts;
+mod pipeline;
 mod promotion;
 mod registries;
 mod upgrade;
@@ -31,8 +32,15 @@ pub use entry::{Context, Entry, Flags, parser};
 pub use parts::Parts;
 
 /// All domains. Their order is that of help texts, and of the facts in an explanation.
-pub const ALL: &[Entry] =
-    &[promotion::ENTRY, landscape::ENTRY, upgrade::ENTRY, delivery::ENTRY, deployer::ENTRY, assembly::ENTRY];
+pub const ALL: &[Entry] = &[
+    promotion::ENTRY,
+    landscape::ENTRY,
+    upgrade::ENTRY,
+    delivery::ENTRY,
+    deployer::ENTRY,
+    assembly::ENTRY,
+    pipeline::ENTRY,
+];
 
 /// Returns the domains that `konfidence-controllers` runs without `--domains`.
 pub fn defaults() -> impl Iterator<Item = Entry> {

@@ -1,0 +1,218 @@
+//! The program `helm`, run within limits, because a chart is a tenant's program (K109).
+
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+use std::{env, fs, io};
+
+use async_trait::async_trait;
+use konfidence_sdk::pipeline::{Helm, MAX_BYTES, Release};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::process::{Child, Command};
+use tokio::sync::Semaphore;
+use tokio::time::sleep;
+
+/// Maximum number of programs that run at a time.
+const CONCURRENCY: usize = 4;
+/// Timeout for one run.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum resident memory of one run, in MiB. It is sampled, so only the container's limit is a hard bound.
+const MAX_MEMORY_MIB: u64 = 1024;
+/// Time between two samples of the memory.
+const SAMPLE: Duration = Duration::from_millis(50);
+/// Maximum length of the error output that is kept, in bytes.
+const MAX_ERROR: u64 = 16 << 10;
+/// Path of the program in the image.
+const IN_IMAGE: &str = "/helm";
+
+pub(super) struct HelmProgram {
+    /// The value of `--helm`.
+    named: Option<PathBuf>,
+    timeout: Duration,
+    running: Semaphore,
+    /// A namespace has no more charts running or in the common queue than can run at a time, so namespaces take turns.
+    admitted: Mutex<HashMap<String, Weak<Semaphore>>>,
+}
+
+impl HelmProgram {
+    pub(super) fn new(named: Option<PathBuf>) -> Self {
+        Self { named, timeout: TIMEOUT, running: Semaphore::new(CONCURRENCY), admitted: Mutex::default() }
+    }
+
+    fn admission(&self, tenant: &str) -> Arc<Semaphore> {
+        let mut admitted = self.admitted.lock().unwrap_or_else(PoisonError::into_inner);
+        admitted.retain(|_, it| it.strong_count() > 0);
+        let admission =
+            admitted.get(tenant).and_then(Weak::upgrade).unwrap_or_else(|| Semaphore::new(CONCURRENCY).into());
+        admitted.insert(tenant.to_owned(), Arc::downgrade(&admission));
+        admission
+    }
+
+    /// Returns an absolute path, since the program runs in another directory and without `$PATH`.
+    fn find(&self) -> Result<PathBuf, String> {
+        let path = env::var_os("PATH").unwrap_or_default();
+        let mut usual = env::split_paths(&path).map(|folder| folder.join("helm")).chain([IN_IMAGE.into()]);
+        let found = self.named.clone().or_else(|| usual.find(|it| it.is_file()));
+        found.and_then(|it| std::path::absolute(it).ok()).ok_or_else(|| {
+            "the controller has no program helm: put Helm 4 into its $PATH, name it with --helm, or build the image \
+             with `cargo xtask image --helm FILE`"
+                .to_owned()
+        })
+    }
+
+    async fn finish(&self, mut child: Child, values: &str) -> Result<String, String> {
+        let (id, stdin, stdout, stderr) = (child.id(), child.stdin.take(), child.stdout.take(), child.stderr.take());
+        let send = async {
+            // Helm reads no values if it refuses the chart, and says why on its error output.
+            _ = stdin.ok_or("helm has no input")?.write_all(values.as_bytes()).await;
+            Ok::<_, String>(())
+        };
+        let end = async {
+            let ((), output, errors) = tokio::try_join!(send, read_output(stdout), read_errors(stderr))?;
+            let status = child.wait().await.map_err(|error| format!("helm was lost: {error}"))?;
+            match errors.find("Error: ").map(|at| errors[at + "Error: ".len()..].split("\n\nUse --debug")) {
+                _ if status.success() => {
+                    String::from_utf8(output).map_err(|_| "the chart's output is not UTF-8".into())
+                }
+                Some(mut parts) => Err(format!("helm template failed: {}", one_line(parts.next().unwrap_or_default()))),
+                None => Err(format!("helm template ended with {status}: {}", one_line(&errors))),
+            }
+        };
+        // Dropping the child kills it.
+        tokio::select! {
+            ended = end => ended,
+            () = sleep(self.timeout) => {
+                Err(format!("helm template did not end within {} s: check the chart for a loop", self.timeout.as_secs()))
+            }
+            () = outgrows_memory(id) => {
+                Err(format!("helm template took more than {MAX_MEMORY_MIB} MiB of memory: check the chart for a loop"))
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl Helm for HelmProgram {
+    async fn template(&self, release: &Release) -> Result<String, String> {
+        let (program, admission) = (self.find()?, self.admission(&release.tenant));
+        let _permits = (admission.acquire().await, self.running.acquire().await);
+        let unwritable =
+            |error| format!("cannot write the chart into {}: {error}; set TMPDIR", env::temp_dir().display());
+        let folder = tempfile::tempdir().map_err(unwritable)?;
+        fs::write(folder.path().join("chart.tgz"), &release.chart).map_err(unwritable)?;
+        let child = start(&program, folder.path(), release);
+        let child = child.map_err(|error| format!("cannot start {}: {error}; check --helm", program.display()))?;
+        self.finish(child, &release.values.to_string()).await
+    }
+}
+
+fn start(program: &Path, folder: &Path, release: &Release) -> io::Result<Child> {
+    let mut command = Command::new(program);
+    command.env_clear().current_dir(folder).kill_on_drop(true);
+    // With the validation, Helm would fetch any URL that the chart's schema refers to.
+    command.args(["template", "--skip-tests", "--skip-schema-validation", "--values=-"]);
+    command.arg(format!("--namespace={}", release.namespace)).args(release.include_crds.then_some("--include-crds"));
+    // The name is a tenant's text, which must not be read as a flag.
+    command.args(["--", &release.name, "./chart.tgz"]);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
+}
+
+async fn read_output(output: Option<impl AsyncRead + Unpin>) -> Result<Vec<u8>, String> {
+    let (mut output, mut bytes) = (output.ok_or("helm has no output")?.take(MAX_BYTES as u64 + 1), Vec::new());
+    output.read_to_end(&mut bytes).await.map_err(|error| format!("cannot read from helm: {error}"))?;
+    if bytes.len() > MAX_BYTES {
+        return Err(format!("the chart renders more than {} MiB: split the Product", MAX_BYTES >> 20));
+    }
+    Ok(bytes)
+}
+
+/// Returns the beginning of the error output, and discards the rest so that Helm is not blocked.
+async fn read_errors(errors: Option<impl AsyncRead + Unpin>) -> Result<String, String> {
+    let (mut errors, mut bytes) = (errors.ok_or("helm has no error output")?.take(MAX_ERROR), Vec::new());
+    _ = errors.read_to_end(&mut bytes).await;
+    _ = tokio::io::copy(&mut errors.into_inner(), &mut tokio::io::sink()).await;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+fn one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Waits until the process has too much resident memory. Without `/proc` it waits for ever.
+async fn outgrows_memory(process: Option<u32>) {
+    let resident_kib = || {
+        let status = fs::read_to_string(format!("/proc/{}/status", process?)).ok()?;
+        status.split_once("VmRSS:")?.1.split_whitespace().next()?.parse::<u64>().ok()
+    };
+    while resident_kib().is_none_or(|kib| kib <= MAX_MEMORY_MIB << 10) {
+        sleep(SAMPLE).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use real_apiserver::tools;
+    use serde_json::json;
+
+    use super::*;
+
+    /// Returns the release of a chart with one template and further `files`.
+    fn release(template: &str, files: &[(&str, &str)]) -> Release {
+        let folder = tempfile::tempdir().unwrap();
+        let chart = [("Chart.yaml", "{apiVersion: v2, name: rye, version: 1.0.0}"), ("templates/it.yaml", template)];
+        for (name, text) in chart.iter().chain(files) {
+            let path = folder.path().join("rye").join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        }
+        let packed = tools::command("tar").current_dir(&folder).args(["-cz", "rye"]).output().unwrap();
+        Release::new(packed.stdout.into(), "till", "bakery", json!({"flour": "spelt"}))
+    }
+
+    fn real_helm() -> Option<HelmProgram> {
+        let path = env::split_paths(&tools::path()).map(|it| it.join("helm")).find(|it| it.is_file());
+        tools::has(&["helm"], "rendering of charts").then(|| HelmProgram::new(path))
+    }
+
+    #[tokio::test]
+    async fn k109_helm_gets_the_values_and_skips_tests_and_schemas() {
+        let Some(helm) = real_helm() else { return };
+        let files = [
+            ("values.schema.json", r#"{"required": ["absent"]}"#),
+            ("templates/test.yaml", "{kind: Tasting, metadata: {annotations: {helm.sh/hook: test}}}"),
+            ("crds/oven.yaml", "kind: Oven"),
+        ];
+        let mut release = release("kind: {{ .Release.Name }}-{{ .Release.Namespace }}-{{ .Values.flour }}", &files);
+        let kinds = async |release: &Release| {
+            let output = helm.template(release).await.unwrap();
+            output.lines().filter(|line| line.contains("kind:")).collect::<Vec<_>>().join(", ")
+        };
+        assert_eq!(kinds(&release).await, "kind: till-bakery-spelt");
+        release.include_crds = true;
+        assert_eq!(kinds(&release).await, "kind: Oven, kind: till-bakery-spelt");
+        release.name = "--help".into();
+        assert!(helm.template(&release).await.unwrap_err().contains("invalid release name"));
+    }
+
+    #[tokio::test]
+    async fn k109_a_chart_that_fails_loops_or_floods_is_stopped() {
+        let Some(mut helm) = real_helm() else { return };
+        helm.timeout = Duration::from_mins(5);
+        for (template, message) in [
+            (r#"{{ fail "the oven is cold" }}"#, "execution error at (rye/templates/it.yaml:1:3): the oven is cold"),
+            (r#"crumbs: {{ repeat 33600000 "." }}"#, "renders more than 32 MiB"),
+            (r#"{{ range until 3000 }}{{ repeat 1000000 "." }}{{ end }}"#, "more than 1024 MiB of memory"),
+        ] {
+            let error = helm.template(&release(template, &[])).await.unwrap_err();
+            assert!(error.contains(message), "{error}");
+        }
+        helm.timeout = Duration::from_secs(1);
+        let endless = release("{{ range 1000000000000 }}{{ end }}", &[]);
+        assert!(helm.template(&endless).await.unwrap_err().contains("did not end within 1 s"));
+
+        let error = HelmProgram::new(Some("/nonexistent".into())).template(&endless).await.unwrap_err();
+        assert!(error.starts_with("cannot start /nonexistent") && error.ends_with("check --helm"), "{error}");
+    }
+}

@@ -1,0 +1,107 @@
+//! The domain `pipeline`: three reconcilers that share a registry client and the Kitchen's keys.
+
+mod helm;
+mod metrics;
+mod probe;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use konfidence_kube::process::Controller;
+use konfidence_kube::store::KubeStore;
+use konfidence_sdk::clock::Clock;
+use konfidence_sdk::kernel::Reader;
+use konfidence_sdk::pipeline::{Orders, Pipelines, Platform, Ports, Servings, Settings};
+use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk::types::pipeline::{Order, Preparation, Serving};
+
+use self::helm::HelmProgram;
+use self::metrics::PipelineMetrics;
+use super::parts::Explained;
+use super::{Assemble, Context, Entry, Parts};
+use crate::arguments::namespace_name;
+
+pub(super) const ENTRY: Entry =
+    Entry::new::<Flags>("pipeline", "Renders Products for their stages, and deploys them through Argo CD")
+        .accepting_namespaces()
+        .on_in_dev();
+
+#[derive(clap::Args, Debug)]
+struct Flags {
+    /// Pipeline: the namespace of the Kitchen, its key and the default Registry
+    #[arg(long, env = "KONFIDENCE_PIPELINE_NAMESPACE", value_name = "NAME", value_parser = namespace_name)]
+    #[arg(default_value_t = Settings::default().namespace)]
+    pipeline_namespace: String,
+    /// Pipeline: the namespace of Argo CD, in which the Applications are written
+    #[arg(long, env = "KONFIDENCE_ARGOCD_NAMESPACE", value_name = "NAME", value_parser = namespace_name)]
+    #[arg(default_value_t = Settings::default().argocd_namespace)]
+    argocd_namespace: String,
+    /// Pipeline: the program that renders charts [default: helm in $PATH, else /helm]
+    #[arg(long, env = "KONFIDENCE_HELM", value_name = "PATH", value_parser = program)]
+    helm: Option<PathBuf>,
+}
+
+impl Default for Flags {
+    fn default() -> Self {
+        let Settings { namespace, argocd_namespace, .. } = Settings::default();
+        Self { pipeline_namespace: namespace, argocd_namespace, helm: None }
+    }
+}
+
+fn program(text: &str) -> Result<PathBuf, &'static str> {
+    if text.trim().is_empty() { Err("it is blank") } else { Ok(text.into()) }
+}
+
+impl Flags {
+    fn settings(&self) -> Settings {
+        let mut settings = Settings::default();
+        settings.namespace.clone_from(&self.pipeline_namespace);
+        settings.argocd_namespace.clone_from(&self.argocd_namespace);
+        settings
+    }
+}
+
+impl super::Flags {
+    /// Returns the values of `--pipeline-namespace` and `--argocd-namespace`.
+    pub fn pipeline_settings(&self) -> Settings {
+        self.of::<Flags>().map(Flags::settings).unwrap_or_default()
+    }
+}
+
+impl Assemble for Flags {
+    fn assemble(&self, context: &Context, parts: &mut Parts) {
+        let ports = Ports::new(self.settings(), context.registry(), context.cryptography()).with_hosts(context.hosts());
+        let metrics = Arc::new(context.metrics.registry.add(PipelineMetrics::register));
+        let orders = Orders::new(ports.clone(), Arc::new(HelmProgram::new(self.helm.clone())));
+        parts.run(Controller::new(orders).observed_by(metrics.clone()));
+        let servings =
+            Controller::new(Servings::new(ports.clone(), context.clock.clone())).observed_by(metrics.clone());
+        parts.run(servings.on_change(move |change| metrics.count_stages(change)));
+        parts.run(Platform::new(ports, Arc::new(probe::Readyz)));
+
+        parts.explain::<Order, _>(async |store, clock, key| {
+            explain(&store, &*clock, key.namespace(), key.name(), None).await
+        });
+        parts.explain::<Serving, _>(async |store, clock, key| {
+            explain(&store, &*clock, key.namespace(), key.name(), None).await
+        });
+        parts.explain::<Preparation, _>(async |store, clock, key| match store.get(&key).await? {
+            Some(it) => explain(&store, &*clock, key.namespace(), &it.spec.order_name, Some(key.name())).await,
+            None => Ok(None),
+        });
+    }
+}
+
+async fn explain(
+    store: &KubeStore,
+    clock: &dyn Clock,
+    namespace: &str,
+    order: &str,
+    preparation: Option<&str>,
+) -> Explained {
+    if store.get(&Key::<Order>::new(namespace, order)).await?.is_none() {
+        return Ok(None);
+    }
+    let pipelines = Pipelines::load(&Reader::cached(store), namespace).await?;
+    Ok(Some(pipelines.explain(order, preparation, clock.now())?))
+}
