@@ -201,13 +201,19 @@ impl Cluster {
 
     /// Returns the name that the server has for the caller, under which decisions are recorded.
     pub(crate) async fn caller(&self) -> Result<String, Failure> {
+        Ok(self.caller_with_groups().await?.0)
+    }
+
+    /// Returns the name and the groups that the server has for the caller.
+    pub(crate) async fn caller_with_groups(&self) -> Result<(String, Vec<String>), Failure> {
         let reviews: Api<SelfSubjectReview> = Api::all(self.client.clone());
         let review = reviews.create(&PostParams::default(), &SelfSubjectReview::default()).await;
         let review = review.map_err(|error| self.failure(error))?;
-        let name = review.status.and_then(|status| status.user_info).and_then(|user| user.username);
-        name.filter(|name| !name.is_empty()).ok_or_else(|| {
+        let user = review.status.and_then(|status| status.user_info).unwrap_or_default();
+        let name = user.username.filter(|name| !name.is_empty()).ok_or_else(|| {
             Failure::Refused("the server does not know who you are: log in, or name a user with --as".into())
-        })
+        })?;
+        Ok((name, user.groups.unwrap_or_default()))
     }
 
     /// Returns the operations on promotions and configs, without events.

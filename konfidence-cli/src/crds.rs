@@ -1,11 +1,25 @@
 //! `konfidence crds`: the custom resource definitions, for installation on a cluster.
 
+use clap::Args;
+use konfidence_types::crds;
+
 use crate::failure::Failure;
 use crate::format::data;
 
-/// Prints the custom resource definitions as YAML documents.
-pub(crate) fn run() -> Result<(), Failure> {
-    let crds = konfidence_types::crds::all().into_iter();
-    crds.map(|crd| serde_saphyr::to_string(&crd).map_err(Failure::other))
-        .try_for_each(|document| data(format!("---\n{}", document?.trim_end())))
+/// Print the custom resource definitions
+#[derive(Args)]
+pub(crate) struct Crds {
+    /// Also those of promotion pipelines, which replace Kokumi's if that is installed
+    #[arg(long)]
+    with_pipeline: bool,
+}
+
+impl Crds {
+    /// Prints the definitions as YAML documents.
+    pub(crate) fn run(self) -> Result<(), Failure> {
+        let crds = if self.with_pipeline { crds::including_optional() } else { crds::all() };
+        crds.iter()
+            .map(|crd| serde_saphyr::to_string(crd).map_err(Failure::other))
+            .try_for_each(|document| data(format!("---\n{}", document?.trim_end())))
+    }
 }

@@ -14,7 +14,7 @@ use crate::embedded::{Embedded, Setup};
 use crate::failure::Failure;
 use crate::format::{complain, say};
 use crate::simulate::Simulators;
-use crate::{kubeconfig, manifest, name};
+use crate::{kubeconfig, manifest, name, pipeline};
 
 /// Serve the Kubernetes API with the controllers, until SIGINT or SIGTERM
 ///
@@ -64,7 +64,7 @@ pub(crate) struct Dev {
     #[arg(long)]
     simulate_kratix: bool,
 
-    /// Run the controllers of these domains; the kinds of all are served
+    /// Run the controllers of these domains; the kinds of the others are served too, except those of pipeline
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = domains::parser())]
     #[arg(default_values_t = domains::defaults_in_dev().collect::<Vec<_>>())]
     domains: Vec<Entry>,
@@ -94,6 +94,7 @@ impl Dev {
             clock: self.clock.clock(),
             simulate_kratix: self.simulate_kratix,
             simulate_gateway: self.simulators.gateway,
+            simulate_argocd: self.simulators.argocd,
             domains: Some(&domains),
             flags: self.flags.clone(),
         };
@@ -128,6 +129,11 @@ impl Dev {
     ) -> Result<(), Failure> {
         if !embedded.address().ip().is_loopback() {
             complain(format!("warning: every client that reaches {} may do everything", embedded.address()));
+        }
+        if setup.runs_pipeline() {
+            let registry = embedded.registry().map(|(host, _)| host.as_str());
+            let provided = pipeline::dev::manifests(&setup.flags.pipeline_settings(), registry, setup.simulate_argocd)?;
+            manifest::apply(&embedded.client(), &provided).await?;
         }
         manifest::apply(&embedded.client(), manifests).await?;
         if let Some(path) = &self.kubeconfig {

@@ -18,6 +18,7 @@ use konfidence_kube::health::Health;
 use konfidence_kube::process::Process;
 use konfidence_sdk::clock::{Clock, ScaledClock, SystemClock};
 use konfidence_sdk::registry::MemoryRegistry;
+use konfidence_sdk::sim::argocd::{self, ArgoCd};
 use konfidence_sdk::sim::kratix::{self, Kratix};
 use konfidence_sdk::store::engine::{Options, seeded};
 use kube::api::{ObjectMeta, PostParams};
@@ -66,6 +67,8 @@ pub(crate) struct Setup<'a> {
     pub(crate) simulate_kratix: bool,
     /// The address on which a registry in memory is served.
     pub(crate) with_registry: Option<&'a str>,
+    /// Whether the kinds of Argo CD are served, with a simulated Argo CD.
+    pub(crate) simulate_argocd: bool,
     /// The domains to run. `None`: those that the controllers run by default.
     pub(crate) domains: Option<&'a [Entry]>,
     /// The flags of the domains.
@@ -76,8 +79,15 @@ impl Setup<'_> {
     /// Returns the builder of a server with the kinds that are served from the start.
     pub(crate) fn server(&self) -> Builder {
         let server = ApiServer::builder().our_kinds();
+        let server = if self.runs_pipeline() { server.crds(konfidence_types::pipeline::definitions()) } else { server };
+        let server = if self.simulate_argocd { server.crds(argocd::definitions()) } else { server };
         let server = if self.simulate_gateway { server.crds(gateway::definitions()) } else { server };
         if self.simulate_kratix { server.crds(kratix::definitions()) } else { server }
+    }
+
+    /// Returns whether the domain `pipeline` runs. Its kinds are served only then, since Kokumi has the same.
+    pub(crate) fn runs_pipeline(&self) -> bool {
+        self.domains.unwrap_or_default().iter().any(|domain| domain.name == "pipeline")
     }
 
     /// Returns the controllers, after creating the namespaces that they need.
@@ -104,6 +114,7 @@ impl Setup<'_> {
             }
         }
         let process = parts.join(Process::new(client).with_clock(clock));
+        let process = if self.simulate_argocd { process.with(ArgoCd::default()) } else { process };
         Ok(if self.simulate_kratix { process.with(Kratix::default()) } else { process })
     }
 }

@@ -23,6 +23,7 @@ impl Kind {
     pub(crate) const Templates: Self = Self("VectorTemplate");
     pub(crate) const Plans: Self = Self("UpgradePlan");
     pub(crate) const Runs: Self = Self("UpgradeRun");
+    pub(crate) const Orders: Self = Self("Order");
 }
 
 impl Kind {

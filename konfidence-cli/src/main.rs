@@ -21,6 +21,7 @@ mod kubeconfig;
 mod manifest;
 mod name;
 mod outcome;
+mod pipeline;
 mod promotions;
 mod publish;
 mod retry;
@@ -100,8 +101,8 @@ enum Command {
     Resume(configs::SuspensionArgs),
     Vector(vector::Vector),
     Upgrade(upgrade::Upgrade),
-    /// Print the custom resource definitions
-    Crds,
+    Pipeline(pipeline::Pipeline),
+    Crds(crds::Crds),
     Version(version::Version),
     Completion(completion::Completion),
     #[command(name = "__complete", hide = true)]
@@ -126,7 +127,8 @@ impl Command {
             Self::Resume(command) => command.run(false).await,
             Self::Vector(command) => command.run().await,
             Self::Upgrade(command) => command.run().await,
-            Self::Crds => crds::run(),
+            Self::Pipeline(command) => command.run().await,
+            Self::Crds(command) => command.run(),
             Self::Version(command) => command.run().await,
             Self::Completion(command) => command.run(),
             Self::Complete(command) => command.run(),

@@ -56,6 +56,11 @@ pub(crate) fn run(text: &str) -> Result<String, String> {
     of_kind(text, Kind::Runs, "run/NAME")
 }
 
+/// Accepts the name of an Order, alone or with its kind.
+pub(crate) fn order(text: &str) -> Result<String, String> {
+    of_kind(text, Kind::Orders, "order/NAME")
+}
+
 fn of_kind(text: &str, wanted: Kind, form: &str) -> Result<String, String> {
     match text.split_once('/') {
         None => object(text),

@@ -44,12 +44,18 @@ async fn manifests_of_the_repository_are_valid_and_defaulted() {
 fn every_folder_with_manifests_is_tested() {
     // examples/assembly is tested with its guide, in tests/book.rs.
     // examples/deployer is tested in the tests of real traffic of konfidence-controllers.
+    // examples/local and examples/promotion-pipeline are tested in tests/pipeline.
     // examples/fleet-upgrade is tested in tests/upgrade.rs, and examples/routing in tests/routing.rs.
     let known = [
         "examples/assembly",
         "examples/deployer",
         "examples/fleet-upgrade",
         "examples/fleet-upgrade/runs",
+        "examples/local",
+        "examples/promotion-pipeline",
+        "examples/promotion-pipeline/chart",
+        "examples/promotion-pipeline/chart/templates",
+        "examples/promotion-pipeline/platform",
         "examples/routing",
         "examples/three-stages",
     ];

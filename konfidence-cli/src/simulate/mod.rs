@@ -45,13 +45,21 @@ pub(crate) struct Simulators {
     /// real implementation, such as Traefik.
     #[arg(long = "simulate-gateway")]
     pub(crate) gateway: bool,
+
+    /// Serve the Applications and projects of Argo CD, and report each Application as healthy after three seconds
+    ///
+    /// Nothing is deployed. An annotation of the Application changes the report, such as
+    /// `simulated.konfidence.cloud/health: "3s healthy; 2m degraded"`.
+    #[arg(long = "simulate-argocd")]
+    pub(crate) argocd: bool,
 }
 
 impl Simulators {
-    /// Returns the domains to run: the `named` ones, and `delivery` if a simulator runs.
+    /// Returns the domains to run: the `named` ones, and those that a chosen simulator is for.
     pub(crate) fn domains(&self, named: &[Entry]) -> Vec<Entry> {
         let mut chosen = named.to_vec();
         chosen.extend(domains::named("delivery").filter(|_| self.deployer || self.gateway));
+        chosen.extend(domains::named("pipeline").filter(|_| self.argocd));
         chosen
     }
 

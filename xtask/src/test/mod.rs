@@ -77,6 +77,7 @@ fn stages(root: &Path, full: bool, report: &Report) -> TaskResult {
     if full {
         report.step("long searches", || search(root));
         report.step("fault tests at full size", || faults(root));
+        report.step("the real Argo CD", || argocd(root));
         report.step("builds from the packages", || packages::install(root));
     }
     Ok(())
@@ -135,6 +136,11 @@ pub(crate) fn faults(root: &Path) -> TaskResult {
     fetch()?;
     let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--test=faults", "--test=crash"]);
     succeed(test.env("KONFIDENCE_FAULTS", "full"))
+}
+
+/// Runs the test of pipelines that builds and starts Argo CD.
+fn argocd(root: &Path) -> TaskResult {
+    succeed(&mut program::cargo(root, &["test", "--workspace", "--all-features", "--test=pipeline", "--", "--ignored"]))
 }
 
 /// Fetches the pinned tools and the real API server before the tests, so that no test waits minutes for them.

@@ -1,0 +1,156 @@
+//! `konfidence pipeline history`: the deployments of a stage, and their signed records (K92, K77).
+
+use std::cmp::Reverse;
+use std::fmt::Write;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::{Args, ValueHint};
+use konfidence_registry::{DockerLogin, HttpRegistry, RustCrypto};
+use konfidence_sdk::pipeline::{
+    self, DEFAULT_REGISTRY, Deployment, History, KITCHEN, RecordCheck, RecordState, Settings, Verifier,
+};
+use konfidence_sdk::registry::{Cryptography, Location, Logins, PublicKey, Repository};
+use konfidence_sdk::store::{Key, ObjectStore, Query};
+use konfidence_sdk::text::OneLine;
+use konfidence_types::Time;
+use konfidence_types::pipeline::{Kitchen, Registry, Scheme};
+
+use super::{Common, short};
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use crate::format::columns;
+use crate::name;
+
+/// List the deployments of a stage, newest first, and verify their signed records
+///
+/// The registry is read with the logins of `docker login`. The exit code is 1 if a record is missing or invalid.
+#[derive(Args)]
+pub(super) struct HistoryArgs {
+    /// Name of the Order
+    #[arg(value_parser = name::order)]
+    order: String,
+
+    /// Read each promotion and deployment record from the registry, and check its signature
+    #[arg(long)]
+    verify: bool,
+
+    /// Follow the records of what is deployed through the upstream stages, with the registry alone
+    #[arg(long)]
+    chain: bool,
+
+    /// Verify with the public keys in this PEM file; may be repeated [default: those of the Kitchen]
+    #[arg(long, value_name = "FILE", value_parser = name::path, value_hint = ValueHint::FilePath)]
+    key: Vec<PathBuf>,
+
+    /// Reach the registry without TLS [default: as its Registry says]
+    #[arg(long)]
+    plain_http: bool,
+
+    /// Namespace of the Kitchen and the default Registry
+    #[arg(long, value_name = "NAME", value_parser = name::namespace, default_value_t = Settings::default().namespace)]
+    pipeline_namespace: String,
+
+    #[command(flatten)]
+    common: Common,
+}
+
+impl HistoryArgs {
+    pub(super) async fn run(self) -> Result<(), Failure> {
+        let cluster = self.common.cluster.connect().await?;
+        let mut history = pipeline::history(&cluster.store, &Key::new(&*cluster.namespace, &*self.order)).await?;
+        let verifies = self.verify || !self.chain && !self.key.is_empty();
+        if verifies || self.chain {
+            let (keys, registries) = (self.keys(&cluster).await?, self.registries(&cluster).await);
+            let (client, logins) = (HttpRegistry::default(), DockerLogin::default());
+            let locate = |repository: &Repository| {
+                let serving =
+                    registries.iter().find(|it| repository.is_below(it.spec.url.trim_start_matches("oci://")));
+                let is_http = self.plain_http || serving.is_some_and(|it| it.spec.scheme == Scheme::Http);
+                Location::new(repository.clone(), logins.access(repository, is_http))
+            };
+            let verifier = Verifier::new(&client, &RustCrypto, &keys, &locate);
+            if verifies {
+                verifier.verify(&mut history).await.map_err(Failure::other)?;
+            }
+            if self.chain {
+                verifier.chain(&mut history).await.map_err(Failure::other)?;
+            }
+        }
+        self.common.print(&history, &text(&history, verifies))?;
+        let of_entries = history.entries.iter().flat_map(|it| [&it.promotion, &it.deployment]).flatten();
+        match of_entries
+            .chain(history.chain.iter().map(|link| &link.check))
+            .find(|it| it.state != RecordState::Verified)
+        {
+            Some(check) => Err(Failure::Other(format!("not all records verify: {}", check.message))),
+            None => Ok(()),
+        }
+    }
+
+    async fn keys(&self, cluster: &Cluster) -> Result<Vec<PublicKey>, Failure> {
+        let mut keys = Vec::new();
+        for path in &self.key {
+            let unusable = |why: &dyn std::fmt::Display| Failure::Other(format!("--key {}: {why}", path.display()));
+            let pem = std::fs::read(path).map_err(|error| unusable(&error))?;
+            let found = RustCrypto.public_keys(&pem).map_err(|error| unusable(&error))?;
+            if found.is_empty() {
+                return Err(unusable(&"it holds no public key in PEM"));
+            }
+            keys.extend(found);
+        }
+        if keys.is_empty() {
+            let key = Key::<Kitchen>::new(&*self.pipeline_namespace, KITCHEN);
+            let unusable = |why: &dyn std::fmt::Display| {
+                Failure::Other(format!("no keys from Kitchen {key}: {why}; name a public key with --key FILE"))
+            };
+            let kitchen = cluster.store.get(&key).await.map_err(|error| unusable(&error))?;
+            let kitchen = kitchen.ok_or_else(|| unusable(&"it does not exist"))?;
+            keys = pipeline::kitchen_keys(&RustCrypto, &kitchen).map_err(|error| unusable(&error))?;
+        }
+        Ok(keys)
+    }
+
+    /// Returns the Registries that the caller may read, in the order in which they are tried.
+    async fn registries(&self, cluster: &Cluster) -> Vec<Arc<Registry>> {
+        let mut own =
+            cluster.store.list(&Query::<Registry>::within(&*cluster.namespace)).await.unwrap_or_default().items;
+        own.sort_by_key(|registry| Reverse(registry.spec.url.len()));
+        own.extend(cluster.store.get(&Key::new(&*self.pipeline_namespace, DEFAULT_REGISTRY)).await.ok().flatten());
+        own
+    }
+}
+
+fn text(history: &History, is_verified: bool) -> String {
+    let Some(newest) = history.entries.first() else {
+        return format!("{} has deployed nothing yet", OneLine(&history.order));
+    };
+    let headers =
+        ["preparation", "revision", "started", "healthy", "ended", "promotion", "deployment"].map(str::to_owned);
+    let count = if is_verified { headers.len() } else { headers.len() - 2 };
+    let rows: Vec<_> = history.entries.iter().map(|it| row(it).into_iter().take(count).collect()).collect();
+    let mut text = format!("{}\n\ndeployed: {}", columns(&headers[..count], &rows), OneLine(&newest.entry.oci_ref));
+    if !history.chain.is_empty() {
+        text.push('\n');
+    }
+    for link in &history.chain {
+        let line = format!("{:?} of {} in {}: {:?}", link.kind, link.preparation, link.order, link.check.state);
+        _ = write!(text, "\n{:1$}{2}", "", 2 * link.depth, OneLine(line));
+    }
+    text
+}
+
+fn row(Deployment { entry, promotion, deployment, .. }: &Deployment) -> [String; 7] {
+    let time = |time: &Option<Time>| time.as_ref().map_or("-".into(), |time| time.0.to_string());
+    let state = |check: &Option<RecordCheck>| check.as_ref().map_or("-".into(), |check| format!("{:?}", check.state));
+    let ended = [time(&entry.ended_time)].into_iter().chain(entry.end_reason.clone()).collect::<Vec<_>>().join(" ");
+    [
+        entry.preparation_name.clone(),
+        short(&entry.product_revision),
+        entry.started_time.0.to_string(),
+        time(&entry.healthy_time),
+        ended,
+        state(promotion),
+        state(deployment),
+    ]
+}

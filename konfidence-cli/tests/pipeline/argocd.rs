@@ -1,0 +1,250 @@
+//! One story with the simulated and with the real Argo CD, so that the two cannot drift apart (K80).
+
+use std::collections::BTreeSet;
+use std::env;
+use std::sync::{Arc, Mutex};
+
+use futures::StreamExt;
+use konfidence_controllers::domains::{self, Context, Flags};
+use konfidence_kube::CancellationToken;
+use konfidence_kube::process::Process;
+use konfidence_sdk::pipeline::application_name;
+use konfidence_sdk::sim::argocd::HEALTH;
+use konfidence_types::pipeline::argocd::Application;
+use kube::Api;
+use kube::runtime::{WatchStreamExt, watcher};
+use real_apiserver::argocd::{self, ArgoCd};
+use real_apiserver::registry::Options;
+use real_apiserver::{Disk, Role, Server, tools};
+use serde_json::{Value, json};
+
+use crate::support::{eventually, folder, konfidence, run};
+use crate::world::{World, dev, has_programs, text};
+
+/// Set in the copy of the test that runs in a network namespace.
+const INSIDE: &str = "KONFIDENCE_IN_NETWORK_NAMESPACE";
+/// An address that exists only there. Without a route, the API server does not start unless it is given one.
+const ADDRESS: &str = "192.0.2.1";
+
+#[test]
+fn k80_the_simulated_argo_cd_shows_every_row() {
+    if has_programs() {
+        let dev = dev(&[]);
+        Story { world: &World::on(&dev.folder.join("kubeconfig"), Options::default()), is_real: false }.tell();
+    }
+}
+
+#[test]
+#[ignore = "Argo CD takes minutes to build; `cargo xtask test --full` runs it"]
+fn k80_the_real_argo_cd_shows_every_row() {
+    if !has_programs() || !tools::has(&["ip", "unshare"], "the real Argo CD") || !real_apiserver::is_available() {
+        return;
+    }
+    // Nothing can be downloaded in the namespace, where these calls find everything in the cache.
+    let (_, programs) = (real_apiserver::build().unwrap(), argocd::build().unwrap());
+    if env::var_os(INSIDE).is_none() {
+        let mut unshare = tools::command("unshare");
+        unshare
+            .args(["--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"])
+            .env(INSIDE, "true");
+        unshare.arg(env::current_exe().unwrap()).args(["--ignored", "--nocapture", "k80_the_real_argo_cd"]);
+        return assert!(unshare.status().unwrap().success());
+    }
+    run(tools::command("sh").args(["-c", &format!("ip link set lo up && ip address add {ADDRESS}/32 dev lo")])).ok();
+    let (server, logs) =
+        (Server::start_with(Disk::Unsynced, &[&format!("--advertise-address={ADDRESS}")]).unwrap(), folder());
+    eprintln!("the logs of Argo CD are in {}", logs.display());
+    let _argocd = ArgoCd::start(&programs, &server, &logs).unwrap();
+    let (kubeconfig, definitions) = (server.kubeconfig(Role::Admin), logs.join("crds.yaml"));
+    std::fs::write(&definitions, run(konfidence().args(["crds", "--with-pipeline"])).ok()).unwrap();
+    let install =
+        "kubectl create -f $0; kubectl wait --for condition=Established -f $0; kubectl create namespace kokumi";
+    run(tools::command("sh").env("KUBECONFIG", &kubeconfig).env("HOME", &logs).args(["-ec", install]).arg(definitions))
+        .ok();
+
+    let world = World::on(&kubeconfig, Options::default());
+    world.sh(r#"kubectl -n argocd create -f - <<END
+{"apiVersion": "argoproj.io/v1alpha1", "kind": "AppProject", "metadata": {"name": "default"},
+ "spec": {"sourceRepos": ["*"], "sourceNamespaces": ["*"], "destinations": [{"server": "*", "namespace": "shop"}]}}
+{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "registry", "labels": {"argocd.argoproj.io/secret-type": "repo-creds"}},
+ "stringData": {"url": "oci://$HOST", "type": "oci", "insecureOCIForceHttp": "true"}}
+END"#);
+    let client = world.client.clone();
+    world.runtime.spawn(async move {
+        let parts = Flags::default().assemble(domains::named("pipeline"), &Context::default());
+        parts.join(Process::new(client)).run(&CancellationToken::new()).await;
+    });
+    Story { world: &world, is_real: true }.tell();
+}
+
+/// Returns the row of K80 for an Application that has the wanted spec.
+fn row(application: &Value) -> &'static str {
+    let (spec, status) = (&application["spec"], &application["status"]);
+    let (sync, operation, digest) = (&status["sync"], &status["operationState"], &spec["source"]["targetRevision"]);
+    let is_synced = sync["status"] == "Synced" && sync["revision"] == *digest;
+    match text(&status["health"]["status"]) {
+        _ if status["conditions"].to_string().contains("InvalidSpecError") => "rejected",
+        "Healthy" if sync["status"] == "Synced" && sync["comparedTo"]["source"]["targetRevision"] != *digest => "stale",
+        _ if !application["operation"].is_null() || operation["phase"] == "Running" => "syncing",
+        _ if operation["phase"] == "Failed" && operation["syncResult"]["revision"] == *digest => "failed",
+        "Degraded" if is_synced => "degraded",
+        "Healthy" if is_synced => "healthy",
+        "Progressing" if is_synced => "progressing",
+        "Healthy" if status["conditions"].to_string().contains("ComparisonError") => "uncompared",
+        _ => "other",
+    }
+}
+
+struct Story<'a> {
+    world: &'a World,
+    is_real: bool,
+}
+
+impl Story<'_> {
+    fn tell(&self) {
+        let (world, rows) = (self.world, Arc::new(Mutex::new(BTreeSet::new())));
+        let (seen, applications) = (rows.clone(), Api::<Application>::all(world.client.clone()));
+        world.runtime.spawn(watcher(applications, watcher::Config::default()).applied_objects().for_each(
+            move |application| {
+                seen.lock().unwrap().extend(application.map(|it| row(&json!(it))));
+                async {}
+            },
+        ));
+        world.apply_example();
+        self.one_change_passes_three_stages(1, "1.0.0");
+        world.push_chart("1.1.0");
+        self.edit("product till", &json!({"source": {"version": "1.1.0"}}));
+        self.one_change_passes_three_stages(2, "1.1.0");
+        self.a_degraded_stage_is_rolled_back();
+        self.a_failed_sync_degrades();
+        self.errors_of_argo_cd_are_not_health();
+        let rows = rows.lock().unwrap().iter().copied().filter(|row| *row != "other").collect::<Vec<_>>();
+        assert_eq!(
+            rows,
+            ["degraded", "failed", "healthy", "progressing", "rejected", "stale", "syncing", "uncompared"]
+        );
+    }
+
+    fn one_change_passes_three_stages(&self, sequence: u64, version: &str) {
+        let world = self.world;
+        world.until_reason("orders/till-prod", "Ready=Ready", &format!("-r{sequence}-"));
+        world.sh("konfidence pipeline promote till-prod");
+        for (stage, next) in
+            [("till-dev", Some("till-staging")), ("till-staging", Some("till-prod")), ("till-prod", None)]
+        {
+            if sequence > 1 {
+                // Argo CD has gone through the states in which it still showed the old health.
+                self.until_row(stage, sequence, "progressing");
+                assert!(world.until_entry(stage, sequence, "digest")["healthyTime"].is_null());
+                next.map(|next| {
+                    world.until_reason(&format!("servings/{next}"), "UpstreamDeployed=NotDeployedUpstream", stage)
+                });
+            }
+            self.roll_out(stage, sequence, version, "healthy");
+            world.until_entry(stage, sequence, "deploymentRecord");
+            self.script(stage, "1h healthy");
+        }
+    }
+
+    fn a_degraded_stage_is_rolled_back(&self) {
+        let world = self.world;
+        self.roll_out("till-prod", 2, "1.1.0", "degraded");
+        assert_eq!(world.until_entry("till-prod", 2, "endReason")["endReason"], "Degraded");
+        self.script("till-prod", "1h healthy");
+        world.sh("konfidence pipeline promote till-prod r1");
+        self.until_row("till-prod", 1, "progressing");
+        // The old `Degraded` stays for a moment as well, and must not end the new entry.
+        assert!(world.until_entry("till-prod", 1, "digest")["endedTime"].is_null());
+        self.roll_out("till-prod", 1, "1.0.0", "healthy");
+        world.until_entry("till-prod", 1, "deploymentRecord");
+        world.sh("konfidence pipeline history till-prod --verify --chain");
+    }
+
+    fn a_failed_sync_degrades(&self) {
+        self.script("till-dev", "1h fails");
+        self.edit("order till-dev", &json!({"values": {"replicas": -1}}));
+        self.until_row("till-dev", 3, "syncing");
+        self.script("till-dev", "0s fails");
+        assert_eq!(self.world.until_entry("till-dev", 3, "endReason")["endReason"], "Degraded");
+        self.until_target("till-dev", "Degraded", "the sync failed");
+    }
+
+    fn errors_of_argo_cd_are_not_health(&self) {
+        let world = self.world;
+        self.script("till-staging", "0s unreachable");
+        if self.is_real {
+            world.sh("kubectl -n argocd delete secret registry");
+        }
+        self.edit("order till-staging", &json!({"values": {"replicas": 5}}));
+        self.until_row("till-staging", 3, "uncompared");
+        self.until_target("till-staging", "Progressing", "ComparisonError");
+        assert!(world.until_entry("till-staging", 3, "digest")["healthyTime"].is_null());
+
+        self.script("till-staging", "0s rejected");
+        self.edit("order till-staging", &json!({"targetNamespace": "forbidden"}));
+        self.until_target("till-staging", "Rejected", "");
+
+        // While the project admits no namespace, a deleted Application is not written again.
+        self.edit("-n argocd appproject default", &json!({"sourceNamespaces": null}));
+        world.until_reason("servings/till-prod", "Ready=ProjectNotPermitted", "");
+        world.sh(&format!(
+            "kubectl -n argocd delete application {}",
+            application_name("shop", "till-prod", "in-cluster")
+        ));
+        world.until_entry("till-prod", 1, "pausedSince");
+        self.edit("-n argocd appproject default", &json!({"sourceNamespaces": ["sho?"]}));
+        world.until("applications/till-prod", |application| !application.is_null());
+    }
+
+    fn edit(&self, object: &str, spec: &Value) {
+        self.world.sh(&format!("kubectl patch {object} --type merge -p '{}'", json!({"spec": spec})));
+    }
+
+    /// Tells the simulated Argo CD what the real one finds out by itself.
+    fn script(&self, stage: &str, script: &str) {
+        if !self.is_real {
+            let name = application_name("shop", stage, "in-cluster");
+            self.world.sh(&format!("kubectl -n argocd annotate --overwrite application {name} '{HEALTH}={script}'"));
+        }
+    }
+
+    /// Ends the rollout of a stage. There is no kubelet, so the test writes the status of the real Deployment.
+    fn roll_out(&self, stage: &str, sequence: u64, version: &str, health: &str) {
+        self.world.until_entry(stage, sequence, "digest");
+        self.world.until(&format!("applications/{stage}"), |application| !application.is_null());
+        self.script(stage, &format!("0s {health}"));
+        if self.is_real {
+            let read = || self.world.read(&format!("/apis/apps/v1/namespaces/shop/deployments/{stage}"));
+            eventually("Argo CD has applied the version", || {
+                read()["spec"]["template"]["metadata"]["labels"]["app.kubernetes.io/version"] == version
+            });
+            let (deployment, stalled) =
+                (read(), json!([{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"}]));
+            let mut status = json!({"observedGeneration": deployment["metadata"]["generation"]});
+            status["conditions"] = if health == "degraded" { stalled } else { Value::Null };
+            for count in ["replicas", "updatedReplicas", "readyReplicas", "availableReplicas"] {
+                status[count] = deployment["spec"]["replicas"].clone();
+            }
+            self.world.sh(&format!(
+                "kubectl patch deployment {stage} --subresource status --type merge -p '{}'",
+                json!({"status": status})
+            ));
+        }
+    }
+
+    #[track_caller]
+    fn until_row(&self, stage: &str, sequence: u64, wanted: &str) {
+        let digest = self.world.until_entry(stage, sequence, "digest")["digest"].take();
+        self.world.until(&format!("applications/{stage}"), |it| {
+            it["spec"]["source"]["targetRevision"] == digest && row(it) == wanted
+        });
+    }
+
+    #[track_caller]
+    fn until_target(&self, stage: &str, reason: &str, part: &str) {
+        self.world.until(&format!("servings/{stage}"), |serving| {
+            let ready = &serving["status"]["targets"][0]["conditions"][0];
+            ready["reason"] == reason && text(&ready["message"]).contains(part)
+        });
+    }
+}

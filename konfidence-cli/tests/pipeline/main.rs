@@ -1,0 +1,10 @@
+//! Promotion pipelines as users run them, with the real `helm`, `cosign`, `kubectl` and registry.
+#![allow(clippy::unwrap_used, clippy::panic, reason = "what fails here fails its test")]
+
+mod argocd;
+mod bad_input;
+mod guide;
+mod records;
+#[path = "../support/mod.rs"]
+mod support;
+mod world;
