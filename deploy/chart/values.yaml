@@ -31,6 +31,12 @@ domains:
     # Lets Flux or Argo CD run vectors: see docs/routing/deployer.md. Needs delivery. The templates are in the release's
     # namespace, unless `namespace` names another.
     enabled: false
+  pipeline:
+    # Needs Argo CD and an image with Helm: see docs/pipeline/guide.md. Leave it off where Kokumi runs.
+    enabled: false
+    # Namespace of the Kitchen, its key and the default Registry. It has to exist, as has that of Argo CD.
+    namespace: kokumi
+    argocdNamespace: argocd
   upgrade:
     # Leave it off where SKE runs upgrades: the kinds have the same names.
     enabled: false

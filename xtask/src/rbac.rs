@@ -1,6 +1,6 @@
 //! Permissions of the domains and of the process, as the tables from which the chart makes its roles.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use k8s_openapi::api::rbac::v1::PolicyRule;
@@ -20,6 +20,9 @@ struct Table {
     rules: Vec<PolicyRule>,
     /// Needed in one namespace only.
     local: Vec<PolicyRule>,
+    /// In place of `local` for a domain with several such namespaces, by their default names.
+    #[serde(rename = "localIn", skip_serializing_if = "BTreeMap::is_empty")]
+    local_in: BTreeMap<String, Vec<PolicyRule>>,
 }
 
 /// Writes `deploy/chart/permissions`, or with `check` fails if it is stale.
@@ -32,6 +35,7 @@ fn files() -> TaskResult<Files> {
         leases: Vec::new(),
         rules: rules(process::permissions()),
         local: rules([election::permission()].into()),
+        local_in: BTreeMap::new(),
     };
     let tables = domains::ALL.iter().copied().map(table).chain([("process", process)]);
     tables.map(|(name, table)| Ok((format!("{name}.yaml"), yaml("rbac", &table)?))).collect()
@@ -39,8 +43,16 @@ fn files() -> TaskResult<Files> {
 
 fn table(domain: Entry) -> (&'static str, Table) {
     let parts = Flags::default().assemble([domain], &Context::default());
-    let (local, others) = parts.permissions().into_iter().partition(|it| it.namespace.is_some());
-    (domain.name, Table { leases: parts.leases(), rules: rules(others), local: rules(local) })
+    let (local, others): (BTreeSet<_>, _) = parts.permissions().into_iter().partition(|it| it.namespace.is_some());
+    let mut local_in = BTreeMap::<_, Vec<_>>::new();
+    for permission in local {
+        local_in
+            .entry(permission.namespace.clone().unwrap_or_default())
+            .or_default()
+            .extend(rules([permission].into()));
+    }
+    let local = if local_in.len() == 1 { local_in.pop_first().unwrap_or_default().1 } else { Vec::new() };
+    (domain.name, Table { leases: parts.leases(), rules: rules(others), local, local_in })
 }
 
 fn rules(permissions: BTreeSet<Permission>) -> Vec<PolicyRule> {

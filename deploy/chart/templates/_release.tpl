@@ -25,6 +25,9 @@ The release as JSON, joined from the values and the tables:
     {{- if and $.Values.namespaces (not $domain.namespaced) }}
       {{- fail (printf "the domain %s cannot be limited to namespaces: set domains.%s.enabled=false, and run it in a cluster-wide release" $name $name) }}
     {{- end }}
+    {{- if and $.Values.namespaces $domain.needsNamespaceListed (not (has $domain.namespace $.Values.namespaces)) }}
+      {{- fail (printf "the domain %s works in its own namespace too: add %v to namespaces" $name $domain.namespace) }}
+    {{- end }}
     {{- $component := eq $.Values.layout "separate" | ternary (printf "%s-controller" $name) "controllers" }}
     {{- $account := printf "%s-%s" $.Release.Name $component }}
     {{- $process := get $processes $account | default (dict "arguments" list "leases" list) }}

@@ -9,6 +9,7 @@ mod delivery;
 mod install;
 mod kustomize;
 mod monitoring;
+mod pipeline;
 mod rights;
 mod values;
 mod workloads;

@@ -53,8 +53,8 @@ fn assert_exported(queries: &[String], exported: &str) {
         assert!(query.contains("konfidence_"), "{query}");
         for selector in query.split("konfidence_").skip(1) {
             let (name, rest) = selector.split_once(r#"{namespace="konfidence-system""#).unwrap();
-            let name = format!("konfidence_{name}{{");
-            let series: String = exported.lines().filter(|line| line.starts_with(&name)).collect();
+            let name = format!("konfidence_{name}");
+            let series: String = exported.lines().filter(|line| line.split(['{', ' ']).next() == Some(&*name)).collect();
             assert!(!series.is_empty(), "{query}: no such metric");
             let matchers = rest.split_once('}').unwrap().0.split(|it: char| !it.is_alphabetic());
             let words: Vec<_> = series.split(|it: char| !it.is_alphabetic()).collect();
@@ -66,7 +66,7 @@ fn assert_exported(queries: &[String], exported: &str) {
 }
 
 /// Each alert, and a series (one value a minute) that makes it fire beside a leader.
-const CAUSES: [(&str, &str, &str, &str); 16] = [
+const CAUSES: [(&str, &str, &str, &str); 21] = [
     ("Down", "leader", r#"domain="promotion""#, "_"),
     ("NoLeader", "leader", r#"domain="upgrade""#, "1x5"),
     ("LeaseFlapping", "leader", r#"domain="upgrade""#, "1 0 1 0 1 0 1 0 1x20"),
@@ -81,6 +81,11 @@ const CAUSES: [(&str, &str, &str, &str); 16] = [
     ("ActivationFailed", "activations_total", r#"result="failed""#, "0x10 1x10"),
     ("DeploymentBlocked", "vector_deployments", r#"reason="InvalidTemplate""#, "1x20"),
     ("TemplateNotReady", "templates", r#"reason="TagNotFound""#, "1x20"),
+    ("PipelineBlocked", "pipeline_stages_waiting", r#"gate="upstream",reason="SignatureInvalid""#, "1x20"),
+    ("PipelineUnrecorded", "pipeline_stages_unrecorded", "", "1x20"),
+    ("PipelineStarved", "pipeline_stages_starved", "", "1x20"),
+    ("PipelineDegraded", "pipeline_degradations_total", "", "0x10 1x10"),
+    ("PipelineRenderFailed", "pipeline_renders_total", r#"result="failed""#, "0x10 1x10"),
     ("UpgradeBlocked", "upgrade_runs_waiting", r#"reason="StartRefused""#, "1x20"),
     ("UpgradeFailed", "upgrade_run_duration_seconds_count", r#"reason="HealthCheckFailed""#, "0x10 1x10"),
 ];
@@ -98,8 +103,10 @@ fn each_alert_fires_for_its_cause_and_no_other() {
             "exp_samples": [{"labels": format!(r#"{{alertname="Konfidence{alert}"}}"#), "value": 1}],
         }]})
     });
-    let (shell, rules) =
-        (Shell::new(), json!({"groups": groups(&["assembly", "delivery", "deployer", "upgrade"])}).to_string());
+    let (shell, rules) = (
+        Shell::new(),
+        json!({"groups": groups(&["assembly", "delivery", "deployer", "pipeline", "upgrade"])}).to_string(),
+    );
     assert_eq!(rules.matches(r#""alert":"#).count(), CAUSES.len());
     fs::write(shell.0.path().join("rules"), rules).unwrap();
     fs::write(shell.0.path().join("tests"), json!({"rule_files": ["rules"], "tests": tests}).to_string()).unwrap();
