@@ -11,11 +11,13 @@
 //!          rounds in turn: each measures every load on every target; the median counts
 //! ```
 //!
-//! Both servers run without controllers. The other benchmarks are [`assembly`], [`promotion`], [`routing`] and [`upgrade`].
+//! Both servers run without controllers. The other benchmarks are [`assembly`], [`pipeline`], [`promotion`],
+//! [`routing`] and [`upgrade`].
 
 mod assembly;
 mod client;
 mod load;
+mod pipeline;
 mod promotion;
 mod report;
 mod routing;
@@ -66,6 +68,8 @@ enum Command {
     Assembly(assembly::Options),
     /// Flips of routes beside a bare client, and the cost of settled stages
     Routing(routing::Options),
+    /// Promotion pipelines on a real API server and registry, with the real helm
+    Pipeline(pipeline::Options),
     #[command(hide = true)]
     BareRouting { location: String },
     /// The upgrade of a fleet against the simulated Kratix
@@ -89,6 +93,7 @@ async fn main() -> ExitCode {
         None => promotion::run(&cli.promotion).await,
         Some(Command::Apiserver { rounds }) => run(rounds).await,
         Some(Command::Assembly(options)) => Box::pin(assembly::run(&options)).await,
+        Some(Command::Pipeline(options)) => Box::pin(pipeline::run(&options)).await,
         Some(Command::Routing(options)) => Box::pin(routing::run(&options)).await,
         Some(Command::BareRouting { location }) => tokio::task::block_in_place(|| routing::bare::run(&location)),
         Some(Command::Upgrade(options)) => upgrade::run(&options).await,
