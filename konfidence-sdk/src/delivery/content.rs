@@ -3,16 +3,19 @@
 use std::collections::BTreeMap;
 
 use konfidence_types::RouteRule;
+use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::ActivationReason::{
     self, AmbiguousPort, CrossNamespaceBackend, DuplicateIngressName, InvalidIngressName, InvalidResult, NoUsablePort,
     PortNotFound, TooManyResults,
 };
 use konfidence_types::delivery::{
-    DeploymentResult, DeploymentResults, HTTP_SERVICE, IngressPort, MAX_RULES, ServicePort, ServiceResult,
+    DeploymentReason, DeploymentResult, DeploymentResults, HTTP_SERVICE, IngressPort, MAX_RULES, ServicePort,
+    ServiceResult, VectorDeployment, annotation, label,
 };
 use serde::Deserialize;
 
-use crate::condition::cut;
+use super::snapshot::reported;
+use crate::condition::{cut, foreign};
 use crate::text::first_of;
 
 /// Maximum length of a path element, and of the name of a Service or a port.
@@ -35,7 +38,7 @@ const ERRORS: [(ActivationReason, &str); 7] = [
     (NoUsablePort, "an exposed Service needs a TCP port"),
     (
         AmbiguousPort,
-        "call one port http, or choose one with Ingress.Port or the annotation konfidence.cloud/ingress-port",
+        "a Service has several TCP ports; call one http, or choose one with Ingress.Port or the annotation konfidence.cloud/ingress-port",
     ),
 ];
 
@@ -79,6 +82,27 @@ pub(super) fn rules(results: Option<&DeploymentResults>, namespace: &str) -> Res
     Ok(rules)
 }
 
+/// Returns why `deployment` exposes nothing, so that a mistyped opt-in is not taken for a decision.
+pub(super) fn why_unexposed(deployment: &VectorDeployment) -> String {
+    let collected = reported(deployment, READY).filter(|it| it.reason == DeploymentReason::ResultsCollected.as_str());
+    let results = deployment.status.iter().flat_map(|status| status.deployment_results.iter().flatten());
+    let services = results.flat_map(|(_, results)| results).filter(|result| result.type_ == HTTP_SERVICE);
+    let names = first_of(services.map(|result| cut(&result.name, MAX_OFFENDER)), MAX_OFFENDERS, ", ");
+    match collected {
+        Some(ready) if !ready.message.is_empty() => foreign(&ready.message),
+        Some(_) if names.is_empty() => {
+            format!(
+                "no Service has both the label {} and the annotation {}",
+                label::DEPLOYMENT_NAME,
+                annotation::RESULT
+            )
+        }
+        Some(_) => format!("no Service has the annotation {}: \"true\"", annotation::INGRESS),
+        None if names.is_empty() => format!("the deployer reports no result of the type {HTTP_SERVICE}"),
+        None => format!("Ingress.Enabled, with these capitals, is not true in the results {names}"),
+    }
+}
+
 /// R32: other results are neither routed nor validated.
 fn is_exposed(result: &DeploymentResult) -> bool {
     result.type_ == HTTP_SERVICE && result.spec["Ingress"]["Enabled"] == true
@@ -106,7 +130,9 @@ fn rule(component: &str, result: &DeploymentResult, namespace: &str) -> Result<R
     }
     let port = choose_port(&ports, ingress.port.as_ref()).map_err(|reason| {
         let wanted = ingress.port.map(|port| format!("port {port} of ")).unwrap_or_default();
-        (reason, format!("{wanted}Service {}", service.k8s_name))
+        let numbers: Vec<_> = ports.iter().filter(|port| port.is_tcp()).map(|port| port.port.to_string()).collect();
+        let offered = if numbers.is_empty() { String::new() } else { format!(", which has {}", numbers.join(", ")) };
+        (reason, format!("{wanted}Service {}{offered}", service.k8s_name))
     })?;
     let (name, component) = (result.name.clone(), component.to_owned());
     Ok(RouteRule { name, component, service: service.k8s_name, port, rewrite: ingress.rewrite })

@@ -27,6 +27,8 @@ impl Explain for Delivery {
                 let state = wait.as_ref().map_or(if plan.steps.is_empty() { Done } else { Active }, |wait| wait.state);
                 let stored = view.status().into_iter().flat_map(|status| &status.conditions);
                 let remembered = stored.filter(|it| it.reason.parse().is_ok_and(|it| REMEMBERED.contains(&it)));
+                // Why a version stays follows from the record, which a halted Stage cannot be trusted to have.
+                let others = if rules.halted.is_none() { rules.other_versions() } else { Vec::new() };
                 root(state)
                     .object(ObjectRef::of(&*view.stage))
                     .with([wanted(&view.stage).detail("route", planned_route(&rules))])
@@ -34,7 +36,7 @@ impl Explain for Delivery {
                     .with(wait)
                     .with(remembered.map(last_reported))
                     .with(next(plan))
-                    .with(rules.other_versions().into_iter().map(|(version, why)| kept(ObjectRef::of(version), why)))
+                    .with(others.into_iter().map(|(version, why)| kept(ObjectRef::of(version), why)))
             }
             Subject::Withheld(stage, refusal) => {
                 let stored =
@@ -77,6 +79,10 @@ fn serving(rules: &Rules<'_>) -> Fact {
         ServingReason::RouteProgrammed => (Done, message),
         ServingReason::RouteUpdating => (Active, message),
         ServingReason::NeverActivated | ServingReason::NoExposedResults => (Note, format!("not serving: {message}")),
+        // The fact about the wait has the message.
+        _ if rules.wait.as_ref().is_some_and(|wait| wait.message == message) => {
+            (Blocked, format!("not serving: {reason}"))
+        }
         _ => (Blocked, format!("not serving: {message}")),
     };
     let route = rules.view.own_route();
@@ -142,7 +148,7 @@ fn kept(version: ObjectRef, why: Kept) -> Fact {
         Kept::Unsettled => {
             ("RouteNotSettled", Waiting, "stays until the Gateway has programmed the final route".into())
         }
-        Kept::Draining(end) => ("Draining", Waiting, format!("drains until {end:.0}")),
+        Kept::Draining(end) => ("Draining", Waiting, format!("is retired after the drain, at {end:.0}")),
         Kept::ForInspection => ("Inspection", Note, "never became active, and stays for inspection".into()),
         Kept::Drained | Kept::Surplus => ("Retiring", Active, "is retired next".into()),
     };

@@ -1,6 +1,8 @@
 //! Explanation of a VectorDeployment: its template, each of its objects, and the next step.
 
-use konfidence_types::delivery::VectorDeployment;
+use konfidence_types::condition;
+use konfidence_types::condition_type::READY;
+use konfidence_types::delivery::{DeploymentReason, VectorDeployment};
 use konfidence_types::deployer::DeployerReason::{self, Deploying, VectorDeployed, WriteRefused};
 
 use super::decide::{judge, obstacle, readiness, reported};
@@ -30,6 +32,7 @@ impl Explain for Deployer {
                 root(verdict.state, &view.deployment)
                     .with([template.object(ObjectRef::named(&view.template)), verdict])
                     .with(view.objects.iter().flatten().map(|slot| object(slot, view)))
+                    .with(results(&view.deployment))
                     .with(next(plan))
             }
             Subject::Withheld(deployment, refusal) => root(Note, deployment)
@@ -68,6 +71,14 @@ fn last_reported(deployment: &VectorDeployment) -> Option<Fact> {
     let it = reported(deployment)?;
     let text = format!("the controller last reported {}={} ({}): {}", it.type_, it.status, it.reason, it.message);
     Some(Fact::new("reported", Note, text))
+}
+
+/// Returns what delivery has found wrong with the Services of a deployed vector (R9, R10).
+fn results(deployment: &VectorDeployment) -> Option<Fact> {
+    let ready = condition(&deployment.status.as_ref()?.conditions, READY)?;
+    let is_own = !ready.message.is_empty() && ready.reason != DeploymentReason::VectorNotDeployed.as_str();
+    let state = if ready.status == "True" { Note } else { Blocked };
+    is_own.then(|| Fact::new("results", state, format!("{}: {}", ready.reason, ready.message)))
 }
 
 fn next(plan: &Plan<Deployer>) -> Option<Fact> {

@@ -35,7 +35,8 @@ impl Reference {
         }
         let mut named: BTreeSet<_> = present(targets).filter_map(|target| target.gateway()).collect();
         if named.len() > 1 {
-            let named = text::list(&Vec::from_iter(named), ", ");
+            let each = present(targets).filter_map(|it| Some(format!("{} names {}", it.name_any(), it.gateway()?)));
+            let named = text::list(&Vec::from_iter(each.collect::<BTreeSet<_>>()), ", ");
             return Self::Conflict(format!("the DeploymentTargets name different Gateways: {named}; make them agree"));
         }
         named.pop_first().map_or(Self::None, Self::One)

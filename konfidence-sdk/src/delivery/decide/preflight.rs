@@ -13,7 +13,7 @@ use super::gateway::present;
 use super::{Checked, Reference, Rules, Wait};
 use crate::delivery::route::Backend;
 use crate::delivery::snapshot::{Generation, Standing};
-use crate::delivery::{Check, route_name};
+use crate::delivery::{Check, content, route_name};
 use crate::store::{Key, ObjectRef};
 
 impl Rules<'_> {
@@ -51,8 +51,9 @@ impl Rules<'_> {
         let (id, name) = (&plan.vector_deployment, annotation::ALLOW_NO_ROUTES);
         let is_allowed = self.view.stage.annotations().get(name) == Some(id);
         (self.record.is_some_and(|record| !record.rules.is_empty()) && !is_allowed).then(|| {
+            let why = self.current.as_ref().map(unexposed).unwrap_or_default();
             let message = format!(
-                "the vector exposes nothing and would take the stage off the air; promote one that does, or annotate \
+                "the vector exposes nothing{why}; promote one that does, or, to take the stage off the air, annotate \
                  the Stage with {name}={id}"
             );
             Wait::new(NoExposedResults, message).on(ObjectRef::of(&*self.view.stage))
@@ -117,4 +118,9 @@ impl Rules<'_> {
             Some(_) => None,
         }
     }
+}
+
+/// Returns, in brackets, why the vector of `generation` exposes nothing.
+pub(super) fn unexposed(generation: &Generation<'_>) -> String {
+    generation.ready_deployment().map(|it| format!(" ({})", content::why_unexposed(it))).unwrap_or_default()
 }

@@ -11,6 +11,7 @@ use kube::core::Resource;
 
 use super::activation::is_unwatched;
 use super::gateway::not_found;
+use super::preflight::unexposed;
 use super::{Reference, Rules, Wait};
 use crate::condition::foreign;
 use crate::delivery::Action;
@@ -146,6 +147,8 @@ impl Rules<'_> {
             .and_then(|it| reported(it, READY))
             .filter(|it| it.reason != DeploymentReason::VectorNotDeployed.as_str());
         match ready.or_else(|| reported(deployment?, VECTOR_DEPLOYED)) {
+            // The Stage has that reason itself.
+            Some(it) if it.reason == StageReason::Deploying.as_str() && !it.message.is_empty() => foreign(&it.message),
             Some(it) => foreign(format!("{}: {}", it.reason, it.message).trim_end_matches([':', ' '])),
             None => "no deployer has answered; check that one runs for this landscape".into(),
         }
@@ -166,7 +169,8 @@ impl Rules<'_> {
             (Standing::Ours(route), _) => self.held_up(Some(route)).unwrap_or_else(|| self.serving_through(route)),
             (Standing::Terminating, _) if let Some(wait) = self.name_obstacle() => because_of(wait),
             (_, Some(record)) if record.rules.is_empty() => {
-                (ServingReason::NoExposedResults, "the active vector exposes nothing".into())
+                let why = unexposed(&self.view.children(record.stage_generation, &record.vector));
+                (ServingReason::NoExposedResults, format!("the active vector exposes nothing{why}"))
             }
             _ => self.held_up(None).or_else(|| self.route_obstacle().map(because_of)).unwrap_or_else(|| match record {
                 Some(_) => (ServingReason::RouteUpdating, "the route is being created again".into()),

@@ -37,14 +37,16 @@ pub(super) fn decide(
             notes.set(READY, false, VectorNotDeployed, "the deployer does not report VectorDeployed=True");
         }
     } else if status.deployment_results.is_some() {
-        notes.set(READY, true, ResultsCollected, "");
+        // The message names the opt-ins that were ignored, and the Services are not read again.
+        let ignored = notes.get(READY).filter(|it| it.reason == ResultsCollected.as_str()).map(|it| it.message.clone());
+        notes.set(READY, true, ResultsCollected, ignored.unwrap_or_default());
     } else {
         // The list is live and comes after `VectorDeployed` was read: results never change, so none may be missed.
         draft.read([Check::Results])?;
         match collect(deployment, services) {
             Ok((collected, ignored)) => {
                 results = Some(collected);
-                notes.set(READY, true, ResultsCollected, "");
+                notes.set(READY, true, ResultsCollected, ignored.join("; "));
                 for note in ignored {
                     notes.warn(DeliveryEvent::IngressAnnotationIgnored, note);
                 }

@@ -43,6 +43,7 @@ fn r20_r23_targets_that_cannot_be_used_hold_activations() {
     assert!(
         world.message("Serving").contains("/shop; activations wait with GatewayRefConflict: the DeploymentTargets")
     );
+    assert!(world.message("Serving").contains("a names eu/konfidence-router, b names eu/other"));
     let id = world.begin("menu:2");
     assert_eq!([world.phase(&id), world.stage("Serving")], ["InProgress/GatewayRefConflict", "True/RouteProgrammed"]);
     world.add_target("c", "example.com/c", &json!({"connection": {"type": "kubeconfig"}}));

@@ -59,6 +59,26 @@ fn r7_r8_r9_the_services_of_a_vector_are_its_results() {
 }
 
 #[test]
+fn r9_r38_the_stage_says_why_nothing_is_exposed() {
+    let (world, id) = assisted();
+    add_service(&world, &id, "shop-1", &[("deployment-result", "shop"), ("ingress", "y\u{1b}\\es")]);
+    collect(&world, &id);
+    world.pass();
+    assert!(
+        world
+            .message("Serving")
+            .contains("exposes nothing (Service shop-1 is not exposed: konfidence.cloud/ingress is")
+    );
+
+    let world = World::serving();
+    let mut miscased = exposed("shop", "shop-1", "eu");
+    json_patch::merge(&mut miscased, &json!({"spec": {"Ingress": null, "ingress": {"Enabled": true}}}));
+    world.report(&world.promote("menu:2"), &json!({"menu": [miscased]}));
+    world.pass();
+    assert!(world.message("Ready").contains("(Ingress.Enabled, with these capitals, is not true in the results shop)"));
+}
+
+#[test]
 fn r7_outside_of_assisted_mode_nothing_is_written() {
     let (world, id) = assisted();
     world.delete::<DeploymentTarget>("main");
