@@ -94,6 +94,11 @@ fn rows_of(chain: &Chain) -> Vec<Vec<String>> {
     }
     for stage in &chain.stages {
         let serving = stage.serving.as_ref().map_or_else(String::new, |serving| {
+            if let Some(ready) = unmet(serving, condition_type::READY)
+                && ready.reason == StageReason::RecordUnreadable.as_str()
+            {
+                return format!("<unknown> ({})", ready.reason);
+            }
             let fault = unmet(serving, condition_type::SERVING).map(|unmet| format!(" ({})", unmet.reason));
             content(true, serving.vector.as_deref()) + &fault.unwrap_or_default()
         });
@@ -134,11 +139,7 @@ fn notes(chain: &Chain, project: &str) -> Vec<String> {
         .extend(chain.template.iter().filter_map(|it| Some(format!("template {}: {}", it.name, it.problem.as_ref()?))));
     for stage in &chain.stages {
         let mut note = |text: String| notes.push(format!("{}: {text}", stage_name(stage)));
-        for type_ in [condition_type::READY, condition_type::SERVING] {
-            if let Some(unmet) = stage.serving.as_ref().and_then(|serving| unmet(serving, type_)) {
-                note(format!("{type_} is {} ({}): {}", unmet.status, unmet.reason, unmet.message));
-            }
-        }
+        stage.serving.iter().flat_map(serving_notes).for_each(&mut note);
         for flow in &stage.flows {
             flow.waits.iter().for_each(|wait| note(format!("config {}: {}", flow.config, wait.text)));
             for promotion @ PromotionOverview { name, vector, state, waits, .. } in shown(flow) {
@@ -150,6 +151,22 @@ fn notes(chain: &Chain, project: &str) -> Vec<String> {
         }
     }
     notes
+}
+
+/// Returns what keeps a stage from serving the vector that it asks for, or will keep it from serving the next.
+fn serving_notes(overview: &ServingOverview) -> Vec<String> {
+    let line = |it: &Condition| format!("{} is {} ({}): {}", it.type_, it.status, it.reason, it.message);
+    // The table shows that a stage has no vector, and that it has never had an active one.
+    let ready = unmet(overview, condition_type::READY).filter(|it| it.reason != StageReason::VectorEmpty.as_str());
+    let serving = condition(&overview.conditions, condition_type::SERVING).and_then(|serving| {
+        if serving.status == "True" {
+            // A move that waits, or targets that conflict (R64).
+            return serving.message.split_once("; ").map(|(_, note)| note.to_owned());
+        }
+        let is_repeated = ready.is_some_and(|ready| ready.message.contains(&serving.message));
+        (!is_repeated && serving.reason != ServingReason::NeverActivated.as_str()).then(|| line(serving))
+    });
+    ready.map(line).into_iter().chain(serving).collect()
 }
 
 /// Returns the condition of `type_` unless it is true.
@@ -173,5 +190,55 @@ fn name(source: &SourceRef) -> String {
     match &source.landscape {
         Some(landscape) => format!("{landscape}/{}", source.name),
         None => format!("template {}", source.name),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use konfidence_sdk::landscape::{Landscapes, Settings};
+    use konfidence_sdk::promotion::Promotions;
+    use konfidence_sdk::store::{MemoryStore, Namespace};
+    use konfidence_types::{Landscape, Stage};
+    use serde_json::json;
+
+    use super::*;
+
+    /// Returns the column SERVING and the notes of a stage with these conditions, each as `status reason message`.
+    async fn shown(ready: &str, serving: &str) -> (String, Vec<String>) {
+        let conditions = [("Ready", ready), ("Serving", serving)].map(|(type_, text)| {
+            let words: Vec<_> = text.splitn(3, ' ').collect();
+            json!({"type": type_, "status": words[0], "reason": words[1], "message": words[2], "lastTransitionTime": TIME})
+        });
+        let active = json!({"stageVersion": "a", "vectorDeployment": "a", "vector": "menu:1", "stageGeneration": 1, "activatedAt": TIME});
+        let store = MemoryStore::new();
+        let landscape = json!({"metadata": {"namespace": "bakery", "name": "eu"}, "spec": {}});
+        store.insert_raw::<Namespace>(json!({"metadata": {"name": "bakery"}})).expect("a namespace");
+        store.insert_raw::<Landscape>(landscape).expect("a landscape");
+        let landscapes = Landscapes::over(store.clone(), Settings::default());
+        landscapes.reconcile(&konfidence_sdk::store::Key::new("bakery", "eu")).await.expect("its namespace");
+        let metadata = json!({"namespace": konfidence_sdk::naming::managed_namespace("bakery", "eu"), "name": "dev"});
+        let status = json!({"active": active, "conditions": conditions});
+        store
+            .insert_raw::<Stage>(json!({"metadata": metadata, "spec": {"vector": "menu:1"}, "status": status}))
+            .expect("a stage");
+        let overview = Promotions::over(store).overview("bakery").await.expect("an overview");
+        (rows_of(&overview.chains[0])[0][SERVING].clone(), notes(&overview.chains[0], "bakery"))
+    }
+
+    const TIME: &str = "2027-01-01T00:00:00Z";
+
+    #[tokio::test]
+    async fn a_damaged_record_is_not_shown_as_serving() {
+        let (column, _) = shown("False RecordUnreadable restore it", "True RouteProgrammed serving").await;
+        assert_eq!(column, "<unknown> (RecordUnreadable)");
+    }
+
+    #[tokio::test]
+    async fn each_obstacle_has_one_line() {
+        let (_, notes) = shown("True Active a", "True RouteProgrammed serving /a; activations wait; agree").await;
+        assert_eq!(notes, ["eu/dev: activations wait; agree"]);
+        let (_, notes) = shown("False Activating GatewayNotFound: create it", "False GatewayNotFound create it").await;
+        assert_eq!(notes, ["eu/dev: Ready is False (Activating): GatewayNotFound: create it"]);
+        assert!(shown("False VectorEmpty promote", "False NeverActivated not yet").await.1.is_empty());
     }
 }

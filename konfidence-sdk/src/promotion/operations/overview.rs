@@ -69,7 +69,7 @@ pub struct StageOverview {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct ServingOverview {
-    /// The active vector, if there is one.
+    /// The active vector, if there is one and `Ready` does not report its record as unreadable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vector: Option<String>,
     /// Those of the conditions `Ready` and `Serving` that the Stage has.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::try_join_all;
-use konfidence_types::{SourceRef, Stage, VectorPromotionConfig, condition, condition_type};
+use konfidence_types::{SourceRef, Stage, StageReason, VectorPromotionConfig, condition, condition_type};
 use kube::core::ResourceExt;
 use serde_json::Value;
 
@@ -131,7 +131,10 @@ fn stage(project: &Project, landscape: String, name: String, flows: Vec<FlowOver
 
 fn serving(stage: &Stage) -> Option<ServingOverview> {
     let status = stage.status.as_ref()?;
-    let vector = status.active.as_ref().map(|active| active.vector.clone());
+    // Delivery has found the record damaged (R79), and the route serves what it served before.
+    let ready = condition(&status.conditions, condition_type::READY);
+    let is_trusted = ready.is_none_or(|ready| ready.reason != StageReason::RecordUnreadable.as_str());
+    let vector = status.active.as_ref().filter(|_| is_trusted).map(|active| active.vector.clone());
     let types = [condition_type::READY, condition_type::SERVING];
     let conditions: Vec<_> = types.iter().filter_map(|type_| condition(&status.conditions, type_)).cloned().collect();
     (vector.is_some() || !conditions.is_empty()).then_some(ServingOverview { vector, conditions })
