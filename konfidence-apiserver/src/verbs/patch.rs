@@ -70,7 +70,10 @@ fn merge_strategically(resource: &Resource, patch: &Value, object: &mut Value) -
 fn run_apply(api: &Api, call: &Call, name: &str) -> ApiResult<Reply> {
     let resource = &call.target.resource;
     if !resource.verbs.contains(&"create") {
-        return Err(ApiError::method_not_allowed());
+        // For an apply, kubectl prints nothing but this message.
+        let refusal = ApiError::method_not_allowed();
+        let message = format!("{}: it stores no {}, so {name} is not applied", refusal.message, resource.kind);
+        return Err(ApiError { message, ..refusal });
     }
     if call.target.subresource.is_some() {
         super::read(&call.target, name)?;

@@ -71,8 +71,10 @@ pub(crate) fn decode(body: &[u8]) -> ApiResult<Value> {
             _ => {}
         }
     }
-    let message =
-        messages::of(&api_version, &kind).ok_or_else(|| ApiError::unsupported_media_type(&["application/json"]))?;
+    let message = messages::of(&api_version, &kind).ok_or_else(|| {
+        let message = format!("this server reads no {kind} in protobuf: use application/json, as kubectl apply does");
+        ApiError { message, ..ApiError::unsupported_media_type(&[]) }
+    })?;
     let mut object = read(raw, message).ok_or_else(broken)?;
     object.insert("apiVersion".into(), api_version.into());
     object.insert("kind".into(), kind.into());
