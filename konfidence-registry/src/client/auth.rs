@@ -10,9 +10,9 @@ use http::{HeaderValue, Method};
 use konfidence_sdk::registry::{Access, Credential, ExposeSecret, RegistryError};
 use reqwest::Url;
 use serde_json::Value;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
-use super::answer::Answer;
+use super::answer::{Answer, timed_out};
 use super::exchange::{Body, Call};
 use super::{HttpRegistry, Recent};
 use crate::lock;
@@ -93,7 +93,8 @@ impl HttpRegistry {
             (Some(Challenge::Basic), credential) => basic(credential.as_ref())?,
             (Some(Challenge::Bearer { realm, service }), _) => {
                 let slot = session.token(scope);
-                let mut slot = slot.lock().await;
+                // Without a limit, each request would wait for the timeouts of all before it.
+                let mut slot = timeout(self.settings.timeout, slot.lock()).await.map_err(timed_out)?;
                 if let Some((token, _)) = slot.as_ref().filter(|(_, until)| Instant::now() < *until) {
                     return Ok(Login { header: Some(token.clone()), is_cached: true });
                 }

@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use std::{fmt, io};
 
-use konfidence_sdk::registry::{Hasher, Outage, RegistryError};
+use konfidence_sdk::registry::{Digest, Hasher, Outage, RegistryError};
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::{Client, Url, redirect};
 use rustls::{CertificateError, ClientConfig, RootCertStore};
@@ -43,13 +43,15 @@ fn address_of(url: &Url) -> Option<IpAddr> {
 
 /// One pool of connections for each set of roots: a connection that one tenant trusts must not serve another.
 #[derive(Default)]
-pub(super) struct Connections(Recent<(konfidence_sdk::registry::Digest, bool), Result<Client, RegistryError>>);
+pub(super) struct Connections(Recent<(Digest, bool), Result<Client, RegistryError>>);
 
 impl Connections {
     pub(super) fn client(&self, url: &Url, roots: &[Vec<u8>], timeout: Duration) -> Result<Client, RegistryError> {
         let is_loopback = url.host_str() == Some("localhost") || address_of(url).is_some_and(|it| it.is_loopback());
         let mut hasher = Hasher::default();
-        roots.iter().for_each(|root| hasher.update(root));
+        for root in roots {
+            hasher.update(root);
+        }
         (*self.0.get((hasher.finish(), is_loopback), || build(roots, is_loopback, timeout))).clone()
     }
 }

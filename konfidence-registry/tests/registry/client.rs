@@ -97,7 +97,7 @@ async fn refusals_have_their_errors_and_an_outage_ends() {
     assert!(client.ping(&with_tls).await.unwrap_err().to_string().ends_with("for plain HTTP write http://"));
 }
 
-/// A60, I6
+/// A60
 #[tokio::test]
 async fn a_login_does_not_follow_to_another_port() {
     let storage = Script::start(|path, _| match path {

@@ -112,6 +112,8 @@ impl Keyring {
     pub fn add_secret(&mut self, secret: &Secret) -> Result<(), SecretError> {
         let name = name_of(secret);
         let [docker, ocm, roots] = [".dockerconfigjson", ".ocmconfig", "ca.crt"].map(|key| value_of(secret, key));
+        // Tools that write `ca.crt` leave it empty where a public CA is used.
+        let roots = roots.filter(|pem| !pem.trim_ascii().is_empty() || docker.or(ocm).is_none());
         if docker.or(ocm).or(roots).is_none() {
             return Err(SecretError::new(name, "has none of the keys .dockerconfigjson, .ocmconfig and ca.crt"));
         }

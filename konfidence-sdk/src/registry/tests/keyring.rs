@@ -75,6 +75,14 @@ fn a59_the_longest_path_wins_and_then_the_first_secret() {
     assert_eq!(login(&keyring, "r.example.org/shop"), "anonymous");
 }
 
+#[test]
+fn a57_an_empty_ca_beside_a_login_is_ignored() {
+    let entries = [("ca.crt", "\n"), (".ocmconfig", OCM)].map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let mut keyring = Keyring::default();
+    keyring.add_secret(&Secret { string_data: Some(entries.into()), ..Secret::default() }).unwrap();
+    assert_eq!(login(&keyring, "inline.example/web"), "refresh hush");
+}
+
 /// A58, A64
 #[test]
 fn a_secret_that_cannot_be_used_is_refused_without_a_quote() {
