@@ -1,4 +1,22 @@
-#![doc = include_str!("../README.md")]
+//! The registry and signature ports of `konfidence-sdk`, over HTTP and with real cryptography.
+//!
+//! [`HttpRegistry`] is a client of the OCI distribution API, and [`RustCrypto`] signs and verifies for cosign and OCM.
+//! This program reads a vector:
+//!
+//! ```no_run
+//! use konfidence_registry::HttpRegistry;
+//! use konfidence_sdk::registry::{Access, Credential, vector};
+//!
+//! async fn print_components() -> Result<(), Box<dyn std::error::Error>> {
+//!     let registry = HttpRegistry::default();
+//!     let login = Access::default().with_credential(Credential::password("ci", "a token"));
+//!     let reference = "registry.example.com/shop/vector:2026.7.27-143052007Z".parse()?;
+//!     for component in vector::read(&registry, &login, &reference).await?.vector.content.components {
+//!         println!("{} {} {}", component.name, component.version, component.digest);
+//!     }
+//!     Ok(())
+//! }
+//! ```
 
 mod client;
 mod crypto;

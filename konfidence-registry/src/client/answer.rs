@@ -6,7 +6,7 @@ use futures::{StreamExt, stream};
 use http::header::{self, AsHeaderName};
 use jiff::Timestamp;
 use konfidence_sdk::clock::{Clock, SystemClock};
-use konfidence_sdk::registry::{BlobStream, Outage, RegistryError};
+use konfidence_sdk::registry::{BlobStream, Digest, Outage, RegistryError};
 use reqwest::{Response, Url};
 use serde_json::Value;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -35,9 +35,13 @@ impl Answer {
         self.response.headers().get(name)?.to_str().ok()
     }
 
+    pub(super) fn digest(&self) -> Option<Digest> {
+        self.header("docker-content-digest")?.parse().ok()
+    }
+
     pub(super) fn location(&self) -> Result<Url, RegistryError> {
         let url = self.header(header::LOCATION).and_then(|location| self.response.url().join(location).ok());
-        url.ok_or_else(|| RegistryError::invalid("the registry's answer has no valid Location"))
+        url.ok_or_else(|| RegistryError::Redirect { why: "without a valid Location".to_owned() })
     }
 
     /// Returns the next page, which has to be on the same host (A105).

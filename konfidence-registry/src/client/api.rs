@@ -78,15 +78,20 @@ impl Registry for HttpRegistry {
 
     async fn head_manifest(&self, at: &Location, target: &Target) -> Result<Option<Digest>> {
         let answer = self.exchange(at, manifest_call(Method::HEAD, at, target)?).await?;
-        Ok(answer.header("docker-content-digest").and_then(|digest| digest.parse().ok()))
+        Ok(answer.digest())
     }
 
     async fn get_manifest(&self, at: &Location, target: &Target) -> Result<RawManifest> {
         let answer = self.exchange(at, manifest_call(Method::GET, at, target)?).await?;
         let media_type = answer.header(CONTENT_TYPE).and_then(|value| value.split(';').next()).unwrap_or_default();
         let media_type = media_type.trim().to_owned();
+        let stated = answer.digest();
         let bytes = answer.bytes(MAX_MANIFEST_BYTES, "the manifest is larger than 4 MiB").await?;
-        Ok(RawManifest::new(&media_type, bytes.into_boxed_slice().into()))
+        let manifest = RawManifest::new(&media_type, bytes.into_boxed_slice().into());
+        if stated.is_some_and(|stated| stated != manifest.digest()) {
+            return Err(RegistryError::invalid("the manifest does not match its digest"));
+        }
+        Ok(manifest)
     }
 
     async fn put_manifest(&self, at: &Location, target: &Target, manifest: &RawManifest) -> Result<()> {

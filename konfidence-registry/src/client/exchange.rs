@@ -66,7 +66,14 @@ impl HttpRegistry {
             let first = self.in_turn(at, session, &mut call, &home, header).await?;
             let answer = self.follow(&at.access, &mut call, &home, header, first).await?;
             // A host that a redirect leads to must not choose where the credential is sent.
-            if answer.status() != 401 || answer.response.url().origin() != home.origin() {
+            let origin = answer.response.url().origin();
+            if matches!(answer.status(), 401 | 403) && origin != home.origin() {
+                let (other, status) = (origin.ascii_serialization(), answer.status());
+                return Err(RegistryError::Redirect {
+                    why: format!("to {other}, which gets no login and refuses ({status})"),
+                });
+            }
+            if answer.status() != 401 {
                 return answer.success().await;
             }
             if let Some(refused) = header {
@@ -153,7 +160,7 @@ impl HttpRegistry {
                 answer = self.transmit(access, call, home, login).await?;
             }
         }
-        Err(RegistryError::invalid("the registry redirects more than five times"))
+        Err(RegistryError::Redirect { why: "more than five times".to_owned() })
     }
 
     /// Sends the request as it is, and waits for the head of the answer.

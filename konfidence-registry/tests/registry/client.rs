@@ -118,9 +118,10 @@ async fn a_login_does_not_follow_to_another_port() {
     let (client, web, blob) = (client(), web(&registry.host), Descriptor::of("", b"layer"));
     assert_eq!(client.read_blob(&web, &blob).await.unwrap(), "layer");
     client.put_blob(&web, blob.digest, 5, blob_stream("layer".into())).await.unwrap();
-    assert_eq!(client.ping(&web).await, Err(RegistryError::Unauthorized));
+    let refused = format!("redirects to http://{}, which gets no login and refuses (401)", storage.host);
+    assert_eq!(client.ping(&web).await.unwrap_err().to_string(), refused);
     assert_eq!(storage.logins(), ["-"; 3]);
-    assert_eq!(client.tags(&web).await, Err(RegistryError::invalid("the registry redirects more than five times")));
+    assert_eq!(client.tags(&web).await.unwrap_err().to_string(), "redirects more than five times");
 }
 
 /// A41, A60
@@ -149,6 +150,7 @@ async fn answers_without_end_and_lying_digests_are_invalid() {
         "/v2/pages/tags/list" => reply(200, &[("link", "<?more>; rel=\"next\"")], r#"{"tags": ["a"]}"#),
         "/v2/away/tags/list" => reply(200, &[("link", "<http://127.0.0.1:1/>; rel=next")], r#"{"tags": []}"#),
         "/v2/html/tags/list" => reply(200, &[], "<html>"),
+        "/v2/liar/manifests/1" => reply(200, &[("docker-content-digest", &Digest::of("x").to_string())], "{}"),
         _ if path.starts_with("/v2/liar") => reply(200, &[], "{}"),
         _ => reply(200, &[], Body::from_stream(stream::repeat(Ok::<_, Infallible>(Bytes::from(vec![b' '; 65_536]))))),
     })
@@ -163,6 +165,8 @@ async fn answers_without_end_and_lying_digests_are_invalid() {
         let failure = client.read_manifest(&at(path), &Digest::of("x").into()).await.unwrap_err();
         assert_eq!(failure.error.to_string(), format!("the manifest {why}"));
     }
+    let by_tag = client.get_manifest(&at("liar"), &"1".into()).await;
+    assert_eq!(by_tag, Err(RegistryError::invalid("the manifest does not match its digest")));
     let failure = client.read_blob(&at("endless"), &Descriptor::of("", b"x")).await.unwrap_err();
     assert_eq!(failure.error.to_string(), "the blob does not match its announced size");
 }

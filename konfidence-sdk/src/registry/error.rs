@@ -37,6 +37,13 @@ pub enum RegistryError {
         /// Completes the sentence "certificate …".
         why: String,
     },
+    /// A redirect cannot be followed, or the host that it leads to refuses. That says nothing about the login or the
+    /// artifact.
+    #[error("redirects {}", OneLine(why))]
+    Redirect {
+        /// Completes the sentence "redirects …".
+        why: String,
+    },
     /// The registry refused the request for another reason.
     #[error("refused ({status} {code})")]
     Refused {
@@ -77,7 +84,7 @@ impl RegistryError {
 
     /// Returns whether the same request may succeed later without anyone changing anything.
     pub fn is_transient(&self) -> bool {
-        matches!(self, Self::RateLimited { .. } | Self::Unavailable { .. })
+        matches!(self, Self::RateLimited { .. } | Self::Unavailable { .. } | Self::Redirect { .. })
     }
 
     /// Adds the request to the error. `item` is a tag or a digest, or empty for the repository itself.
@@ -179,7 +186,7 @@ impl fmt::Display for Failure {
                     Some(name) => write!(f, "with Secret {name:?}"),
                 }
             }
-            RegistryError::RateLimited { .. } => write!(f, "{host} {error}"),
+            RegistryError::RateLimited { .. } | RegistryError::Redirect { .. } => write!(f, "{host} {error}"),
             RegistryError::Unavailable { .. } | RegistryError::Certificate { .. } => write!(f, "{host}: {error}"),
             RegistryError::Refused { status, code } => write!(f, "{host} refused {part} ({status} {code})"),
             _ if item.is_empty() => write!(f, "{repository}: {error}"),

@@ -8,6 +8,8 @@ use super::{Digest, Target};
 
 /// The path element below which OCM stores its components.
 const COMPONENTS: &str = "component-descriptors";
+/// Helm users write `>=1.2 <2` and `^1 || ^2`.
+const RANGES: &str = "write one like `^1.4` or `>=1.2, <2`, with commas between the bounds and without `||`";
 /// Maximum length of a reference, as in the schemas.
 const MAX_LENGTH: usize = 1024;
 
@@ -193,7 +195,7 @@ impl Reference {
 
     fn check_version(&self, version: &str) -> Result<(), ReferenceError> {
         if is_range(version) {
-            let invalid = |error| ReferenceError::new(format!("the range is invalid: {error}"));
+            let invalid = |error| ReferenceError::new(format!("the range is invalid: {error}; {RANGES}"));
             return semver::VersionReq::parse(version).map(drop).map_err(invalid);
         }
         require(

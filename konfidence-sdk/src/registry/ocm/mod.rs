@@ -66,7 +66,7 @@ pub fn decode(media_type: &str, bytes: &[u8]) -> Result<ComponentDescriptor, Reg
     let unreadable = |format: &str| RegistryError::invalid(format_args!("the descriptor is not {format}"));
     let yaml = |bytes: &[u8]| {
         // By default `yes` and `no` are booleans too, which they are for `ocm` as well.
-        serde_saphyr::from_slice(bytes).map_err(|_| unreadable("YAML"))
+        serde_saphyr::from_slice(bytes).map_err(|_| unreadable("YAML, or it is nested or expands beyond the limits"))
     };
     let value = match media_type.rsplit_once("component-descriptor.v2").map(|(_, encoding)| encoding) {
         Some("+json") => serde_json::from_slice(bytes).map_err(|_| unreadable("JSON"))?,
