@@ -1,7 +1,7 @@
 //! `konfidence vector diff` (A85).
 
 use clap::Args;
-use konfidence_sdk::registry::vector::{Difference, Revision};
+use konfidence_sdk::registry::vector::{Content, Difference, Revision};
 
 use super::source::{FORMS, ReadArgs, Source};
 use crate::failure::Failure;
@@ -33,12 +33,15 @@ impl Diff {
         match self.output {
             Some(format) => format.print(&difference.to_json(&from.to_string(), &to.to_string())),
             None if difference.is_empty() => say("the vectors have the same components and config"),
-            None => say_lines(&columns(&["change", "name", "from", "to"].map(String::from), &rows(&difference))),
+            None => say_lines(&columns(
+                &["change", "name", "from", "to"].map(String::from),
+                &rows(&difference, [&old.vector.content, &new.vector.content]),
+            )),
         }
     }
 }
 
-fn rows(difference: &Difference) -> Vec<Vec<String>> {
+fn rows(difference: &Difference, contents: [&Content; 2]) -> Vec<Vec<String>> {
     let row = |cells: [&str; 4]| cells.map(str::to_owned).to_vec();
     let mut rows: Vec<_> = difference.added.iter().map(|it| row(["Added", &it.name, "-", &it.version])).collect();
     rows.extend(difference.removed.iter().map(|it| row(["Removed", &it.name, &it.version, "-"])));
@@ -54,7 +57,19 @@ fn rows(difference: &Difference) -> Vec<Vec<String>> {
     rows.sort_by(|one, other| one[1].cmp(&other[1]));
     let config = &difference.config;
     for (change, pointers) in [("Added", &config.added), ("Removed", &config.removed), ("Changed", &config.changed)] {
-        rows.extend(pointers.iter().map(|pointer| row([change, &format!("config {pointer}"), "", ""])));
+        rows.extend(pointers.iter().map(|pointer| {
+            let [from, to] = contents.map(|content| value_at(content, pointer));
+            row([change, &format!("config {pointer}"), &from, &to])
+        }));
     }
     rows
+}
+
+/// Returns a value of the config as JSON that fits into a cell.
+fn value_at(content: &Content, pointer: &str) -> String {
+    const WIDTH: usize = 32;
+    match content.config.as_ref().and_then(|config| config.value().pointer(pointer)).map(ToString::to_string) {
+        Some(text) if text.chars().count() > WIDTH => format!("{text:.WIDTH$}..."),
+        text => text.unwrap_or_else(|| "-".to_owned()),
+    }
 }

@@ -68,6 +68,9 @@ impl Assemble {
         let requested = assembly::assemble(&cluster.store, &key, cluster.clock.now()).await?;
         let message = format!("template {key} assembles a new vector");
         if self.wait.is_none() {
+            if let Some(problem) = problem(&requested.template) {
+                complain(format!("warning: the request waits until the template is ready: {problem}"));
+            }
             return self.result.report(&*requested.template, message);
         }
         if !self.result.prints_object() {
@@ -81,11 +84,18 @@ impl Assemble {
         };
         let template = within(&cluster, self.wait, waited).await.map_err(|limit| {
             let explain = format!("konfidence explain template/{} -n {}", key.name(), key.namespace());
-            Failure::TimedOut(format!("template {key} has no new vector after {limit}: `{explain}` shows why"))
+            let message = format!("template {key} has no new vector after {limit}, and the request stays open");
+            Failure::TimedOut(format!("{message}: `{explain}` shows why"))
         })??;
         let vector = template.status.as_ref().and_then(|status| status.latest_vector.as_deref()).unwrap_or_default();
         self.result.report(&template, format!("template {key} has vector {vector}"))
     }
+}
+
+/// Returns why a template is not ready, if it is not.
+fn problem(template: &VectorTemplate) -> Option<String> {
+    let ready = condition(&template.status.as_ref()?.conditions, condition_type::READY)?;
+    (ready.status != "True").then(|| format!("{}: {}", ready.reason, ready.message))
 }
 
 /// Waits for the vector, and prints each new reason why the template is not ready: the controller keeps trying.
@@ -97,10 +107,9 @@ async fn until_published(
     let (mut last, mut shown) = ((*requested.template).clone(), String::new());
     let is_done = |seen: Option<VectorTemplate>| {
         last = seen.ok_or_else(|| Failure::Unsuccessful(format!("template {key} is deleted")))?;
-        let ready = last.status.as_ref().and_then(|status| condition(&status.conditions, condition_type::READY));
-        if let Some(ready) = ready.filter(|ready| ready.status != "True" && ready.message != shown) {
-            complain(format!("waiting: {}: {}", ready.reason, ready.message));
-            shown.clone_from(&ready.message);
+        if let Some(problem) = problem(&last).filter(|problem| *problem != shown) {
+            complain(format!("waiting: {problem}"));
+            shown = problem;
         }
         Ok(requested.is_published(&last))
     };

@@ -3,17 +3,17 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
-use konfidence_registry::{DockerLogin, HttpRegistry};
+use konfidence_registry::{DockerLogin, HttpRegistry, Settings};
 use konfidence_sdk::registry::vector::{self, StoredVector};
 use konfidence_sdk::registry::{
-    self, Access, HostPattern, HostPolicy, Keyring, Logins, Reference, RegistryError, Repository,
+    self, Access, HostPattern, HostPolicy, Keyring, Logins, Outage, Reference, RegistryError, Repository,
 };
 use konfidence_sdk::store::Object;
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorTemplate};
 use kube::Api;
 use kube::core::NamespaceResourceScope;
 
-use crate::cluster::{Cluster, ClusterArgs};
+use crate::cluster::{Cluster, ClusterArgs, names_no_object};
 use crate::failure::Failure;
 use crate::kind::Kind;
 use crate::name;
@@ -32,10 +32,16 @@ pub(super) enum Source {
     /// The landscape, unless the Stage is in the command's namespace, and the name.
     Stage(Option<String>, String),
     Promotion(String),
+    /// A reference with a login. It is refused later, because the parser's error would print the password.
+    WithLogin,
 }
 
 impl Source {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let authority = text.split_once("://").map_or(text, |(_, rest)| rest).split_once('/');
+        if authority.is_some_and(|(authority, _)| authority.contains('@')) {
+            return Ok(Self::WithLogin);
+        }
         let (kind, rest) = text.split_once('/').unwrap_or_default();
         match (Kind::parse(kind), rest.split_once('/')) {
             (Ok(Kind::Templates), None) => name::object(rest).map(Self::Template),
@@ -53,7 +59,11 @@ impl Source {
 
 fn reference(text: &str) -> Result<Reference, String> {
     let reference: Reference = text.parse().map_err(|why| format!("{why}"))?;
-    if reference.target().is_some() { Ok(reference) } else { Err("needs a version or a digest".into()) }
+    match (reference.target(), reference.range()) {
+        (Some(_), _) => Ok(reference),
+        (None, Some(_)) => Err("has a range, which only the components of a template may have".into()),
+        (None, None) => Err("needs a version or a digest".into()),
+    }
 }
 
 /// Arguments of the commands that read registries.
@@ -110,32 +120,29 @@ impl ReadArgs {
 impl Reader {
     /// Returns the vector and its reference. The cluster is asked only for an object.
     pub(super) async fn read(&self, source: &Source) -> Result<(Reference, StoredVector), Failure> {
-        let (object, vector) = match source {
-            Source::Reference(reference) => (String::new(), Some(reference.to_string())),
+        let reference = match source {
+            Source::Reference(reference) => reference.clone(),
+            Source::WithLogin => {
+                return Err(Failure::Usage("a reference cannot hold a login: use `docker login`".into()));
+            }
             Source::Template(name) => {
-                let template: VectorTemplate = get(&self.cluster.connect().await?, None, name).await?;
-                (format!("template/{name}"), template.status.and_then(|status| status.latest_vector))
+                let vector = |it: VectorTemplate| it.status?.latest_vector;
+                named_by(&self.cluster.connect().await?, None, ("template", name), vector).await?
             }
             Source::Promotion(name) => {
-                let promotion: VectorPromotion = get(&self.cluster.connect().await?, None, name).await?;
-                (format!("promotion/{name}"), Some(promotion.spec.vector))
+                let vector = |it: VectorPromotion| Some(it.spec.vector);
+                named_by(&self.cluster.connect().await?, None, ("promotion", name), vector).await?
             }
             Source::Stage(landscape, name) => {
-                let cluster = self.cluster.connect().await?;
-                let mut namespace = None;
+                let (cluster, mut namespace) = (self.cluster.connect().await?, None);
                 if let Some(landscape) = landscape {
-                    let status = get::<Landscape>(&cluster, None, landscape).await?.status;
+                    let status = get::<Landscape>(&cluster, &cluster.namespace, ("landscape", landscape)).await?.status;
                     let missing = || Failure::NotFound(format!("landscape {landscape} has no namespace yet"));
                     namespace = Some(status.and_then(|status| status.namespace).ok_or_else(missing)?);
                 }
-                (format!("stage/{name}"), Some(get::<Stage>(&cluster, namespace, name).await?.spec.vector))
+                named_by(&cluster, namespace.as_deref(), ("stage", name), |it: Stage| Some(it.spec.vector)).await?
             }
         };
-        let vector = vector.filter(|vector| !vector.is_empty()).ok_or_else(|| {
-            Failure::NotFound(format!("{object} has no vector yet: `konfidence explain {object}` shows why"))
-        })?;
-        let reference = reference(&vector)
-            .map_err(|why| Failure::Other(format!("the vector {vector:?} of {object} is in no registry: it {why}")))?;
         self.admit(&reference)?;
         let stored = vector::read(&self.registry, self, &reference).await?;
         Ok((reference, stored))
@@ -147,12 +154,35 @@ impl Reader {
     }
 }
 
-async fn get<K>(cluster: &Cluster, namespace: Option<String>, name: &str) -> Result<K, Failure>
-where
-    K: Object + kube::Resource<DynamicType = (), Scope = NamespaceResourceScope>,
-{
-    let api = Api::<K>::namespaced(cluster.client.clone(), namespace.as_deref().unwrap_or(&cluster.namespace));
-    api.get(name).await.map_err(|error| cluster.failure(error))
+/// Returns the vector that an object names, by default one in the command's namespace.
+async fn named_by<K: Object + kube::Resource<DynamicType = (), Scope = NamespaceResourceScope>>(
+    cluster: &Cluster,
+    namespace: Option<&str>,
+    (kind, name): (&str, &str),
+    vector: impl FnOnce(K) -> Option<String>,
+) -> Result<Reference, Failure> {
+    let namespace = namespace.unwrap_or(&cluster.namespace);
+    let object = format!("{kind} {namespace}/{name}");
+    let vector = vector(get(cluster, namespace, (kind, name)).await?).filter(|it| !it.is_empty()).ok_or_else(|| {
+        let explain = format!("konfidence explain {kind}/{name} -n {namespace}");
+        Failure::NotFound(format!("{object} has no vector yet: `{explain}` shows why"))
+    })?;
+    reference(&vector).map_err(|why| Failure::Other(format!("the vector {vector:?} of {object} cannot be read: {why}")))
+}
+
+async fn get<K: Object + kube::Resource<DynamicType = (), Scope = NamespaceResourceScope>>(
+    cluster: &Cluster,
+    namespace: &str,
+    (kind, name): (&str, &str),
+) -> Result<K, Failure> {
+    Api::<K>::namespaced(cluster.client.clone(), namespace).get(name).await.map_err(|error| match error {
+        kube::Error::Api(status) if status.code == 404 && !names_no_object(&status) => {
+            let is_in_project = kind == "stage" && namespace == cluster.namespace;
+            let hint = if is_in_project { "; a stage of a landscape is stage/LANDSCAPE/NAME" } else { "" };
+            Failure::NotFound(format!("{kind} {namespace}/{name} does not exist: check name and namespace{hint}"))
+        }
+        other => cluster.failure(other),
+    })
 }
 
 /// Reads a file with keys or certificates.
@@ -175,6 +205,10 @@ impl From<registry::Failure> for Failure {
             }
             RegistryError::Certificate { why } if why.contains("unknown authority") => {
                 Self::Other(format!("{failure}: name its CA with --ca-file"))
+            }
+            RegistryError::Unavailable { class: Outage::Timeout } => {
+                let (limit, repository) = (Settings::default().timeout.as_secs(), &failure.repository);
+                Self::Other(format!("{failure}: no complete answer about {} within {limit} s", repository.path()))
             }
             _ => Self::other(failure),
         }

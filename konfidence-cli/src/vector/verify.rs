@@ -69,6 +69,7 @@ impl Verify {
             let problem = match cosign::verify(&reader.registry, &at, &RustCrypto, &keys, stored.manifest.digest).await
             {
                 Err(VerifyError::Registry(failure)) => return Err(failure.into()),
+                Err(VerifyError::Invalid(_)) => Some("is not by a key of --key".to_owned()),
                 result => result.err().map(|why| why.to_string()),
             };
             checks.push(("signature", "cosign".to_owned(), problem));

@@ -119,6 +119,8 @@ fn bad_input_gets_its_reason_and_leaves_the_vector() {
         assert!(message.contains(why), "{name}: {message}");
         assert_eq!(dev.status_of(name)["latestVector"], vector);
     }
+    let asked = dev.konfidence(&["vector", "assemble", &names[0]]).stderr;
+    assert!(asked.starts_with("warning: the request waits until the template is ready: InvalidReference"), "{asked}");
     let logins = logins.lock().unwrap();
     assert!(!logins.is_empty() && !logins.contains(&true), "{logins:?}");
     let status = std::fs::read_to_string(format!("/proc/{}/status", dev.pid())).unwrap();

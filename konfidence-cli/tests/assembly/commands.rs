@@ -35,7 +35,11 @@ fn vectors_are_assembled_shown_compared_and_promoted() {
             (images.map(|it| format!("http://{host}/{it}")), json!({"vectorConfig": {"features": features}}));
         dev.apply(&[template("shop", &format!("http://{host}/vector"), &images, &config)]);
     };
-    dev.konfidence(&["vector", "show", "template/menu"]).fails(4, &["has no vector yet"]);
+    dev.konfidence(&["vector", "show", "template/menu"]).fails(4, &["has no vector yet", "-n bakery"]);
+    dev.konfidence(&["vector", "show", "stage/dev"]).fails(4, &["does not exist", "stage/LANDSCAPE/NAME"]);
+    let refused = dev.konfidence(&["vector", "show", &format!("http://ann:hush@{host}/vector:1")]);
+    assert!(!refused.stderr.contains("hush"));
+    refused.fails(2, &["docker login"]);
     apply(["web:1.0.0", "old:1.0.0"], json!({"cart": 1}));
     let first = dev.vector_after("shop", "");
     let shown = words(&dev.konfidence(&["vector", "show", "template/shop"]).ok());
@@ -60,7 +64,7 @@ fn vectors_are_assembled_shown_compared_and_promoted() {
             "Added new - 2.0.0",
             "Removed old 1.0.0 -",
             &format!("Changed web 1.0.0 ({}) 1.0.0 ({}) rebuilt", &web[7..19], &rebuilt[7..19]),
-            "Changed config /features/cart",
+            "Changed config /features/cart 1 2",
         ]
     );
 
