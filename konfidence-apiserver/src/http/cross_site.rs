@@ -31,6 +31,11 @@ impl HostPattern {
     pub fn exactly(host: &str) -> Result<Self, regex::Error> {
         regex::escape(host).parse()
     }
+
+    /// Returns whether it matches `host`, which has no port.
+    pub fn matches(&self, host: &str) -> bool {
+        self.0.is_match(host)
+    }
 }
 
 impl FromStr for HostPattern {
@@ -111,7 +116,7 @@ impl Hosts {
         // An IP address cannot be rebound, and a server on the unspecified address is reachable by any of them.
         ALWAYS.iter().any(|always| host.eq_ignore_ascii_case(always))
             || address.is_ok_and(|address| address == self.address || self.address.is_unspecified())
-            || self.patterns.iter().any(|pattern| pattern.0.is_match(host))
+            || self.patterns.iter().any(|pattern| pattern.matches(host))
     }
 }
 

@@ -12,7 +12,7 @@ use super::{Caches, KubeStore};
 
 impl KubeStore {
     /// Returns a [`cached`](Self::cached) store of `namespaces`; `None` stands for all.
-    pub(crate) fn confined(client: Client, namespaces: Option<BTreeSet<String>>) -> Self {
+    pub fn confined(client: Client, namespaces: Option<BTreeSet<String>>) -> Self {
         Self { caches: Some(Arc::new(Caches::within(namespaces))), ..Self::direct(client) }
     }
 

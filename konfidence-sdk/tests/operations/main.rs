@@ -13,5 +13,6 @@ mod pruning;
 mod publishing;
 mod refusals;
 mod rejecting;
+mod summary;
 mod suspending;
 mod upgrade;

@@ -41,9 +41,24 @@ impl Reconciler<Promotions> {
         reviewed: Option<&str>,
         approver: &str,
     ) -> Result<Arc<VectorPromotion>, Refusal> {
+        self.approve_with_comment(key, reviewed, approver, "").await
+    }
+
+    /// Approves as [`approve_vector`](Self::approve_vector) does, and appends `comment`, unless it is empty, to the
+    /// message of `Approved`. All users can read it.
+    ///
+    /// # Errors
+    /// Those of `approve_vector`.
+    pub async fn approve_with_comment(
+        &self,
+        key: &Key<VectorPromotion>,
+        reviewed: Option<&str>,
+        approver: &str,
+        comment: &str,
+    ) -> Result<Arc<VectorPromotion>, Refusal> {
         let (approver, now) = (user_name(approver, key)?, self.clock().now());
-        let promotion = self.patch_promotion(key, |promotion| approval(promotion, reviewed, approver, now)).await?;
-        let note = format!("vector {} is approved by {approver}", promotion.spec.vector);
+        let promotion = self.patch_promotion(key, |it| approval(it, reviewed, approver, comment, now)).await?;
+        let note = message(&promotion, approver, comment);
         self.emit_operation(ObjectRef::of(&*promotion), EventReason::PromotionApproved, "Approve", note);
         Ok(promotion)
     }
@@ -54,6 +69,7 @@ fn approval(
     promotion: &VectorPromotion,
     reviewed: Option<&str>,
     approver: &str,
+    comment: &str,
     now: Timestamp,
 ) -> Result<Value, Refusal> {
     if reviewed.is_some_and(|reviewed| reviewed != promotion.spec.vector) {
@@ -72,7 +88,7 @@ fn approval(
         condition(before, condition_type::APPROVED),
         condition_type::APPROVED,
         ("True", ApprovedReason::ManuallyApproved.as_str()),
-        format!("vector {} is approved by {approver}", promotion.spec.vector),
+        message(promotion, approver, comment),
         promotion.metadata.generation,
         Moves::OnReason,
         now,
@@ -81,4 +97,9 @@ fn approval(
     let approval = Approval { approved_by: approver.to_owned(), approved_at: Time(to_the_second(now)) };
     let state = Phase::with_conditions(promotion, &conditions).state().as_str();
     Ok(json!({"status": {"conditions": conditions, "approval": approval, "state": state}}))
+}
+
+fn message(promotion: &VectorPromotion, approver: &str, comment: &str) -> String {
+    let separator = if comment.is_empty() { "" } else { ": " };
+    format!("vector {} is approved by {approver}{separator}{comment}", promotion.spec.vector)
 }

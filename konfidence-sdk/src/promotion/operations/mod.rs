@@ -13,6 +13,7 @@ mod refusal;
 mod reject;
 mod release;
 mod status;
+mod summary;
 mod suspend;
 mod version;
 
@@ -26,6 +27,7 @@ pub use overview::{
 };
 pub use project::StageNamespaces;
 pub use refusal::Refusal;
+pub use summary::{FlowState, FlowSummary};
 pub use version::{ResolvedVector, is_version, split_vector};
 
 use super::Promotions;
@@ -35,6 +37,9 @@ use super::snapshot::load::load_own;
 use crate::event::Event;
 use crate::kernel::{self, Judged, Reader, Reconciler, found};
 use crate::store::{Key, ObjectRef, StoreError};
+
+/// Returns whether a flow is still as the user saw it (W21).
+type Unchanged<'a> = &'a (dyn Fn(&Snapshot) -> bool + Sync);
 
 impl Reconciler<Promotions> {
     /// Writes the status patch that `status` computes from the live promotion, and returns the updated promotion.
@@ -51,6 +56,7 @@ impl Reconciler<Promotions> {
     async fn load_live(
         &self,
         key: &Key<VectorPromotionConfig>,
+        is_unchanged: Unchanged<'_>,
     ) -> Result<(Snapshot, Arc<VectorPromotionConfig>), Refusal> {
         // Operations need no candidates, and must not advance the inbox's cursor.
         let mut snapshot = load_own(&Reader::cached(self.store()).live(), &Inbox::default(), key).await?;
@@ -59,6 +65,9 @@ impl Reconciler<Promotions> {
             return Err(StoreError::Unreadable(Box::new(unreadable)).into());
         }
         let config = Arc::clone(found(&snapshot.config, || Refusal::ConfigNotFound { config: key.clone() })?);
+        if !is_unchanged(&snapshot) {
+            return Err(Refusal::Changed { config: key.clone() });
+        }
         Ok((snapshot, config))
     }
 

@@ -10,6 +10,7 @@ use konfidence_types::{EventReason, MAX_SEQUENCE, TargetRef, VectorPromotion, Ve
 use kube::core::ResourceExt;
 use serde_json::json;
 
+use super::Unchanged;
 use super::refusal::{Refusal, user_name};
 use crate::kernel::{Reconciler, not_stored, operate};
 use crate::naming::promotion_name;
@@ -30,6 +31,7 @@ struct Request<'a> {
     by: &'a str,
     /// The promotion that is retried, whose target replaces the config's.
     retries: Option<&'a VectorPromotion>,
+    is_unchanged: Unchanged<'a>,
 }
 
 impl Reconciler<Promotions> {
@@ -53,6 +55,21 @@ impl Reconciler<Promotions> {
         vector: &str,
         by: &str,
     ) -> Result<Arc<VectorPromotion>, Refusal> {
+        self.promote_if(config, vector, by, &|_| true).await
+    }
+
+    /// Promotes as [`promote`](Self::promote) does, if `is_unchanged` accepts what is read before each attempt to write.
+    /// A precondition on [`Snapshot::highest_sequence`] makes a request that is sent twice create one promotion.
+    ///
+    /// # Errors
+    /// Those of `promote`, and [`Refusal::Changed`].
+    pub async fn promote_if(
+        &self,
+        config: &Key<VectorPromotionConfig>,
+        vector: &str,
+        by: &str,
+        is_unchanged: &(dyn Fn(&Snapshot) -> bool + Sync),
+    ) -> Result<Arc<VectorPromotion>, Refusal> {
         let by = user_name(by, config)?;
         if vector.is_empty() {
             return Err(Refusal::NoVector { config: config.clone() });
@@ -60,7 +77,7 @@ impl Reconciler<Promotions> {
         if vector.chars().any(char::is_control) {
             return Err(Refusal::ControlCharacter { config: config.clone() });
         }
-        self.create_promotion(config, &Request { vector, by, retries: None }).await
+        self.create_promotion(config, &Request { vector, by, retries: None, is_unchanged }).await
     }
 
     /// Creates and returns a new promotion with the vector and target of one that failed, was rejected or was
@@ -73,6 +90,19 @@ impl Reconciler<Promotions> {
     /// Those of `promote`, and a [`Refusal`] if the promotion does not exist, is live, has succeeded or belongs to an
     /// earlier config of the same name.
     pub async fn retry(&self, key: &Key<VectorPromotion>, by: &str) -> Result<Arc<VectorPromotion>, Refusal> {
+        self.retry_if(key, by, &|_| true).await
+    }
+
+    /// Retries as [`retry`](Self::retry) does, with the precondition of [`promote_if`](Self::promote_if).
+    ///
+    /// # Errors
+    /// Those of `retry`, and [`Refusal::Changed`].
+    pub async fn retry_if(
+        &self,
+        key: &Key<VectorPromotion>,
+        by: &str,
+        is_unchanged: &(dyn Fn(&Snapshot) -> bool + Sync),
+    ) -> Result<Arc<VectorPromotion>, Refusal> {
         let by = user_name(by, key)?;
         // A terminal promotion never changes (P22), so one read serves all attempts.
         let ended = self.store().get_live(key).await?;
@@ -82,7 +112,8 @@ impl Reconciler<Promotions> {
             phase if !phase.is_terminal() => Err(Refusal::StillLive { promotion: key.clone(), state: phase.state() }),
             _ => {
                 let config = Key::new(key.namespace(), &ended.spec.vector_promotion_config_name);
-                self.create_promotion(&config, &Request { vector: &ended.spec.vector, by, retries: Some(&ended) }).await
+                let request = Request { vector: &ended.spec.vector, by, retries: Some(&ended), is_unchanged };
+                self.create_promotion(&config, &request).await
             }
         }
     }
@@ -94,7 +125,7 @@ impl Reconciler<Promotions> {
     ) -> Result<Arc<VectorPromotion>, Refusal> {
         let has_tried = AtomicBool::new(false);
         let (created, sent, config) = operate::<_, Refusal, _>(|| async {
-            let (snapshot, config) = self.load_live(key).await?;
+            let (snapshot, config) = self.load_live(key, request.is_unchanged).await?;
             // Promotions of other configs may hold any number of the next names.
             let is_repeated = has_tried.swap(true, Ordering::Relaxed);
             let taken = if is_repeated { self.promotion_names(key.namespace()).await? } else { BTreeSet::new() };

@@ -249,6 +249,12 @@ pub enum Refusal {
         /// Key of the template.
         template: Key<VectorTemplate>,
     },
+    /// The flow does not meet the caller's precondition.
+    #[error("config {config} has changed since you read it: look at it again before you decide")]
+    Changed {
+        /// Key of the config.
+        config: Key<VectorPromotionConfig>,
+    },
 }
 
 const SUPERSEDED: &str = "that is final; choose a newer one, or retry it to promote its vector again";

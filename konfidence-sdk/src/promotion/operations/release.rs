@@ -7,8 +7,8 @@ use serde_json::json;
 
 use super::refusal::{Refusal, user_name};
 use crate::kernel::{Reconciler, ensure_stored, operate};
-use crate::promotion::Promotions;
 use crate::promotion::decide::active_holds;
+use crate::promotion::{Promotions, Snapshot};
 use crate::store::{Key, Patch, Version};
 
 impl Reconciler<Promotions> {
@@ -24,9 +24,22 @@ impl Reconciler<Promotions> {
         config: &Key<VectorPromotionConfig>,
         by: &str,
     ) -> Result<Arc<VectorPromotionConfig>, Refusal> {
+        self.release_if(config, by, &|_| true).await
+    }
+
+    /// Releases as [`release`](Self::release) does, if `is_unchanged` accepts what is read before each attempt to write.
+    ///
+    /// # Errors
+    /// Those of `release`, and [`Refusal::Changed`].
+    pub async fn release_if(
+        &self,
+        config: &Key<VectorPromotionConfig>,
+        by: &str,
+        is_unchanged: &(dyn Fn(&Snapshot) -> bool + Sync),
+    ) -> Result<Arc<VectorPromotionConfig>, Refusal> {
         let by = user_name(by, config)?;
         let (released, merge, promotion) = operate(|| async {
-            let (snapshot, read) = self.load_live(config).await?;
+            let (snapshot, read) = self.load_live(config, is_unchanged).await?;
             let (holds, uids) = active_holds(&snapshot);
             let hold = holds
                 .first()

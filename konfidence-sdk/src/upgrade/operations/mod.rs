@@ -1,6 +1,6 @@
 //! User operations, as methods of `Reconciler<Upgrades>`.
 //!
-//! `start` creates a run. Each of the others is idempotent, and one conditional patch of a `spec` that needs only `get`
+//! `start` creates a run, and `cancel_run` deletes one. Each of the others is idempotent, and one conditional patch of a `spec` that needs only `get`
 //! and `patch` on its object. The checks against the snapshot only catch requests that would have no effect, so they
 //! are omitted for a caller who may not read it.
 
@@ -17,7 +17,7 @@ use super::Upgrades;
 use super::run::{RunExt, Stored};
 use super::snapshot::{Snapshot, shards};
 use crate::kernel::{self, Edited, Judged, Reader, Reconciler};
-use crate::store::{Key, ObjectRef, StoreError};
+use crate::store::{Key, ObjectRef, StoreError, Version};
 
 impl Reconciler<Upgrades> {
     /// Suspends a plan: its triggers create no runs. Existing runs continue (U20).
@@ -67,6 +67,24 @@ impl Reconciler<Upgrades> {
     /// As [`suspend_run`](Self::suspend_run).
     pub async fn resume_run(&self, key: &Key<UpgradeRun>) -> Result<Edited<UpgradeRun>, UpgradeRefusal> {
         self.edit_run(key, |run| ensure_active(run).map(|()| suspension(run.spec.suspend, false))).await
+    }
+
+    /// Cancels a run by deleting it, and returns it as it was read. It starts no further resource; those in flight
+    /// continue. Idempotent while the run is being deleted.
+    ///
+    /// # Errors
+    /// An [`UpgradeRefusal`] if the run does not exist or has ended.
+    pub async fn cancel_run(&self, key: &Key<UpgradeRun>) -> Result<Edited<UpgradeRun>, UpgradeRefusal> {
+        kernel::operate(|| async {
+            let run = self.live_run(key).await?;
+            if run.is_deleting() {
+                return Ok(Ok(Edited { object: run, changed: false }));
+            }
+            ensure_unfinished(&run)?;
+            let deleted = self.store().delete(key, &Version::of(&*run).into()).await;
+            Ok(deleted.map(|()| Edited { object: run, changed: true }))
+        })
+        .await
     }
 
     /// Returns the name of the group that the run reports as waiting for approval.

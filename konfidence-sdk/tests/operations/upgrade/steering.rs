@@ -4,7 +4,7 @@ use konfidence_sdk::json;
 use konfidence_sdk::k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk::store::{Fault, Key, ObjectStore, Precondition, Verb};
 use konfidence_sdk::types::upgrade::UpgradeRun;
-use konfidence_sdk::upgrade::{UpgradeRefusal, UpgradeSettings, Upgrades};
+use konfidence_sdk::upgrade::{EntryOutcome, UpgradeRefusal, UpgradeSettings, Upgrades};
 
 use super::{Bakery, monday, oven, plan};
 use crate::pruning::Mutating;
@@ -127,4 +127,29 @@ async fn u117_each_start_creates_a_run_of_a_valid_plan() {
     refused(bakery.upgrades.start_run(&Key::cluster("mixers"), None, false).await, "plan mixers does not exist");
     bakery.patch(&plan(), json!({"spec": {"upgradePath": {"from": ["/(/"]}}})).await;
     refused(bakery.upgrades.start_run(&plan(), None, false).await, "plan ovens is invalid");
+}
+
+#[tokio::test]
+async fn w115_entries_have_outcomes_while_their_group_is_current() {
+    let bakery = Bakery::rolling().await;
+    let entries = async || {
+        let groups = bakery.upgrades.progress(&*bakery.get(&monday()).await).await.unwrap().unwrap();
+        groups.into_iter().flat_map(|group| group.entries).map(|(_, outcome)| outcome).collect::<Vec<_>>()
+    };
+    assert_eq!(entries().await, [Some(EntryOutcome::InFlight), Some(EntryOutcome::Waiting), None]);
+    bakery.apply(&["rye"]).await;
+    bakery.upgrades.skip(&monday(), &oven("spelt")).await.unwrap();
+    assert_eq!(entries().await, [Some(EntryOutcome::Succeeded), Some(EntryOutcome::Skipped), None]);
+    bakery.reconcile().await;
+    assert_eq!(entries().await, [None, None, Some(EntryOutcome::Waiting)]);
+}
+
+#[tokio::test]
+async fn w115_cancelling_deletes_the_run_once() {
+    let bakery = Bakery::rolling().await;
+    for changed in [true, false] {
+        assert_eq!(bakery.upgrades.cancel_run(&monday()).await.unwrap().changed, changed);
+    }
+    bakery.apply(&["rye"]).await;
+    assert!(!bakery.starts("spelt").await);
 }
