@@ -105,6 +105,44 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 
+# The Konfidence API and its console: see docs/console/install.md. It shares the image and the pod's settings above.
+api:
+  enabled: false
+  # The URL by which users reach it, such as https://konfidence.example.
+  publicUrl: ""
+  # Either a Secret of the type kubernetes.io/tls, or behindProxy if TLS ends at an ingress.
+  tlsSecret: ""
+  behindProxy: false
+  # How it acts for users: constrained (Kubernetes 1.36), none (no actions), or unrestricted. See SECURITY.md.
+  impersonation: constrained
+  tokenAudience: konfidence
+  sessionLifetime: 8h
+  oidc:
+    # Empty: no sign-in, and only bearer tokens work.
+    issuer: ""
+    clientId: ""
+    # Secrets in the release's namespace, with the keys client-secret and ca.crt. Both are optional.
+    clientSecret: ""
+    caSecret: ""
+    scopes: [email, profile]
+    # Give these four the values that kube-apiserver has, so that one RoleBinding serves the console and kubectl.
+    usernameClaim: sub
+    usernamePrefix: ""
+    groupsClaim: ""
+    groupsPrefix: ""
+  # Where vectors and records may be read, such as registry.example.com/{project}. Empty: no differences are shown.
+  registries: []
+  # A Secret of the type kubernetes.io/dockerconfigjson in the release's namespace, with the logins for them.
+  registrySecret: ""
+  # Peers that may connect. Empty: all.
+  from: []
+  # What the NetworkPolicy opens for the issuer and the registries, besides DNS. Empty peers: all.
+  egressPorts: [443]
+  egressPeers: []
+  extraArgs: []
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+
 podDisruptionBudget:
   enabled: true
 

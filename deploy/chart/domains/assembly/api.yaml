@@ -1,0 +1,3 @@
+api:
+  actions:
+  - {resources: [vectortemplates], verbs: [get, patch]}
