@@ -3,13 +3,16 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use clap::{Args, ValueHint};
+use clap::{Args, Command, FromArgMatches, ValueHint};
+use futures::future::OptionFuture;
 use konfidence_apiserver::HostPattern;
 use konfidence_controllers::domains::{self, Entry, Flags};
 use konfidence_sdk::clock::{Clock, SystemClock};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::clock::ClockArgs;
+use crate::console::ConsoleArgs;
+use crate::demo::bakery;
 use crate::embedded::{Embedded, Setup};
 use crate::failure::Failure;
 use crate::format::{complain, say};
@@ -19,8 +22,8 @@ use crate::{kubeconfig, manifest, name, pipeline};
 /// Serve the Kubernetes API with the controllers, until SIGINT or SIGTERM
 ///
 /// Prints `ready: http://ADDR` once requests are accepted, the definitions are served, the manifests are applied and
-/// the controllers run. There is no authentication: every client that reaches the address may do everything. Objects
-/// are lost at the end, unless a data directory keeps them.
+/// the controllers run, and then `console: http://ADDR`. There is no authentication: every client that reaches an
+/// address may do everything. Objects are lost at the end, unless a data directory keeps them.
 #[derive(Args)]
 pub(crate) struct Dev {
     /// Address to listen on; port 0 takes a free one
@@ -70,6 +73,9 @@ pub(crate) struct Dev {
     domains: Vec<Entry>,
 
     #[command(flatten)]
+    console: ConsoleArgs,
+
+    #[command(flatten)]
     simulators: Simulators,
 
     #[command(flatten)]
@@ -77,9 +83,22 @@ pub(crate) struct Dev {
 
     #[command(flatten)]
     flags: Flags,
+
+    /// Whether the server is filled with the bakery of the demo.
+    #[arg(skip)]
+    is_demo: bool,
 }
 
 impl Dev {
+    /// Returns the server of `demo --serve`: on free ports, with a registry and every simulator.
+    pub(crate) fn for_demo(console: ConsoleArgs) -> Result<Self, Failure> {
+        let line = "dev --listen 127.0.0.1:0 --with-registry 127.0.0.1:0 --warm-up 0 --simulate-deployer --simulate-gateway \
+                    --simulate-kratix --simulate-argocd";
+        let matches = Self::augment_args(Command::new("dev")).try_get_matches_from(line.split(' '));
+        let dev = matches.and_then(|matches| Self::from_arg_matches(&matches)).map_err(Failure::other)?;
+        Ok(Self { console: console.or_user(bakery::USER, bakery::GROUP), is_demo: true, ..dev })
+    }
+
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let mut stop = Stop::listen()?;
@@ -111,10 +130,17 @@ impl Dev {
             () = stop.requested() => Ok(()),
             failure = parts.failure() => Err(failure),
             failed = async {
-                match self.prepare(&embedded, &setup, &manifests).await {
-                    Ok(()) => self.simulators.run(embedded.client(), clock).await,
-                    failed => failed,
-                }
+                let console = self.console.listen().await?;
+                self.prepare(&embedded, &setup, &manifests).await?;
+                let serving = async {
+                    if self.is_demo {
+                        bakery::fill(&embedded).await?;
+                    }
+                    OptionFuture::from(console.map(|it| it.serve(&embedded, &setup, clock.clone()))).await;
+                    Ok(())
+                };
+                let simulating = self.simulators.run::<Result<(), Failure>>(embedded.client(), clock.clone());
+                tokio::try_join!(simulating, Box::pin(serving)).map(drop)
             } => failed,
         };
         ended.and(embedded.stop().await)

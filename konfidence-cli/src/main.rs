@@ -8,6 +8,7 @@ mod clock;
 mod cluster;
 mod completion;
 mod configs;
+mod console;
 mod crds;
 mod demo;
 mod dev;

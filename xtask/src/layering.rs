@@ -38,7 +38,7 @@ const ARROWS: [(&str, &[&str]); 8] = [
     ("konfidence-apiserver", &["konfidence-sdk"]),
     ("konfidence-registry", &["konfidence-sdk"]),
     ("konfidence-controllers", &["konfidence-kube", "konfidence-registry"]),
-    ("konfidence-api", &["konfidence-kube", "konfidence-registry"]),
+    ("konfidence-api", &["konfidence-controllers"]),
     ("konfidence-cli", &["konfidence-controllers", "konfidence-api", "konfidence-apiserver"]),
 ];
 

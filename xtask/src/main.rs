@@ -20,6 +20,7 @@
 //! | `cargo xtask bench apiserver` | measures the embedded API server and a real one |
 //! | `cargo xtask bench assembly [--templates N]` | measures the assembly of vectors in a real registry |
 //! | `cargo xtask bench pipeline [--products N]` | measures renders, the end of a soak, and the cost of Orders at rest |
+//! | `cargo xtask bench console [--flows N]` | measures the time and the size of the console's pages |
 //! | `cargo xtask bench routing [--stages N]` | measures flips of routes, and the cost of settled stages |
 //! | `cargo xtask bench upgrade [--server real]` | measures the upgrade of 10,000 resources |
 //! | `cargo xtask compat` | checks that nothing breaks a program written against the last release |

@@ -1,8 +1,9 @@
 //! `konfidence demo`: a flow on an embedded server, with every step printed and checked.
 //!
 //! [`chapters`] has the steps and what must be true after each; [`project`] changes objects and waits for the results;
-//! [`narrator`] prints. The objects are those of `examples/three-stages`.
+//! [`narrator`] prints. The objects are those of `examples/three-stages`. With `--serve`, [`bakery`] fills a server instead.
 
+pub(crate) mod bakery;
 mod chapters;
 mod narrator;
 mod project;
@@ -14,9 +15,11 @@ use std::time::Duration;
 
 use clap::{Args, ValueHint};
 
+use crate::console::ConsoleArgs;
+use crate::dev::Dev;
 use crate::embedded::{Embedded, Setup};
 use crate::failure::Failure;
-use crate::format::say;
+use crate::format::{complain, say};
 use crate::name;
 use narrator::Narrator;
 use project::Project;
@@ -31,11 +34,25 @@ pub(crate) struct Demo {
     /// Write the manifests of the flow into this folder instead of running it; no file is replaced
     #[arg(long, value_name = "DIR", value_parser = name::path, value_hint = ValueHint::DirPath)]
     save: Option<PathBuf>,
+
+    /// Start a bakery that uses all domains and has decisions waiting, and serve its console until SIGINT or SIGTERM
+    #[arg(long, conflicts_with_all = ["save", "pace"])]
+    serve: bool,
+
+    #[command(flatten)]
+    console: ConsoleArgs,
 }
 
 impl Demo {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
+        if self.serve {
+            complain("filling the bakery takes a few seconds; then open the address of the console");
+            return Box::pin(Dev::for_demo(self.console)?.run()).await;
+        }
+        if self.console.is_given() {
+            return Err(Failure::Usage("--console and --console-user need --serve".into()));
+        }
         if let Some(folder) = &self.save {
             return save(folder);
         }

@@ -86,11 +86,16 @@ pub fn parser() -> impl TypedValueParser<Value = Entry> {
 pub struct Flags(Vec<Arc<dyn Assemble>>, RegistryFlags);
 
 impl Flags {
+    /// Returns `context` with the registry client and the prefixes of these flags, as the domains get it.
+    pub fn context(&self, context: &Context) -> Context {
+        Context { registries: Arc::new(Registries::new(self.1.clone())), ..context.clone() }
+    }
+
     /// Builds the `chosen` domains, each once and in the order of the registry.
     pub fn assemble(&self, chosen: impl IntoIterator<Item = Entry>, context: &Context) -> Parts {
         let chosen: Vec<_> = chosen.into_iter().map(|entry| entry.name).collect();
         let mut parts = Parts::default();
-        let context = &Context { registries: Arc::new(Registries::new(self.1.clone())), ..context.clone() };
+        let context = &self.context(context);
         for (_, flags) in ALL.iter().zip(&self.0).filter(|(entry, _)| chosen.contains(&entry.name)) {
             flags.assemble(context, &mut parts);
         }

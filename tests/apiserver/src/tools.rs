@@ -50,6 +50,9 @@ pub const TOOLS: &[Tool] = &[
     tool("openssl", "version", "OpenSSL 3", System("openssl")),
     tool("docker-registry", "--version", "", System("docker-registry")),
     tool("chromium", "--version", "", System("chromium")),
+    tool("chromedriver", "--version", "", System("chromium-driver")),
+    tool("node", "--version", "", System("nodejs")),
+    tool("npm", "--version", "", System("npm")),
     tool("ip", "-V", "", System("iproute2")),
     tool("unshare", "--version", "", System("util-linux")),
     tool("prlimit", "--version", "", System("util-linux")),
@@ -169,7 +172,7 @@ fn prefix(package: &str) -> Result<PathBuf, Error> {
 }
 
 /// Returns `$XDG_CACHE_HOME/konfidence/NAME`, or the same under `~/.cache`.
-pub(crate) fn cache(name: &str) -> Result<PathBuf, Error> {
+pub fn cache(name: &str) -> Result<PathBuf, Error> {
     let base = match (env::var_os("XDG_CACHE_HOME"), env::var_os("HOME")) {
         (Some(cache), _) if !cache.is_empty() => PathBuf::from(cache),
         (_, Some(home)) => PathBuf::from(home).join(".cache"),
@@ -179,7 +182,7 @@ pub(crate) fn cache(name: &str) -> Result<PathBuf, Error> {
 }
 
 /// Creates a folder of the cache, and locks it against other processes until the result is dropped.
-pub(crate) fn lock(folder: &std::path::Path) -> Result<fs::File, Error> {
+pub fn lock(folder: &std::path::Path) -> Result<fs::File, Error> {
     let lock = fs::create_dir_all(folder).and_then(|()| fs::File::create(folder.join("lock")));
     lock.and_then(|lock| lock.lock().map(|()| lock)).map_err(Error::file(format!("lock {}", folder.display())))
 }

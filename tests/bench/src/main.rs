@@ -11,11 +11,12 @@
 //!          rounds in turn: each measures every load on every target; the median counts
 //! ```
 //!
-//! Both servers run without controllers. The other benchmarks are [`assembly`], [`pipeline`], [`promotion`],
-//! [`routing`] and [`upgrade`].
+//! Both servers run without controllers. The other benchmarks are [`assembly`], [`console`], [`pipeline`],
+//! [`promotion`], [`routing`] and [`upgrade`].
 
 mod assembly;
 mod client;
+mod console;
 mod load;
 mod pipeline;
 mod promotion;
@@ -66,6 +67,8 @@ enum Command {
     },
     /// The assembly of vectors in a real registry, beside a bare client
     Assembly(assembly::Options),
+    /// The time and the size of the console's pages
+    Console(console::Options),
     /// Flips of routes beside a bare client, and the cost of settled stages
     Routing(routing::Options),
     /// Promotion pipelines on a real API server and registry, with the real helm
@@ -94,6 +97,7 @@ async fn main() -> ExitCode {
         Some(Command::Apiserver { rounds }) => run(rounds).await,
         Some(Command::Assembly(options)) => Box::pin(assembly::run(&options)).await,
         Some(Command::Pipeline(options)) => Box::pin(pipeline::run(&options)).await,
+        Some(Command::Console(options)) => Box::pin(console::run(&options)).await,
         Some(Command::Routing(options)) => Box::pin(routing::run(&options)).await,
         Some(Command::BareRouting { location }) => tokio::task::block_in_place(|| routing::bare::run(&location)),
         Some(Command::Upgrade(options)) => upgrade::run(&options).await,

@@ -1,0 +1,198 @@
+//! What users can do: for each deed its route, and the rights that the chart's roles and policies ask for.
+
+use konfidence_sdk::types::pipeline::{Approval, Decision, Mode, Order, Preparation, Serving};
+use konfidence_sdk::types::upgrade::{ResourceRef, UpgradePlan, UpgradeRun};
+use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorTemplate};
+use serde_json::Value;
+
+use super::store::Expected;
+use super::{Action, Stage};
+use crate::auth::{Resource, Right};
+
+pub(crate) enum Deed {
+    /// With a comment, which may be empty.
+    Approve(String),
+    /// With a reason.
+    Reject(String),
+    Retry,
+    /// With a vector, or a version alone.
+    Promote(String),
+    Release,
+    /// `false` resumes, here and below.
+    SuspendFlow(bool),
+    Refresh,
+    SuspendTemplate(bool),
+    /// With the names of the Order, its Product and its Environment.
+    CreateOrder([String; 3], Stage),
+    EditOrder(Stage),
+    /// With a Preparation; `None`: the newest.
+    PromoteOrder(Option<String>),
+    Withdraw,
+    /// With a comment, which may be empty.
+    Vote(Decision, String),
+    StartRun {
+        name: String,
+        suspend: bool,
+    },
+    SuspendPlan(bool),
+    SuspendRun(bool),
+    Cancel,
+    Skip {
+        resource: ResourceRef,
+        undo: bool,
+    },
+    ApproveGroup {
+        group: String,
+        comment: Option<String>,
+    },
+}
+
+impl Deed {
+    /// Returns a promotion to predict with, before the user has chosen a vector.
+    pub(crate) fn any_promotion() -> Self {
+        Self::Promote("vector".to_owned())
+    }
+
+    /// Returns the start of a run to predict with, before the user has chosen a name.
+    pub(crate) fn any_run() -> Self {
+        Self::StartRun { name: "run".to_owned(), suspend: false }
+    }
+
+    /// Returns the creation of an Order to predict with.
+    pub(crate) fn any_order() -> Self {
+        Self::CreateOrder(Default::default(), Stage { mode: Mode::Manual, after: Vec::new() })
+    }
+
+    /// Returns an edit that changes nothing, to predict with.
+    pub(crate) fn edit_of(order: &Order) -> Self {
+        Self::EditOrder(Stage { mode: order.mode(), after: order.after().to_vec() })
+    }
+
+    /// Returns a skip to predict with, before the user has chosen a resource.
+    pub(crate) fn any_skip() -> Self {
+        Self::Skip { resource: ResourceRef { namespace: String::new(), name: String::new() }, undo: false }
+    }
+
+    pub(crate) fn route(&self) -> &'static str {
+        match self {
+            Self::Approve(_) => "/projects/{project}/promotions/{name}/approve",
+            Self::Reject(_) => "/projects/{project}/promotions/{name}/reject",
+            Self::Retry => "/projects/{project}/promotions/{name}/retry",
+            Self::Promote(_) => "/projects/{project}/flows/{name}/promote",
+            Self::Release => "/projects/{project}/flows/{name}/release",
+            Self::SuspendFlow(true) => "/projects/{project}/flows/{name}/suspend",
+            Self::SuspendFlow(false) => "/projects/{project}/flows/{name}/resume",
+            Self::Refresh => "/projects/{project}/templates/{name}/refresh",
+            Self::SuspendTemplate(true) => "/projects/{project}/templates/{name}/suspend",
+            Self::SuspendTemplate(false) => "/projects/{project}/templates/{name}/resume",
+            Self::CreateOrder(..) => "/projects/{project}/orders",
+            Self::EditOrder(_) => "/projects/{project}/orders/{name}/edit",
+            Self::PromoteOrder(_) => "/projects/{project}/orders/{name}/promote",
+            Self::Withdraw => "/projects/{project}/orders/{name}/withdraw",
+            Self::Vote(..) => "/projects/{project}/preparations/{name}/vote",
+            Self::StartRun { .. } => "/upgrade/plans/{name}/runs",
+            Self::SuspendPlan(true) => "/upgrade/plans/{name}/suspend",
+            Self::SuspendPlan(false) => "/upgrade/plans/{name}/resume",
+            Self::SuspendRun(true) => "/upgrade/runs/{name}/suspend",
+            Self::SuspendRun(false) => "/upgrade/runs/{name}/resume",
+            Self::Cancel => "/upgrade/runs/{name}/cancel",
+            Self::Skip { .. } => "/upgrade/runs/{name}/skip",
+            Self::ApproveGroup { .. } => "/upgrade/runs/{name}/groups/{group}/approve",
+        }
+    }
+
+    /// Returns the kind of the object that its route names.
+    pub(super) fn resource(&self) -> Resource {
+        match self {
+            Self::Approve(_) | Self::Reject(_) | Self::Retry => Resource::of::<VectorPromotion>(),
+            Self::Promote(_) | Self::Release | Self::SuspendFlow(_) => Resource::of::<VectorPromotionConfig>(),
+            Self::Refresh | Self::SuspendTemplate(_) => Resource::of::<VectorTemplate>(),
+            Self::CreateOrder(..) | Self::EditOrder(_) | Self::PromoteOrder(_) | Self::Withdraw => {
+                Resource::of::<Order>()
+            }
+            Self::Vote(..) => Resource::of::<Preparation>(),
+            Self::StartRun { .. } | Self::SuspendPlan(_) => Resource::of::<UpgradePlan>(),
+            Self::SuspendRun(_) | Self::Cancel | Self::Skip { .. } | Self::ApproveGroup { .. } => {
+                Resource::of::<UpgradeRun>()
+            }
+        }
+    }
+
+    /// Returns the rights that it needs in its project, the most telling first.
+    pub(super) fn rights(&self) -> Vec<Right> {
+        let (own, promotions) = (self.resource(), Resource::of::<VectorPromotion>());
+        let (promote, approve, patch) = (promotions.right("promote"), promotions.right("approve"), own.right("patch"));
+        let mut rights = match self {
+            Self::Approve(_) => vec![approve, patch.on("status")],
+            Self::Reject(_) => vec![promotions.right("reject"), patch.on("status")],
+            Self::Retry => vec![promotions.right("retry"), promote, promotions.right("create")],
+            Self::Promote(_) => vec![promote, promotions.right("create")],
+            Self::Release => vec![approve, promote, patch],
+            Self::SuspendFlow(false) => vec![approve, patch],
+            Self::SuspendFlow(true)
+            | Self::Refresh
+            | Self::SuspendTemplate(_)
+            | Self::EditOrder(_)
+            | Self::SuspendPlan(_)
+            | Self::SuspendRun(_) => vec![patch],
+            Self::CreateOrder(..) => return vec![own.right("create")],
+            Self::PromoteOrder(_) | Self::Withdraw => vec![Resource::of::<Serving>().right("patch")],
+            Self::Vote(..) => vec![own.right("approve"), Resource::of::<Approval>().right("create")],
+            Self::StartRun { .. } => vec![Resource::of::<UpgradeRun>().right("create")],
+            Self::Cancel => vec![own.right("delete")],
+            Self::Skip { .. } | Self::ApproveGroup { .. } => vec![own.right("update").on("approve"), patch],
+        };
+        rights.push(own.right("get"));
+        rights
+    }
+
+    /// Returns the further right that it needs in order to write `object`.
+    pub(super) fn rights_for(&self, object: &Value) -> Option<Right> {
+        let is_ungated = matches!(self, Self::Promote(_) | Self::Retry) && object["spec"]["requireApproval"] != true;
+        is_ungated.then(|| Resource::of::<VectorPromotion>().right("approve"))
+    }
+
+    /// Returns whether its request needs `If-Match`. Stopping something must not fail because that has moved on.
+    pub(crate) fn needs_tag(&self) -> bool {
+        !matches!(
+            self,
+            Self::CreateOrder(..)
+                | Self::SuspendTemplate(true)
+                | Self::SuspendFlow(true)
+                | Self::SuspendPlan(true)
+                | Self::SuspendRun(true)
+        )
+    }
+
+    /// Returns the objects that must have `tag` whenever the operation reads them. The tag of a flow or an Order
+    /// covers several objects, and is compared by the operation.
+    pub(super) fn expected(&self, action: &Action, tag: Option<&str>) -> Vec<Expected> {
+        let expected = |resource, tag: &str| Expected { resource, name: action.name.clone(), tag: tag.to_owned() };
+        match (self, tag) {
+            (
+                Self::Retry
+                | Self::Promote(_)
+                | Self::Release
+                | Self::SuspendFlow(_)
+                | Self::CreateOrder(..)
+                | Self::EditOrder(_)
+                | Self::PromoteOrder(_)
+                | Self::Withdraw,
+                _,
+            )
+            | (_, None) => Vec::new(),
+            (_, Some(tag)) => vec![expected(self.resource(), tag)],
+        }
+    }
+
+    /// Returns the name and the text of the field that its user wrote.
+    pub(crate) fn comment(&self) -> Option<(&'static str, &str)> {
+        match self {
+            Self::Approve(comment) | Self::Vote(_, comment) | Self::ApproveGroup { comment: Some(comment), .. } => {
+                Some(("comment", comment))
+            }
+            Self::Reject(reason) => Some(("reason", reason)),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! Actions: an operation of the SDK, sent to the cluster as the user (W44, W45).
+//!
+//! The same code predicts whether an action is possible (W16): it runs the operation on the cache, and stops at its
+//! first write. So a disabled button shows the refusal that the real operation would give.
+
+mod deed;
+mod orders;
+mod perform;
+mod store;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::HeaderValue;
+use konfidence_kube::events::PostedEvents;
+use konfidence_kube::store::KubeStore;
+use konfidence_sdk::event::{EventSink, RecordedEvents};
+use konfidence_sdk::kernel::Reconciler;
+use konfidence_sdk::store::Object;
+use konfidence_sdk::upgrade::Upgrades;
+use kube::Client;
+use kube::client::Body;
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::Value;
+
+pub(crate) use self::deed::Deed;
+pub(crate) use self::orders::Stage;
+use self::perform::Performer;
+use self::store::Acting;
+use crate::auth::User;
+use crate::call::{Call, encode};
+use crate::problem::{Answer, Problem};
+use crate::routes::BASE;
+use crate::service::{Service, digest};
+
+/// Maximum number of characters of a comment or a reason (W49).
+const MAX_COMMENT: usize = 1024;
+
+/// Maximum time that the events of an action get to be posted.
+const POSTING: Duration = Duration::from_secs(3);
+
+const READ_ONLY: &str = "actions are disabled on this server, which may not impersonate: use the command line";
+
+/// A deed, and the object that its route names.
+pub(crate) struct Action {
+    deed: Deed,
+    /// Empty for plans and runs.
+    project: String,
+    name: String,
+}
+
+/// The result of an action.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "Done{K}")]
+pub(crate) struct Done<K> {
+    /// The object as it is stored.
+    pub(crate) object: K,
+    /// Whether the action had been done before, so that nothing was written.
+    pub(crate) repeated: bool,
+}
+
+/// The prediction whether an action is possible.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub(crate) struct Can {
+    pub(crate) allowed: bool,
+    /// The missing right, or the state that forbids the action.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) because: Option<String>,
+    /// The object that the action would create.
+    #[serde(skip)]
+    pub(crate) creates: Option<Value>,
+}
+
+impl Can {
+    pub(crate) fn yes() -> Self {
+        Self { allowed: true, because: None, creates: None }
+    }
+
+    pub(crate) fn not(because: impl Into<String>) -> Self {
+        Self { allowed: false, because: Some(because.into()), creates: None }
+    }
+}
+
+/// Returns the `etag` of one object (W15). That of a flow covers more than its config.
+pub(crate) fn tag<K: Object>(object: &K) -> String {
+    let is_edited = matches!(&*K::kind(&()), "UpgradePlan" | "Order" | "Serving" | "VectorPromotionConfig");
+    let generation = is_edited.then(|| object.meta().generation);
+    digest(format!("{:?} {generation:?}", object.meta().uid))[..20].to_owned()
+}
+
+impl Call {
+    /// Returns the operations of upgrades over the cache alone, also where they would read live. They cannot write.
+    pub(crate) fn cached_upgrades(&self) -> Reconciler<Upgrades> {
+        let Service { store, upgrades, clock, .. } = &*self.service;
+        Upgrades::over(Acting::dry(store.clone()), upgrades.clone()).with_clock(clock.clone())
+    }
+}
+
+impl Action {
+    pub(crate) fn new(deed: Deed, project: &str, name: &str) -> Self {
+        Self { deed, project: project.to_owned(), name: name.to_owned() }
+    }
+
+    /// Returns the path of its route.
+    pub(crate) fn path(&self) -> String {
+        let path =
+            self.deed.route().replace("{project}", &encode(&self.project)).replace("{name}", &encode(&self.name));
+        match &self.deed {
+            Deed::ApproveGroup { group, .. } => format!("{BASE}{}", path.replace("{group}", &encode(group))),
+            _ => format!("{BASE}{path}"),
+        }
+    }
+
+    /// Returns why the user's rights do not allow it, if they do not.
+    pub(crate) async fn lacking(&self, call: &Call) -> Answer<Option<String>> {
+        if call.service.is_read_only {
+            return Ok(Some(READ_ONLY.to_owned()));
+        }
+        for right in self.deed.rights() {
+            if !call.may(&right, &self.project).await? {
+                let place = if self.project.is_empty() { String::new() } else { format!(" in {}", self.project) };
+                return Ok(Some(format!("you lack the right {right}{place}")));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Predicts whether it is possible. Sends nothing to the cluster but reviews of rights.
+    pub(crate) async fn can(&self, call: &Call) -> Answer<Can> {
+        if let Some(because) = self.lacking(call).await? {
+            return Ok(Can::not(because));
+        }
+        let store = Acting::dry(call.service.store.clone());
+        let performer = Performer { call, action: self, store: store.clone(), tag: None, events: Arc::default() };
+        let performed = performer.perform().await;
+        let creates = match (store.intended(), performed) {
+            (Some(written), _) => Some(written),
+            (None, Ok(_)) => None,
+            (None, Err(refusal)) => return Ok(Can::not(refusal.to_string())),
+        };
+        for right in creates.iter().flat_map(|created| self.deed.rights_for(created)) {
+            if !call.may(&right, &self.project).await? {
+                return Ok(Can::not(format!("you lack the right {right} in {}", self.project)));
+            }
+        }
+        Ok(Can { creates, ..Can::yes() })
+    }
+
+    /// Performs it as the user, if the object still has the `etag` of `if_match` (W21).
+    pub(crate) async fn perform(&self, call: &Call, if_match: Option<&str>) -> Answer<Done<Value>> {
+        let (service, subject) = (&call.service, self.deed.resource().describe(&self.project, &self.name));
+        if service.is_read_only {
+            return Err(Problem::forbidden(READ_ONLY));
+        }
+        if let Some((field, _)) = self.deed.comment().filter(|(_, text)| text.chars().count() > MAX_COMMENT) {
+            return Err(Problem::invalid(field, "it has at most 1,024 characters"));
+        }
+        if if_match.is_none() && self.deed.needs_tag() {
+            let detail = "send the `etag` of what you decided on in If-Match, or * to act on whatever has this name";
+            return Err(Problem::new(428, "precondition-required", detail));
+        }
+        let tag = if_match.map(str::trim).filter(|tag| *tag != "*").map(|tag| tag.trim_matches('"'));
+        let client = impersonating(service.store.client(), &call.user)?;
+        let store =
+            Acting::new(KubeStore::direct(client.clone()), service.store.clone(), self.deed.expected(self, tag));
+        let events = Arc::<RecordedEvents>::default();
+        let performer = Performer { call, action: self, store: store.clone(), tag, events: events.clone() };
+        let performed = performer.perform().await;
+
+        let (sink, posting) = PostedEvents::start(client, service.clock.clone(), "konfidence.cloud/api", "konfidence");
+        events.take().into_iter().for_each(|event| sink.emit(event));
+        drop(sink);
+        service.actions.spawn(tokio::time::timeout(POSTING, posting));
+
+        let problem = match performed {
+            Ok(done) => return Ok(done),
+            Err(_) if store.has_changed() => Problem::changed(&subject),
+            Err(refusal) => Problem::of(&*refusal),
+        };
+        let is_about_access = problem.status == 403 || problem.status == 404;
+        if is_about_access && !call.may(&self.deed.resource().right("list"), &self.project).await? {
+            return Err(Problem::not_found(subject));
+        }
+        Err(problem)
+    }
+}
+
+/// Returns a client whose requests the cluster authorizes, admits and records as those of `user`.
+fn impersonating(client: &Client, user: &User) -> Answer<Client> {
+    // The API server derives the groups of a service account, and constrained impersonation refuses any that are sent.
+    let groups = user.groups.iter().filter(|_| !user.name.starts_with("system:serviceaccount:"));
+    let names = [("impersonate-user", &user.name)].into_iter().chain(groups.map(|group| ("impersonate-group", group)));
+    let headers = names.map(|(header, name)| {
+        let value = HeaderValue::from_bytes(name.as_bytes()).ok().filter(|_| name.trim() == name && !name.is_empty());
+        Ok((header, value.ok_or_else(|| Problem::forbidden(format!("the name {name:?} cannot be impersonated")))?))
+    });
+    let (headers, client) = (headers.collect::<Answer<Vec<_>>>()?, client.clone());
+    let service = tower::service_fn(move |mut request: http::Request<Body>| {
+        for (header, value) in &headers {
+            request.headers_mut().append(*header, value.clone());
+        }
+        let client = client.clone();
+        async move { client.send(request).await }
+    });
+    Ok(Client::new(service, "default"))
+}

@@ -1,0 +1,95 @@
+//! The operations behind the deeds of pipelines.
+
+use konfidence_sdk::kernel::{Seen, operate};
+use konfidence_sdk::pipeline::{self, Refusal, Subject, indexes};
+use konfidence_sdk::store::{Key, ObjectRef, ObjectStore, Patch, Query};
+use konfidence_sdk::types::pipeline::{After, Approval, Decision, Mode, NameRef, Order, OrderSpec, Serving};
+
+use super::Done;
+use super::perform::{Performed, Performer, done};
+use crate::read::{order_tag, voter};
+
+/// The fields of an Order that its form sets.
+pub(crate) struct Stage {
+    pub(crate) mode: Mode,
+    pub(crate) after: Vec<After>,
+}
+
+impl Stage {
+    fn apply(&self, spec: &mut OrderSpec) {
+        let promotion = spec.promotion.get_or_insert_default();
+        promotion.mode = self.mode;
+        promotion.after.clone_from(&self.after);
+    }
+}
+
+impl Performer<'_> {
+    fn order_is_unchanged(&self, order: &Order, serving: Option<&Serving>) -> bool {
+        self.tag.is_none_or(|tag| tag == order_tag(order, serving))
+    }
+
+    pub(super) async fn create_order(&self, [name, product, environment]: &[String; 3], stage: &Stage) -> Performed {
+        let mut spec = OrderSpec::default();
+        (spec.product_ref, spec.environment_ref) = (NameRef::new(product), NameRef::new(environment));
+        stage.apply(&mut spec);
+        let mut order = Order::new(name, spec);
+        order.metadata.namespace = Some(self.action.project.clone());
+        Ok(done(&self.store.create(&order).await?))
+    }
+
+    /// Patches only what differs in the mode and the upstream stages, so that every other field stays (W123).
+    pub(super) async fn edit_order(&self, stage: &Stage) -> Performed {
+        let key = self.key::<Order>();
+        let edited = operate::<_, Refusal, _>(|| async {
+            let order = self.store.get(&key).await?.ok_or_else(|| Refusal::OrderNotFound { order: key.clone() })?;
+            let serving = Seen::from_read(self.store.get(&self.key::<Serving>()).await)?;
+            if !self.order_is_unchanged(&order, serving.found().map(|serving| &**serving)) {
+                return Err(self.store.changed(ObjectRef::named(&key)).into());
+            }
+            if order.mode() == stage.mode && order.after() == stage.after {
+                return Ok(Ok(Done { repeated: true, ..done(&order) }));
+            }
+            let patch = Patch::edit(&*order, |order| stage.apply(&mut order.spec));
+            Ok(self.store.patch(&key, &patch).await.map(|order| done(&order)))
+        });
+        Ok(edited.await?)
+    }
+
+    /// Promotes `preparation`, or with `None` the newest.
+    pub(super) async fn promote_order(&self, preparation: Option<&str>) -> Performed {
+        let is_unchanged = |it: &Subject<'_>| self.order_is_unchanged(it.order, Some(it.serving));
+        let (key, user) = (self.key(), voter(self.call));
+        let promoted = pipeline::promote(&self.store, &key, preparation, &user, self.call.now(), &is_unchanged).await?;
+        self.serving(!promoted.changed).await
+    }
+
+    pub(super) async fn withdraw(&self) -> Performed {
+        let is_unchanged = |it: &Subject<'_>| self.order_is_unchanged(it.order, Some(it.serving));
+        pipeline::withdraw(&self.store, &self.key(), &is_unchanged).await?;
+        self.serving(false).await
+    }
+
+    /// Returns the Serving after an operation that has read it as the user, and has waited for the cache.
+    async fn serving(&self, repeated: bool) -> Performed {
+        let serving = self.call.service.store.get(&self.key::<Serving>()).await?;
+        Ok(Done { repeated, ..done(&serving.ok_or_else(|| Refusal::ServingNotFound { order: self.key() })?) })
+    }
+
+    pub(super) async fn vote(&self, decision: Decision, comment: &str) -> Performed {
+        let (key, user): (Key<_>, _) = (self.key(), voter(self.call));
+        let refusal =
+            match pipeline::vote(&self.store, &key, &user, decision, comment, self.call.now(), &|_| true).await {
+                Ok(approval) => return Ok(done(&approval)),
+                Err(refusal) => refusal,
+            };
+        if matches!(refusal, Refusal::AlreadyVoted { .. }) && !self.store.is_dry() {
+            let query = Query::<Approval>::within(key.namespace()).by(indexes::APPROVALS_BY_PREPARATION, key.name());
+            let mut votes = self.store.list(&query).await?.items;
+            votes.retain(|vote| vote.spec.approver.subject == user.name && vote.spec.decision == decision);
+            if let Some(earlier) = votes.last() {
+                return Ok(Done { repeated: true, ..done(earlier) });
+            }
+        }
+        Err(refusal.into())
+    }
+}

@@ -1,0 +1,174 @@
+//! The operation of the SDK behind each deed. The recorded name is always the authenticated one (W23).
+
+use std::sync::Arc;
+
+use konfidence_sdk::event::RecordedEvents;
+use konfidence_sdk::kernel::{Classified, Edited, Reconciler, RefusalClass};
+use konfidence_sdk::promotion::{Inbox, Promotions, Refusal, Snapshot, is_version, load};
+use konfidence_sdk::store::{Key, Object, ObjectRef, ObjectStore, StoreError};
+use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorPromotionStatus};
+use konfidence_sdk::upgrade::Upgrades;
+use konfidence_sdk::{BoxFuture, assembly, json};
+use serde_json::Value;
+
+use super::store::Acting;
+use super::{Action, Deed, Done};
+use crate::call::Call;
+use crate::read::flow_tag;
+
+pub(super) type Performed = Result<Done<Value>, Box<dyn Classified>>;
+
+pub(super) struct Performer<'a> {
+    pub(super) call: &'a Call,
+    pub(super) action: &'a Action,
+    pub(super) store: Acting,
+    /// The `etag` of the request; `None`: any.
+    pub(super) tag: Option<&'a str>,
+    pub(super) events: Arc<RecordedEvents>,
+}
+
+/// A refusal of a request that the SDK's operation takes for a repetition.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+struct Refused {
+    code: &'static str,
+    message: String,
+}
+
+impl Classified for Refused {
+    fn class(&self) -> RefusalClass {
+        RefusalClass::Refused
+    }
+
+    fn code(&self) -> &'static str {
+        self.code
+    }
+
+    fn store_error(&self) -> Option<&StoreError> {
+        None
+    }
+}
+
+pub(super) fn done<K: Object>(object: &Arc<K>) -> Done<Value> {
+    Done { object: json!(**object), repeated: false }
+}
+
+fn edited<K: Object>(edited: &Edited<K>) -> Done<Value> {
+    Done { repeated: !edited.changed, ..done(&edited.object) }
+}
+
+impl Performer<'_> {
+    pub(super) fn perform(&self) -> BoxFuture<'_, Performed> {
+        Box::pin(async move {
+            let (user, is_unchanged) = (&*self.call.user.name, |flow: &Snapshot| self.is_unchanged(flow));
+            Ok(match &self.action.deed {
+                Deed::Approve(comment) => {
+                    let approved = self.promotions().approve_with_comment(&self.key(), None, user, comment).await;
+                    self.once(approved, |status| Some(&status.approval.as_ref()?.approved_by)).await?
+                }
+                Deed::Reject(reason) => {
+                    let rejected = self.promotions().reject(&self.key(), user, reason).await;
+                    self.once(rejected, |status| Some(&status.rejection.as_ref()?.rejected_by)).await?
+                }
+                Deed::Retry => done(&self.promotions().retry_if(&self.key(), user, &is_unchanged).await?),
+                Deed::Promote(text) => {
+                    let (promotions, key) = (self.promotions(), self.key());
+                    let vector = if is_version(text) {
+                        promotions.resolve_vector(&key, text).await?.vector
+                    } else {
+                        text.clone()
+                    };
+                    done(&promotions.promote_if(&key, &vector, user, &is_unchanged).await?)
+                }
+                Deed::Release => done(&self.promotions().release_if(&self.key(), user, &is_unchanged).await?),
+                Deed::SuspendFlow(wanted) => self.suspend_flow(*wanted).await?,
+                Deed::Refresh => done(&assembly::refresh(&self.store, &self.key(), self.call.now()).await?.template),
+                Deed::SuspendTemplate(true) => edited(&assembly::suspend(&self.store, &self.key()).await?),
+                Deed::SuspendTemplate(false) => edited(&assembly::resume(&self.store, &self.key()).await?),
+                Deed::CreateOrder(names, stage) => self.create_order(names, stage).await?,
+                Deed::EditOrder(stage) => self.edit_order(stage).await?,
+                Deed::PromoteOrder(preparation) => self.promote_order(preparation.as_deref()).await?,
+                Deed::Withdraw => self.withdraw().await?,
+                Deed::Vote(decision, comment) => self.vote(*decision, comment).await?,
+                Deed::StartRun { name, suspend } => {
+                    done(&self.upgrades().start_run(&self.key(), Some(name), *suspend).await?)
+                }
+                Deed::SuspendPlan(true) => edited(&self.upgrades().suspend_plan(&self.key()).await?),
+                Deed::SuspendPlan(false) => edited(&self.upgrades().resume_plan(&self.key()).await?),
+                Deed::SuspendRun(true) => edited(&self.upgrades().suspend_run(&self.key()).await?),
+                Deed::SuspendRun(false) => edited(&self.upgrades().resume_run(&self.key()).await?),
+                Deed::Cancel => edited(&self.upgrades().cancel_run(&self.key()).await?),
+                Deed::Skip { resource, undo: false } => edited(&self.upgrades().skip(&self.key(), resource).await?),
+                Deed::Skip { resource, undo: true } => edited(&self.upgrades().unskip(&self.key(), resource).await?),
+                Deed::ApproveGroup { group, comment } => self.approve_group(group, comment.as_deref()).await?,
+            })
+        })
+    }
+
+    pub(super) fn key<K>(&self) -> Key<K> {
+        Key::new(&*self.action.project, &*self.action.name)
+    }
+
+    fn promotions(&self) -> Reconciler<Promotions> {
+        Promotions::over(self.store.clone())
+            .with_clock(self.call.service.clock.clone())
+            .with_events(self.events.clone())
+    }
+
+    fn upgrades(&self) -> Reconciler<Upgrades> {
+        let service = &self.call.service;
+        Upgrades::over(self.store.clone(), service.upgrades.clone()).with_clock(service.clock.clone())
+    }
+
+    fn is_unchanged(&self, flow: &Snapshot) -> bool {
+        self.tag.is_none_or(|tag| tag == flow_tag(flow))
+    }
+
+    /// Turns the refusal of a decision into a success if this user has made that decision before (W24).
+    async fn once(
+        &self,
+        decided: Result<Arc<VectorPromotion>, Refusal>,
+        author: fn(&VectorPromotionStatus) -> Option<&String>,
+    ) -> Performed {
+        let refusal = match decided {
+            Ok(promotion) => return Ok(done(&promotion)),
+            Err(refusal) => refusal,
+        };
+        if refusal.class() == RefusalClass::Refused
+            && !self.store.is_dry()
+            && let Some(promotion) = self.store.get(&self.key::<VectorPromotion>()).await?
+            && promotion.status.as_ref().and_then(author) == Some(&self.call.user.name)
+        {
+            return Ok(Done { repeated: true, ..done(&promotion) });
+        }
+        Err(refusal.into())
+    }
+
+    async fn suspend_flow(&self, wanted: bool) -> Performed {
+        let key = self.key::<VectorPromotionConfig>();
+        if self.tag.is_some() {
+            // The operation reads only the config, so the rest of the tag is compared once before it.
+            let flow = load(&self.store, &Inbox::default(), &key).await?;
+            if let Some(config) = flow.config.found() {
+                if !self.is_unchanged(&flow) {
+                    return Err(self.store.changed(ObjectRef::named(&key)).into());
+                }
+                self.store.expect(&**config);
+            }
+        }
+        let promotions = self.promotions();
+        Ok(edited(&if wanted { promotions.suspend(&key).await } else { promotions.resume(&key).await }?))
+    }
+
+    async fn approve_group(&self, group: &str, comment: Option<&str>) -> Performed {
+        let (user, comment) = (&self.call.user.name, comment.filter(|comment| !comment.is_empty()));
+        let run = self.upgrades().approve_group(&self.key(), group, user, comment).await?;
+        match run.object.spec.approvals.iter().find(|approval| approval.group == group) {
+            Some(first) if first.approver != *user => {
+                let message = format!("group {group:?} is already approved by {}: that approval stays", first.approver);
+                Err(Refused { code: "AlreadyApproved", message }.into())
+            }
+            _ => Ok(edited(&run)),
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! The store that an operation gets: it checks the precondition of W21 at every read, or only pretends to write.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use konfidence_kube::store::KubeStore;
+use konfidence_sdk::store::{
+    Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StoreError, Version,
+};
+use konfidence_sdk::{async_trait, json};
+use serde_json::Value;
+use tokio::time::{sleep, timeout};
+
+use super::tag;
+use crate::auth::Resource;
+use crate::service::lock;
+
+/// Maximum time that an action waits for the cache to show its write, and the interval of looking.
+const CATCHING_UP: Duration = Duration::from_secs(1);
+const LOOKING: Duration = Duration::from_millis(5);
+
+/// An object that must have a certain `etag`.
+pub(super) struct Expected {
+    pub(super) resource: Resource,
+    pub(super) name: String,
+    pub(super) tag: String,
+}
+
+#[derive(Clone)]
+pub(super) struct Acting(Arc<Shared>);
+
+struct Shared {
+    /// The cluster as the user; `None` in a prediction.
+    user: Option<KubeStore>,
+    cache: KubeStore,
+    expected: Mutex<Vec<Expected>>,
+    has_changed: AtomicBool,
+    /// What a prediction would have written first.
+    intended: Mutex<Option<Value>>,
+}
+
+impl Acting {
+    pub(super) fn new(user: KubeStore, cache: KubeStore, expected: Vec<Expected>) -> Self {
+        Self::with(Some(user), cache, expected)
+    }
+
+    /// Returns a store that reads from `cache` and fails every write.
+    pub(super) fn dry(cache: KubeStore) -> Self {
+        Self::with(None, cache, Vec::new())
+    }
+
+    fn with(user: Option<KubeStore>, cache: KubeStore, expected: Vec<Expected>) -> Self {
+        let expected = Mutex::new(expected);
+        Self(Arc::new(Shared {
+            user,
+            cache,
+            expected,
+            has_changed: AtomicBool::new(false),
+            intended: Mutex::default(),
+        }))
+    }
+
+    /// Makes later reads of `object` fail if its `etag` has changed.
+    pub(super) fn expect<K: Object>(&self, object: &K) {
+        let name = Key::of(object).name().to_owned();
+        lock(&self.0.expected).push(Expected { resource: Resource::of::<K>(), name, tag: tag(object) });
+    }
+
+    pub(super) fn is_dry(&self) -> bool {
+        self.0.user.is_none()
+    }
+
+    /// Returns whether a read found an object with another `etag` than expected.
+    pub(super) fn has_changed(&self) -> bool {
+        self.0.has_changed.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn intended(&self) -> Option<Value> {
+        lock(&self.0.intended).take()
+    }
+
+    /// Ends the operation because `object` is not what the user decided on.
+    pub(super) fn changed(&self, object: ObjectRef) -> StoreError {
+        self.0.has_changed.store(true, Ordering::Relaxed);
+        StoreError::Conflict { object }
+    }
+
+    fn reader(&self) -> &KubeStore {
+        self.0.user.as_ref().unwrap_or(&self.0.cache)
+    }
+
+    fn writer(&self, object: ObjectRef, written: impl FnOnce() -> Value) -> Result<&KubeStore, StoreError> {
+        self.0.user.as_ref().ok_or_else(|| {
+            lock(&self.0.intended).get_or_insert_with(written);
+            StoreError::Forbidden { object, message: "a prediction writes nothing".into() }
+        })
+    }
+
+    /// Waits until the cache has `written`, so that the user's next read shows what they did.
+    async fn cached<K: Object>(&self, written: Arc<K>) -> Arc<K> {
+        let version = |object: &K| Version::of(object).resource_version.parse::<u64>().ok();
+        let key = Key::of(&*written);
+        let caught_up = async {
+            while self.0.cache.get(&key).await.is_ok_and(|it| it.is_none_or(|it| version(&it) < version(&written))) {
+                sleep(LOOKING).await;
+            }
+        };
+        let _ = timeout(CATCHING_UP, caught_up).await;
+        written
+    }
+}
+
+#[async_trait]
+impl<K: Object> ObjectStore<K> for Acting {
+    async fn get(&self, key: &Key<K>) -> Result<Option<Arc<K>>, StoreError> {
+        // Snapshots are not cached, and operations do without them for a caller who may not read them.
+        if self.is_dry() && K::kind(&()) == "ConfigMap" {
+            return Err(StoreError::Forbidden { object: ObjectRef::named(key), message: "not in a prediction".into() });
+        }
+        let found = self.reader().get(key).await?;
+        let expected = lock(&self.0.expected);
+        let expected = expected.iter().find(|it| it.name == key.name() && it.resource == Resource::of::<K>());
+        match (expected, &found) {
+            (Some(expected), Some(found)) if expected.tag != tag(&**found) => Err(self.changed(ObjectRef::named(key))),
+            _ => Ok(found),
+        }
+    }
+
+    async fn list(&self, query: &Query<K>) -> Result<Listed<K>, StoreError> {
+        self.reader().list(query).await
+    }
+
+    // The user's store has no cache, and a prediction must not leave it.
+    async fn get_live(&self, key: &Key<K>) -> Result<Option<Arc<K>>, StoreError> {
+        self.get(key).await
+    }
+
+    async fn list_live(&self, query: &Query<K>) -> Result<Listed<K>, StoreError> {
+        self.list(query).await
+    }
+
+    async fn create(&self, object: &K) -> Result<Arc<K>, StoreError> {
+        let created = self.writer(ObjectRef::of(object), || json!(object))?.create(object).await?;
+        Ok(self.cached(created).await)
+    }
+
+    async fn patch(&self, key: &Key<K>, patch: &Patch<K>) -> Result<Arc<K>, StoreError> {
+        let patched = self.writer(ObjectRef::named(key), || patch.merge.clone())?.patch(key, patch).await?;
+        Ok(self.cached(patched).await)
+    }
+
+    async fn patch_status(&self, key: &Key<K>, patch: &Patch<K>) -> Result<Arc<K>, StoreError> {
+        let patched = self.writer(ObjectRef::named(key), || patch.merge.clone())?.patch_status(key, patch).await?;
+        Ok(self.cached(patched).await)
+    }
+
+    async fn delete(&self, key: &Key<K>, precondition: &Precondition) -> Result<(), StoreError> {
+        self.writer(ObjectRef::named(key), || Value::Null)?.delete(key, precondition).await
+    }
+}

@@ -1,0 +1,102 @@
+//! What a vector changes. A page never waits for the registry, and says why a difference is not available (W17).
+
+use konfidence_sdk::registry::vector::Difference;
+use konfidence_sdk::types::VectorPromotion;
+use maud::{Markup, html};
+
+use super::parts::table;
+use super::text::{listed, plural, sentence};
+use crate::call::Call;
+use crate::problem::Answer;
+
+/// Maximum number of changes that are shown beside a candidate.
+const MAX_TAGS: usize = 6;
+
+/// A component with its version before and after.
+type Change<'a> = (&'a str, Option<&'a str>, Option<&'a str>);
+
+/// The differences that one user may see.
+#[derive(Clone, Copy)]
+pub(super) struct Differences<'a> {
+    call: &'a Call,
+    is_allowed: bool,
+}
+
+impl<'a> Differences<'a> {
+    pub(super) async fn of(call: &'a Call) -> Answer<Self> {
+        Ok(Self { call, is_allowed: call.may_list::<VectorPromotion>(&call.project).await? })
+    }
+
+    /// Returns the difference with the number of components, or a sentence that stands for it.
+    fn between(self, from: &str, to: &str) -> Result<(Difference, usize), String> {
+        if !self.is_allowed {
+            return Err("the difference is not available: it needs the right to list vectorpromotions".to_owned());
+        }
+        match self.call.service.registries.difference(self.call, from, to) {
+            None => Err("the difference is being read from the registry".to_owned()),
+            Some(Ok((difference, _))) if difference.is_empty() => Err("no component differs".to_owned()),
+            Some(read) => read.map_err(|why| format!("the difference is not available: {why}")),
+        }
+    }
+
+    /// Shows the difference in a line.
+    pub(super) fn tags(self, from: &str, to: &str) -> Markup {
+        html! { div.row.wrap.changes { @match self.between(from, to) {
+            Err(why) => span.dim.small { (sentence(&why)) },
+            Ok((difference, _)) => {
+                @for (name, from, to) in changes(&difference).take(MAX_TAGS) {
+                    span.tag title=(name) { (short(name)) " " @match (from, to) {
+                        (Some(from), Some(to)) if from != to => code { span.dim { (from) " →" } " " (to) },
+                        (Some(_), Some(_)) => code { "rebuilt" },
+                        (None, to) => code.toned.done { "+ " (to.unwrap_or_default()) },
+                        (_, None) => code.toned.failed { "removed" },
+                    } }
+                }
+                @if let more @ 1.. = changes(&difference).skip(MAX_TAGS).count() { span.dim.small { "and " (more) " more" } }
+                @if !difference.config.is_empty() { span.tag { "configuration" } }
+            },
+        } } }
+    }
+
+    /// Shows the whole difference, for a dialog.
+    pub(super) fn section(self, from: &str, to: &str) -> Markup {
+        html! { section data-key="changes" { @match self.between(from, to) {
+            Err(why) => { h3 { "Changes" } p.dim { (sentence(&why)) } },
+            Ok((difference, components)) => {
+                @let (config, count) = (&difference.config, changes(&difference).count());
+                h3 { "Changes " span.dim { (count) " of " (plural(components + difference.removed.len(), "component")) } }
+                @if count > 0 { div.card { (change_table(changes(&difference))) } }
+                @for (word, paths) in [("added", &config.added), ("changed", &config.changed), ("removed", &config.removed)] {
+                    @if !paths.is_empty() { p.hint { "Configuration " (word) ": " code { (listed(paths)) } } }
+                }
+            },
+        } } }
+    }
+}
+
+fn changes(difference: &Difference) -> impl Iterator<Item = Change<'_>> {
+    let changed = difference.changed.iter().map(|it| (&*it.name, Some(&*it.from.version), Some(&*it.to.version)));
+    let added = difference.added.iter().map(|it| (&*it.name, None, Some(&*it.version)));
+    changed.chain(added).chain(difference.removed.iter().map(|it| (&*it.name, Some(&*it.version), None)))
+}
+
+/// Returns the last element of the name of a component, without its version.
+pub(super) fn short(component: &str) -> &str {
+    component.rsplit('/').next().and_then(|last| last.split([':', '@']).next()).unwrap_or(component)
+}
+
+pub(super) fn change_table<'a>(changes: impl Iterator<Item = Change<'a>>) -> Markup {
+    let rows = html! { @for (name, from, to) in changes {
+        tr {
+            td { b title=(name) { (short(name)) } }
+            td { code.dim { (from.unwrap_or("–")) } }
+            td { code { b { (to.unwrap_or("–")) } } }
+            td { @match (from, to) {
+                (None, _) => span.badge.done { "Added" },
+                (_, None) => span.badge.failed { "Removed" },
+                _ => span.badge.active { (if from == to { "Rebuilt" } else { "Changed" }) },
+            } }
+        }
+    } };
+    table("Changes", &["Component", "From", "To", "Change"], &rows)
+}

@@ -1,0 +1,251 @@
+//! The page of one flow: its candidates, its history, and its two ends (W71).
+
+use std::sync::Arc;
+
+use konfidence_sdk::kernel::{Fact, FactState};
+use konfidence_sdk::promotion::{FlowState, Overrule, Phase, conditions_of, needs_approval, requires_approval};
+use konfidence_sdk::types::{SourceRef, VectorPromotion, condition, condition_type};
+use konfidence_sdk::{ResourceExt, Timestamp};
+use maud::{Markup, html};
+
+use super::differences::Differences;
+use super::facts::{about, statement};
+use super::flows::{end_link, end_name, end_state, state};
+use super::parts::{
+    ACTIVE, BLOCKED, DONE, FAILED, Look, Opener, SKIPPED, WAITING, card, nothing, person, table, title,
+};
+use super::text::{Marks, at, plural, sentence, since};
+use super::{Page, flow_dialogs};
+use crate::act::{Action, Can, Deed};
+use crate::call::Call;
+use crate::problem::Answer;
+use crate::read::Flow;
+
+/// Maximum number of ended promotions on the page.
+const MAX_HISTORY: usize = 100;
+
+/// Maximum number of candidates whose vectors are read for the page. The dialog of any other reads its own.
+const MAX_COMPARED: usize = 100;
+
+/// A promotion that has not ended, with what the user can do about it.
+struct Live<'a> {
+    promotion: &'a Arc<VectorPromotion>,
+    approve: Option<Can>,
+    reject: Option<Can>,
+    changes: Markup,
+}
+
+pub(super) async fn page(call: &Call) -> Answer<Page> {
+    let flow = Flow::named(call).await?;
+    let (explanation, promotions) = (call.explain(&*flow.config).await, flow.promotions());
+    let can = async |deed, name: &str| Action::new(deed, &call.project, name).can(call).await;
+    let (ended, unended): (Vec<_>, Vec<_>) =
+        promotions.into_iter().partition(|it| Phase::of_promotion(it).is_terminal());
+    let (mut live, differences) = (Vec::new(), Differences::of(call).await?);
+    for promotion in unended {
+        let (name, is) = (promotion.name_any(), |other: &Arc<VectorPromotion>| Arc::ptr_eq(other, promotion));
+        let (waits, is_candidate) = (flow.waiting().any(is), flow.summary.candidates.iter().any(is));
+        let approve = if waits { Some(can(Deed::Approve(String::new()), &name).await?) } else { None };
+        let reject = if is_candidate { Some(can(Deed::Reject(String::new()), &name).await?) } else { None };
+        let running = flow.summary.target_vector.as_deref().unwrap_or_default();
+        let changes = if live.len() < MAX_COMPARED {
+            differences.tags(running, &promotion.spec.vector)
+        } else {
+            html! {}
+        };
+        live.push(Live { promotion, approve, reject, changes });
+    }
+    let mut history = Vec::new();
+    for promotion in ended.into_iter().take(MAX_HISTORY) {
+        let is_retriable = !matches!(Phase::of_promotion(promotion), Phase::Succeeded | Phase::Superseded);
+        history
+            .push((promotion, if is_retriable { Some(can(Deed::Retry, &promotion.name_any()).await?) } else { None }));
+    }
+    let is_suspended = flow.config.spec.suspend == Some(true);
+    let suspension = can(Deed::SuspendFlow(!is_suspended), &flow.name).await?;
+    let promote = can(Deed::any_promotion(), &flow.name).await?;
+    let release = if flow.summary.hold.is_some() { Some(can(Deed::Release, &flow.name).await?) } else { None };
+    let shows_authors = call.may_list::<VectorPromotion>(&call.project).await?;
+    let dialog = flow_dialogs::dialog(call, &flow).await?;
+
+    let (now, marks, [source, target]) = (call.now(), marks(&flow), flow.ends());
+    let lead = html! {
+        "Promotes from " (end_name(&source)) " to " (end_name(&target))
+        (if requires_approval(&flow.config) { ", after approval." } else { ", automatically." })
+    };
+    let actions = html! {
+        @if let Some(can) = &release { (Opener::new(call, "Release", "release", "").show(can)) }
+        @if is_suspended { (Opener::new(call, "Resume", "resume", "").style("primary").show(&suspension)) }
+        @else { (Opener::new(call, "Suspend", "suspend", "").picture("pause").show(&suspension)) }
+        (Opener::new(call, "Promote another vector", "choose", "").picture("back").show(&promote))
+    };
+    let kept = format!("the last {} are kept", flow.config.spec.keep_last_promotions);
+    let main = html! {
+        (title(&flow.name, Some(state(&flow)), &lead, &actions))
+        div.split.wide {
+            div.stack {
+                (summary(&flow, &explanation, now))
+                @if !live.is_empty() {
+                    (card("Candidates", &format!("newest first, compared with what {} runs", target.name), &html! {
+                        ol.items { @for live in &live { (candidate(call, &flow, live, &explanation, &marks)) } }
+                    }))
+                }
+                (card("History", &kept, &ended_promotions(call, &history, shows_authors, &marks)))
+            }
+            div.stack { (end(call, &flow, "Source", &source, &marks)) (end(call, &flow, "Target", &target, &marks)) }
+        }
+    };
+    Ok(Page::object(call, "Flows", &explanation, main).with(dialog))
+}
+
+/// Returns the marks of a flow, which its page and its dialogs share.
+pub(super) fn marks(flow: &Flow) -> Marks {
+    let known = [&flow.summary.source_vector, &flow.summary.target_vector].into_iter().flatten().map(String::as_str);
+    Marks::new(known.chain(flow.promotions().into_iter().map(|promotion| &*promotion.spec.vector)))
+}
+
+/// Says what the flow waits for and what happens next.
+fn summary(flow: &Flow, explanation: &Fact, now: Timestamp) -> Markup {
+    let ([source, target], waiting) = (flow.ends(), flow.summary.waiting);
+    let headline = match flow.summary.state {
+        FlowState::Waiting if waiting == 1 => "1 promotion waits for approval.".to_owned(),
+        FlowState::Waiting if waiting > 1 => format!("{} wait for approval.", plural(waiting, "promotion")),
+        FlowState::Waiting => format!("A promotion waits until {} has served its vector.", source.name),
+        FlowState::NotReady => "The flow is not ready.".to_owned(),
+        FlowState::Blocked => "A promotion cannot reach its target.".to_owned(),
+        FlowState::InProgress | FlowState::Ready => format!("A vector is on its way to {}.", target.name),
+        FlowState::Suspended => "The flow is suspended.".to_owned(),
+        FlowState::Failed => "The newest promotion has failed.".to_owned(),
+        FlowState::Held => "The flow is held.".to_owned(),
+        FlowState::Idle => "There is nothing to promote yet.".to_owned(),
+        FlowState::InSync => format!("{} has the vector of {}.", end_name(&target), end_name(&source)),
+        _ => format!("{} does not have the vector of {}.", end_name(&target), end_name(&source)),
+    };
+    // The headline and the list of candidates say these already.
+    let is_news = |fact: &&Fact| fact.state != FactState::Done && fact.reason != "Pinned";
+    let facts: Vec<_> = about(explanation, &["drift", "refused", "next"]).into_iter().filter(is_news).collect();
+    state(flow).0.callout(&html! {
+        div.lead { (headline) }
+        @for fact in &facts { div { (statement(fact, now)) } }
+        @if flow.summary.state == FlowState::Waiting && waiting > 1 {
+            div { "The one that you approve supersedes the older ones when it starts." }
+        } @else if flow.summary.state == FlowState::InSync && facts.is_empty() {
+            div { "The next vector of " (source.name) " creates the next promotion." }
+        }
+    })
+}
+
+fn candidate(call: &Call, flow: &Flow, live: &Live<'_>, explanation: &Fact, marks: &Marks) -> Markup {
+    let (promotion, name, now) = (live.promotion, live.promotion.name_any(), call.now());
+    let (look, word) = match Phase::of_promotion(promotion) {
+        _ if live.approve.is_some() => (BLOCKED, "waits for"),
+        Phase::InProgress | Phase::Ready => (ACTIVE, "under way, created"),
+        Phase::Waiting => (WAITING, "waits for"),
+        _ => (FAILED, "stuck, created"),
+    };
+    let facts = explanation.about("promotion").filter(|fact| fact.object.as_ref().is_some_and(|it| it.name == name));
+    let waits = facts.flat_map(|fact| fact.about("wait")).filter(|wait| wait.reason != "Approval");
+    let is_first = flow.waiting().next().is_some_and(|first| Arc::ptr_eq(first, promotion));
+    let approver = promotion.status.as_ref().and_then(|status| status.approval.as_ref());
+    html! { li.item data-key=(name) aria-current=[is_first.then_some("true")] {
+        (look.shape())
+        div {
+            div.row.wrap {
+                b title=(name) { "#" (promotion.spec.sequence) }
+                (marks.vector(&promotion.spec.vector))
+                @if let Some(created) = promotion.creation_timestamp() {
+                    span.dim { (word) " " (since(created.0, now)) @if word.ends_with("created") { " ago" } }
+                }
+                @if flow.summary.source_vector.as_ref() == Some(&promotion.spec.vector) {
+                    span.tag { "on " (flow.config.spec.source.name) }
+                }
+                @if let Some(overrule) = Overrule::of(promotion) { span.tag { "chosen by " (overrule.by) } }
+                @if approver.is_some() { span.tag { "approved" } }
+            }
+            (live.changes)
+            @for wait in waits { p { (statement(wait, now)) } }
+        }
+        div.row {
+            @if let Some(can) = &live.reject { (Opener::new(call, "Reject", "reject", &name).style("quiet").show(can)) }
+            @if let Some(can) = &live.approve {
+                (Opener::new(call, "Approve", "approve", &name).style(if is_first { "primary" } else { "" }).show(can))
+            }
+        }
+    } }
+}
+
+/// Returns who approved or rejected a promotion, and their comment or reason.
+fn decision(promotion: &VectorPromotion) -> Option<(&str, &str)> {
+    let status = promotion.status.as_ref()?;
+    if let Some(rejection) = &status.rejection {
+        return Some((&rejection.rejected_by, &rejection.reason));
+    }
+    let approver = &status.approval.as_ref()?.approved_by;
+    let message = condition(&status.conditions, condition_type::APPROVED).map_or("", |approved| &approved.message);
+    let before = format!("vector {} is approved by {approver}: ", promotion.spec.vector);
+    Some((approver, message.strip_prefix(&before).unwrap_or_default()))
+}
+
+fn ended_promotions(
+    call: &Call,
+    history: &[(&Arc<VectorPromotion>, Option<Can>)],
+    shows_authors: bool,
+    marks: &Marks,
+) -> Markup {
+    if history.is_empty() {
+        return nothing("No promotion has ended yet.");
+    }
+    let rows = html! { @for (promotion, retry) in history {
+        @let ended = condition(conditions_of(promotion), condition_type::SUCCEEDED);
+        @let decided = decision(promotion).filter(|_| shows_authors);
+        @let (look, word) = result(promotion);
+        tr data-key=(promotion.name_any()) {
+            td { b title=(promotion.name_any()) { "#" (promotion.spec.sequence) } }
+            td { (marks.vector(&promotion.spec.vector)) }
+            td.wraps {
+                span.row {
+                    (look.line(&html! { (word) }))
+                    @if let Some(can) = retry { (Opener::new(call, "Retry", "retry", &promotion.name_any()).style("quiet").show(can)) }
+                }
+                @match (decided, ended) {
+                    (_, Some(ended)) if look == FAILED && word != "Rejected" => p.comment { (sentence(&ended.message)) },
+                    (Some((_, comment)), _) if !comment.is_empty() => p.comment { q { (comment) } },
+                    _ => {},
+                }
+            }
+            td { @match decided {
+                Some((author, _)) => (person(author)),
+                None => span.dim { (if needs_approval(promotion) { "–" } else { "automatic" }) },
+            } }
+            td { @if let Some(ended) = ended { (at(ended.last_transition_time.0)) } }
+        }
+    } };
+    table("Ended promotions", &["No.", "Vector", "Result", "Decided by", "Ended"], &rows)
+}
+
+fn result(promotion: &VectorPromotion) -> (Look, String) {
+    let successor = promotion.status.as_ref().and_then(|status| status.superseded_by.as_deref()?.rsplit('-').next());
+    match Phase::of_promotion(promotion) {
+        Phase::Succeeded => (DONE, "Succeeded".into()),
+        Phase::Superseded => (SKIPPED, successor.map_or("Superseded".into(), |it| format!("Superseded by #{it}"))),
+        Phase::Rejected => (FAILED, "Rejected".into()),
+        Phase::TimedOut => (FAILED, "Timed out".into()),
+        _ => (FAILED, "Failed".into()),
+    }
+}
+
+fn end(call: &Call, flow: &Flow, role: &str, end: &SourceRef, marks: &Marks) -> Markup {
+    let (vector, look, text) = end_state(flow, end, call.now());
+    html! { section.card {
+        header {
+            h2 { (role) }
+            a.text href=(end_link(&call.project, end)) {
+                (if end.landscape.is_some() { "Stage " } else { "Template " }) (end_name(end))
+            }
+        }
+        dl.body.pairs {
+            dt { "Vector" } dd { (marks.vector(vector)) }
+            dt { "State" } dd { (look.line(&text)) }
+        }
+    } }
+}

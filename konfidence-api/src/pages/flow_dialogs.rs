@@ -1,0 +1,250 @@
+//! The dialogs of a flow. Each says what will happen (W64).
+
+use std::collections::BTreeSet;
+
+use konfidence_sdk::promotion::{Overrule, Phase, awaits_source, conditions_of, is_version};
+use konfidence_sdk::types::{SourceRef, VectorPromotion, annotation, condition, condition_type};
+use konfidence_sdk::{ResourceExt, json};
+use maud::{Markup, html};
+
+use super::dialog::{Dialog, effects, note};
+use super::differences::Differences;
+use super::flow::marks;
+use super::flows::{end_name, end_state};
+use super::parts::{BLOCKED, FAILED, Look, NEXT, NOTE, PAUSED, SKIPPED, WAITING, here};
+use super::text::{at, listed, reference};
+use crate::act::{Action, Deed, tag};
+use crate::call::Call;
+use crate::problem::Answer;
+use crate::read::{Flow, flow_tag};
+
+type Effect = (Look, Markup);
+
+pub(super) async fn dialog(call: &Call, flow: &Flow) -> Answer<Option<Dialog>> {
+    let of = call.parameter("of");
+    let promotion = flow.snapshot.members().find(|promotion| promotion.name_any() == of);
+    Ok(Some(match (call.parameter("dialog"), promotion) {
+        ("approve", Some(promotion)) => approve(call, flow, promotion).await?,
+        ("reject", Some(promotion)) => reject(call, promotion).await?,
+        ("retry", Some(promotion)) => {
+            let (action, spec) = (Action::new(Deed::Retry, &call.project, of), &promotion.spec);
+            let title = format!("Retry #{} for {}", spec.sequence, end_name(&target(promotion)));
+            create(call, flow, (&title, "Retry"), &action, &spec.vector, &target(promotion)).await?
+        }
+        ("approve" | "reject" | "retry", None) => Dialog::gone(&format!("the promotion {of}")),
+        ("promote", _) if !of.trim().is_empty() => promote(call, flow, of.trim()).await?,
+        ("choose" | "promote", _) => choose(call, flow),
+        (name @ ("release" | "suspend" | "resume"), _) => steer(call, flow, name).await?,
+        _ => return Ok(None),
+    }))
+}
+
+fn target(promotion: &VectorPromotion) -> SourceRef {
+    SourceRef::stage(&promotion.spec.target.landscape, &promotion.spec.target.name)
+}
+
+/// Shows the whole vector, what it replaces, and the difference.
+async fn vector(call: &Call, flow: &Flow, vector: &str, target: &SourceRef) -> Answer<Markup> {
+    let differences = Differences::of(call).await?;
+    let (source, replaced) = (&flow.config.spec.source, flow.stage(target).map_or("", |stage| &stage.spec.vector));
+    let (in_source, look, state) = end_state(flow, source, call.now());
+    Ok(html! {
+        section {
+            h3 { "Vector" }
+            (reference(vector))
+            dl.pairs {
+                dt { "Replaces" } dd { (marks(flow).vector(replaced)) }
+                dt { "Source" }
+                dd {
+                    @if in_source == vector { (look.line(&html! { (source.name) " has it. " (state) })) }
+                    @else { (NOTE.line(&html! { (source.name) " has another vector" })) }
+                }
+            }
+        }
+        (differences.section(replaced, vector))
+    })
+}
+
+fn supersedes(flow: &Flow, below: i64) -> Option<Effect> {
+    let lower = flow.summary.candidates.iter().filter(|other| other.spec.sequence < below);
+    let numbers: Vec<_> = lower.map(|other| format!("#{}", other.spec.sequence)).collect();
+    (!numbers.is_empty()).then(|| (SKIPPED, html! { "Its start " b { "supersedes " (listed(&numbers)) } "." }))
+}
+
+/// Says which hold begins or ends with a promotion.
+fn hold(flow: &Flow, name: &str, overrules: bool) -> Option<Effect> {
+    match &flow.summary.hold {
+        _ if overrules => Some((
+            PAUSED,
+            html! {
+                "It " b { "holds the flow" } ": the source's present vector is not promoted until you release the hold, or \
+                 the source has a new one."
+            },
+        )),
+        Some((holder, overrule)) if holder != name => {
+            Some((NEXT, html! { "It " b { "ends the hold" } " by " (overrule.by) "." }))
+        }
+        _ => None,
+    }
+}
+
+fn start(flow: &Flow, awaits_source: bool) -> Effect {
+    let running = flow.snapshot.members().find(|other| Phase::of_promotion(other) == Phase::InProgress);
+    match running {
+        _ if flow.config.spec.suspend == Some(true) => {
+            (PAUSED, html! { "It starts " b { "when the flow is resumed" } "." })
+        }
+        _ if awaits_source => {
+            (WAITING, html! { "It starts " b { "once the source has served it" } " for long enough." })
+        }
+        Some(running) => {
+            (WAITING, html! { "It starts " b { "after #" (running.spec.sequence) } ", which is in progress." })
+        }
+        None => (NEXT, html! { "It " b { "starts at once" } ": nothing else is in progress." }),
+    }
+}
+
+async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answer<Dialog> {
+    let (name, spec, target) = (promotion.name_any(), &promotion.spec, target(promotion));
+    let consequences = [
+        Some(start(flow, awaits_source(promotion))),
+        supersedes(flow, spec.sequence),
+        hold(flow, &name, Overrule::of(promotion).is_some()),
+    ];
+    let shown = vector(call, flow, &spec.vector, &target).await?;
+    let body = html! {
+        (shown)
+        (effects(consequences.into_iter().flatten()))
+        (note("comment", "Comment", false))
+    };
+    let title = format!("Approve #{} for {}", spec.sequence, end_name(&target));
+    let dialog = Dialog::new(title, "The approval covers exactly this vector and this target.").body(body);
+    let action = Action::new(Deed::Approve(String::new()), &call.project, &name);
+    dialog.sending(call, &format!("Approve #{}", spec.sequence), &action, Some(tag(promotion))).await
+}
+
+async fn reject(call: &Call, promotion: &VectorPromotion) -> Answer<Dialog> {
+    let spec = &promotion.spec;
+    let body = html! {
+        section { h3 { "Vector" } (reference(&spec.vector)) }
+        (effects([
+            (FAILED, html! { "The promotion " b { "ends" } ", and " (spec.target.name) " keeps its vector." }),
+            (NOTE, html! { "This vector is not offered again by itself. You can retry the promotion later." }),
+        ]))
+        (note("reason", "Reason", true))
+    };
+    let title = format!("Reject #{} for {}", spec.sequence, end_name(&target(promotion)));
+    let dialog = Dialog::new(title, "Everyone who reads the flow sees the reason.").body(body);
+    let action = Action::new(Deed::Reject(String::new()), &call.project, &promotion.name_any());
+    dialog.sending(call, &format!("Reject #{}", spec.sequence), &action, Some(tag(promotion))).await
+}
+
+/// Offers the vectors that the target has had, and a field for any other.
+fn choose(call: &Call, flow: &Flow) -> Dialog {
+    let (marks, mut offered) = (marks(flow), BTreeSet::new());
+    let succeeded = flow.promotions().into_iter().filter(|it| Phase::of_promotion(it) == Phase::Succeeded);
+    let earlier: Vec<_> = succeeded.filter(|promotion| offered.insert(&promotion.spec.vector)).collect();
+    let body = html! {
+        section {
+            h3 { "Earlier vectors" }
+            @if earlier.is_empty() { p.dim { "No promotion of this flow has succeeded yet." } }
+            @else { div.card { ul.items { @for promotion in earlier {
+                @let vector = &promotion.spec.vector;
+                li.row.wrap {
+                    div.grow {
+                        (marks.vector(vector))
+                        p.dim.small {
+                            "#" (promotion.spec.sequence)
+                            @if let Some(ended) = condition(conditions_of(promotion), condition_type::SUCCEEDED) {
+                                ", " (at(ended.last_transition_time.0))
+                            }
+                            @if flow.summary.target_vector.as_ref() == Some(vector) { ", the present one" }
+                        }
+                    }
+                    a.button href=(here(call, &[("dialog", "promote"), ("of", vector)])) data-opens {
+                        "Review…" span.unseen { " #" (promotion.spec.sequence) }
+                    }
+                }
+            } } } }
+        }
+        div {
+            label for="vector" { "Any other " span.dim { "a version, or a whole vector" } }
+            input type="hidden" name="dialog" value="promote";
+            div.row { input #vector name="of" required autocomplete="off"; button.button { "Review…" } }
+        }
+    };
+    Dialog::new("Promote another vector", "To roll back, choose an earlier one. The next step shows what changes.")
+        .body(body)
+}
+
+async fn promote(call: &Call, flow: &Flow, text: &str) -> Answer<Dialog> {
+    let resolved = if is_version(text) { call.promotions().resolve_vector(&call.key(), text).await.ok() } else { None };
+    // A version that does not resolve stays as it is, and the prediction says why.
+    let vector = resolved.map_or_else(|| text.to_owned(), |resolved| resolved.vector);
+    let ([_, target], action) = (flow.ends(), Action::new(Deed::Promote(vector.clone()), &call.project, &flow.name));
+    let title = format!("Promote to {}", end_name(&target));
+    Ok(create(call, flow, (&title, "Promote"), &action, &vector, &target).await?.fixed(json!({"vector": vector})))
+}
+
+/// Returns the dialog of an action that creates a promotion. Its gates and its hold are those of the object that the
+/// operation would create now.
+async fn create(
+    call: &Call,
+    flow: &Flow,
+    (title, label): (&str, &str),
+    action: &Action,
+    chosen: &str,
+    target: &SourceRef,
+) -> Answer<Dialog> {
+    let can = action.can(call).await?;
+    let consequences = can.creates.as_ref().map(|created| {
+        let has = |name: &str| created["metadata"]["annotations"].get(name).is_some();
+        let number = created["spec"]["sequence"].as_i64().unwrap_or_default();
+        let gate = match created["spec"]["requireApproval"].as_bool() {
+            Some(true) => (BLOCKED, html! { "It becomes #" (number) " and " b { "waits for approval" } "." }),
+            _ => start(flow, has(annotation::REQUIRE_SOURCE_ACTIVE)),
+        };
+        effects(
+            [Some(gate), supersedes(flow, number), hold(flow, "", has(annotation::OVERRULES))].into_iter().flatten(),
+        )
+    });
+    let shown = vector(call, flow, chosen, target).await?;
+    let body = html! { (shown) (consequences.unwrap_or_default()) };
+    let dialog = Dialog::new(title, "This creates the flow's next promotion.").body(body);
+    Ok(dialog.predicted(label, action, Some(flow_tag(&flow.snapshot)), can))
+}
+
+async fn steer(call: &Call, flow: &Flow, name: &str) -> Answer<Dialog> {
+    let (seen, [source, target]) = (Some(flow_tag(&flow.snapshot)), flow.ends());
+    let follows = (NEXT, html! { "The flow " b { "follows " (source.name) " again" } ", through its usual gates." });
+    let coming = flow.summary.source_vector.as_ref().filter(|it| flow.summary.target_vector.as_ref() != Some(it));
+    let coming = if let Some(coming) = coming {
+        vector(call, flow, coming, &target).await?
+    } else {
+        html! {}
+    };
+    let (label, deed, tag, body) = match name {
+        "release" => ("Release", Deed::Release, seen, html! { (coming) (effects([follows])) }),
+        "resume" => (
+            "Resume",
+            Deed::SuspendFlow(false),
+            seen,
+            html! {
+                (coming)
+                (effects([follows, (NEXT, html! { "A candidate that has passed its gates " b { "starts at once" } "." })]))
+            },
+        ),
+        _ => (
+            "Suspend",
+            Deed::SuspendFlow(true),
+            None,
+            effects([
+                (PAUSED, html! { "No promotion is " b { "created or started" } " until the flow is resumed." }),
+                (NOTE, html! { "A promotion that is in progress finishes." }),
+            ]),
+        ),
+    };
+    let lead = format!("It promotes from {} to {}.", end_name(&source), end_name(&target));
+    let dialog = Dialog::new(format!("{label} {}", flow.name), lead).body(body);
+    dialog.sending(call, label, &Action::new(deed, &call.project, &flow.name), tag).await
+}

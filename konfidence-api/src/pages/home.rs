@@ -1,0 +1,103 @@
+//! The pages that span all projects: "Needs you" and the search (W74, W77).
+
+use konfidence_sdk::ResourceExt;
+use maud::{Markup, html};
+
+use super::Page;
+use super::icons::icon;
+use super::parts::{BLOCKED, Look, empty, heading, paged};
+use super::text::{Marks, plural, since};
+use crate::call::Call;
+use crate::problem::Answer;
+use crate::read::{self, Decision, Hit};
+
+pub(super) async fn inbox(call: &Call) -> Answer<Page> {
+    let projects = read::projects(call).await?;
+    let mut decisions = read::inbox(call, &projects).await?;
+    decisions.sort_by_cached_key(Decision::order);
+    let (shown, pager) = paged(call, &decisions);
+    let main = html! {
+        (heading("Needs you", "What you can decide now, in all projects, oldest first."))
+        section.card aria-label="Decisions" {
+            @if !shown.is_empty() {
+                ol.items { @for decision in shown { (item(call, decision)) } }
+            } @else if let Some(project) = projects.first() {
+                (empty("done", "Nothing waits for you.", &html! {
+                    p { "Approvals that you may give appear here as soon as they are needed." }
+                    a.button href=(read::home(call, project)) { "Open " (project) }
+                }))
+            } @else {
+                (empty("folder", "There is no project that you may read.", &html! {
+                    p {
+                        "A project is a namespace with flows, templates or Products. Ask an administrator for a role in \
+                         one, or try " code { "konfidence demo --serve" } " to see one at work."
+                    }
+                }))
+            }
+        }
+        (pager)
+    };
+    Ok(Page::list("Needs you", main))
+}
+
+fn item(call: &Call, decision: &Decision) -> Markup {
+    let (kind, project, name) = decision.subject();
+    let what = match decision {
+        Decision::Promotion(flow, promotion) => html! {
+            b { (flow.name) " #" (promotion.spec.sequence) }
+            (Marks::new(flow.summary.source_vector.as_deref()).vector(&promotion.spec.vector))
+        },
+        Decision::Open(open) => html! { b { (open.order) } code.dim { (super::gates::short(&open.revision)) } },
+        Decision::Group(run, _) => html! { b { (run.name_any()) } },
+    };
+    html! { li.item data-key={ (kind) (project) "/" (name) } {
+        (BLOCKED.shape())
+        div {
+            div.row.wrap { (what) span.tag { (if project.is_empty() { "upgrade" } else { project }) } }
+            p { @match &*decision.waits_for() { "promote" => "Waits to be promoted", what if what.starts_with("changes") => (super::text::capital(what)), what => { "Waits for " (what) } } span.dim { " · " (since(decision.since(), call.now())) } }
+        }
+        a.button href=(decision.page()) { (decision.step()) "…" span.unseen { " " (name) } }
+    } }
+}
+
+pub(super) async fn search(call: &Call) -> Answer<Page> {
+    let (text, mut hits) = (call.parameter("q").trim(), read::search(call).await?);
+    hits.sort_by_cached_key(Hit::order);
+    let (shown, pager) = paged(call, &hits);
+    let lead = format!("{} for “{text}”.", plural(hits.len(), "result"));
+    let main = html! {
+        (heading("Search", if text.is_empty() { "Objects of all kinds, in all your projects." } else { &lead }))
+        section.card aria-label="Results" {
+            @if shown.is_empty() {
+                (empty("search", if text.is_empty() { "What are you looking for?" } else { "Nothing was found." }, &html! {
+                    p { "Type a part of a name or of a vector into the field above. A version shows where it runs." }
+                }))
+            } @else {
+                ol.items { @for hit in shown { (found(hit)) } }
+            }
+        }
+        (pager)
+    };
+    Ok(Page::list("Search", main))
+}
+
+fn found(hit: &Hit) -> Markup {
+    let (picture, noun) = match &*hit.kind {
+        "VectorPromotionConfig" => ("flow", "Flow"),
+        "VectorPromotion" => ("arrow", "Promotion"),
+        "VectorTemplate" => ("template", "Template"),
+        "UpgradePlan" => ("plan", "Plan"),
+        "UpgradeRun" => ("run", "Run"),
+        kind @ ("Stage" | "Order") => ("stage", kind),
+        kind @ "Serving" => ("serving", kind),
+        kind => ("product", kind),
+    };
+    html! { li.item data-key={ (hit.kind) (hit.project) "/" (hit.name) } {
+        (Look::plain(picture).shape())
+        div {
+            div.row.wrap { a href=(hit.page) { b { (hit.name) } } span.tag { (noun) } }
+            @if let Some(vector) = &hit.vector { p { code { (vector) } } }
+        }
+        span.row.dim { @if !hit.project.is_empty() { (icon("folder")) (hit.project) } }
+    } }
+}

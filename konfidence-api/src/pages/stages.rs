@@ -1,0 +1,156 @@
+//! The list of Stages, and the page of one: what it asks for, what it serves, and where (W122).
+
+use konfidence_sdk::kernel::FactState;
+use konfidence_sdk::types::{SourceRef, Stage, VectorPromotionConfig, condition, condition_type};
+use konfidence_sdk::{ResourceExt, Timestamp};
+use maud::{Markup, html};
+
+use super::flows::{end_link, flow_table};
+use super::icons::icon;
+use super::parts::{ACTIVE, DONE, FAILED, Look, NOTE, card, empty, heading, nothing, paged, table, title};
+use super::text::{Marks, at, plural, reference, since};
+use super::{Page, facts};
+use crate::call::Call;
+use crate::problem::{Answer, Problem};
+use crate::read::{self, Board, Flow};
+use crate::service::Area;
+
+/// Maximum number of flows on the page of a Stage or a template.
+const MAX_FLOWS: usize = 50;
+
+fn look(stage: &Stage) -> (Look, &'static str) {
+    let conditions = stage.status.as_ref().map_or(&[][..], |status| &status.conditions);
+    let [ready, serving] = [condition_type::READY, condition_type::SERVING].map(|type_| condition(conditions, type_));
+    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    match (ready.map(|ready| &*ready.reason), serving.map(|serving| &*serving.reason)) {
+        _ if stage.spec.vector.is_empty() && active.is_none() => (NOTE, "Empty"),
+        // Only delivery reports what a Stage serves, and only where a deployer and the Gateway API exist.
+        (None, _) => (DONE, "Has its vector"),
+        (Some("Deploying" | "VectorEmpty"), Some("GatewayAPIMissing")) if active.is_none() => (DONE, "Has its vector"),
+        (Some("Active"), _) if active.is_none_or(|active| active.vector != stage.spec.vector) => (ACTIVE, "Deploying"),
+        (Some("Active"), Some("RouteProgrammed") | None) => (DONE, "Serving"),
+        (Some("Active"), Some("NoExposedResults")) => (DONE, "Active"),
+        (Some("Active"), Some("RouteUpdating")) | (Some("Activating"), _) => (ACTIVE, "Switching"),
+        (Some("Deploying" | "MigrationRequired" | "VectorEmpty"), _) => (ACTIVE, "Deploying"),
+        (Some("Active"), _) => (FAILED, "Not serving"),
+        _ => (FAILED, "Not ready"),
+    }
+}
+
+/// Returns the state of a Stage in a few words.
+pub(super) fn state(stage: &Stage, now: Timestamp) -> (Look, Markup) {
+    let (look, word) = look(stage);
+    let active = stage.status.as_ref().and_then(|status| status.active.as_ref()).filter(|_| look == DONE);
+    (look, html! { (word) @if let Some(active) = active { " for " (since(active.activated_at.0, now)) } })
+}
+
+pub(super) async fn list(call: &Call) -> Answer<Page> {
+    let stages = read::stages(call, &call.project).await?;
+    let stages = stages.ok_or_else(|| Problem::not_found(format!("the list of stages of project {}", call.project)))?;
+    let (shown, pager) = paged(call, &stages);
+    let main = html! {
+        (heading("Stages", "The places where vectors run, by Landscape."))
+        @for landscape in shown.chunk_by(|a, b| a.landscape == b.landscape) {
+            (card(&landscape[0].landscape, &plural(landscape.len(), "Stage"), &html! { div.tiles {
+                @for placed in landscape { (tile(call, &placed.landscape, &placed.stage)) }
+            } }))
+        }
+        @if stages.is_empty() {
+            section.card aria-label="Stages" { (empty("stage", "This project has no Stage yet.", &html! {
+                p { "Apply a Landscape, and then a Stage in the namespace that the Landscape manages." }
+            })) }
+        }
+        (pager)
+    };
+    Ok(Page::list("Stages", main))
+}
+
+fn tile(call: &Call, landscape: &str, stage: &Stage) -> Markup {
+    let ((look, text), vector) = (state(stage, call.now()), &*stage.spec.vector);
+    html! { a.node data-key=(stage.name_any()) href=(end_link(&call.project, &SourceRef::stage(landscape, stage.name_any()))) {
+        span.row { span.row.dim { (icon("stage")) } b { (stage.name_any()) } }
+        (version_of(vector))
+        span.small { (look.line(&text)) }
+    } }
+}
+
+/// Shows a vector in a list of several applications: its version, and below it the rest.
+pub(super) fn version_of(vector: &str) -> Markup {
+    html! { @match konfidence_sdk::promotion::split_vector(vector) {
+        Some((component, version)) => { code.strong { (version) } code.small title=(component) { (component) } },
+        None if vector.is_empty() => span.dim { "No vector" },
+        None => code.strong { (vector) },
+    } }
+}
+
+/// Lists the flows that begin or end at a Stage or a template, if the user may read flows.
+pub(super) async fn flows_at(call: &Call, end: &SourceRef) -> Answer<Markup> {
+    if !call.service.serves(Area::Promotion) || !call.may_list::<VectorPromotionConfig>(&call.project).await? {
+        return Ok(html! {});
+    }
+    let board = Board::of(&call.service, &call.project).await?;
+    let flows: Vec<&Flow> = board.flows.iter().map(|flow| &**flow).filter(|flow| flow.ends().contains(end)).collect();
+    let body = match &flows[..flows.len().min(MAX_FLOWS)] {
+        [] => nothing("No flow names it. Apply a VectorPromotionConfig to promote its vectors."),
+        shown => flow_table(&end.name, shown),
+    };
+    Ok(card("Flows", &flows.len().to_string(), &body))
+}
+
+pub(super) async fn page(call: &Call) -> Answer<Page> {
+    let stage = read::stage(call).await?;
+    let explanation = call.explain(&*stage).await;
+    let flows = flows_at(call, &SourceRef::stage(&*call.part, &*call.name)).await?;
+    let (status, now, wanted) = (stage.status.clone().unwrap_or_default(), call.now(), &*stage.spec.vector);
+    let marks = Marks::new([wanted].into_iter().chain(status.active.iter().map(|active| &*active.vector)));
+    let gateway = explanation.about("serving").find_map(|serving| serving.details.get("gateway")?.as_str());
+    let mut said = facts::about(&explanation, &["wait", "serving", "reported", "withheld", "next"]);
+    let is_delivered = look(&stage).1 != "Has its vector" && !wanted.is_empty() || status.active.is_some();
+    said.retain(|fact| is_delivered && (fact.topic != "next" || fact.state == FactState::Active));
+
+    let lead = html! { "A Stage of the Landscape " (call.part) ", in the namespace " (stage.namespace().unwrap_or_default()) "." };
+    let main = html! {
+        (title(&call.name, Some(look(&stage)), &lead, &html! {}))
+        div.split.wide {
+            div.stack {
+                @if said.is_empty() {
+                    (NOTE.callout(&html! {
+                        div.lead { (if wanted.is_empty() { "No vector has been promoted here yet." } else { "Nothing reports what it serves." }) }
+                        div { "A deployer runs the vector that a Stage asks for, and the domain delivery switches traffic to it." }
+                    }))
+                } @else { (facts::callout(&said, now)) }
+                (card("Vector", "", &html! { div.body {
+                    @if !wanted.is_empty() { (reference(wanted)) }
+                    dl.pairs {
+                        dt { "Wanted" } dd { (marks.vector(wanted)) }
+                        @if let Some(active) = &status.active {
+                            dt { "Serving" }
+                            dd.row.wrap { (marks.vector(&active.vector)) span.dim { "since " (at(active.activated_at.0)) } }
+                        }
+                        @if let Some(gateway) = gateway { dt { "Gateway" } dd { code { (gateway) } } }
+                    }
+                } }))
+                @if let Some(active) = status.active.as_ref().filter(|active| !active.rules.is_empty()) {
+                    (card("Paths", "where requests go", &table("Paths", &["Path", "Component", "Service"], &html! {
+                        @for rule in &active.rules {
+                            tr {
+                                td { code { b { "/" (rule.name) } } }
+                                td { (rule.component) }
+                                td { code { (rule.service) ":" (rule.port) } }
+                            }
+                        }
+                    })))
+                }
+                (flows)
+            }
+            div.stack {
+                (card("History", "vectors that were active", &html! {
+                    @if status.vector_history.is_empty() { (nothing("No vector has been active yet.")) }
+                    @else { ol.items { @for vector in &status.vector_history { li { (marks.vector(vector)) } } } }
+                }))
+                (facts::waits("Kept versions", &explanation.about("kept").collect::<Vec<_>>(), now))
+            }
+        }
+    };
+    Ok(Page::object(call, "Stages", &explanation, main))
+}

@@ -1,0 +1,149 @@
+//! Text on a page: invisible characters, sentences, times and vectors (W56, W63).
+
+use std::cell::RefCell;
+use std::fmt::Write;
+
+use konfidence_sdk::Timestamp;
+use konfidence_sdk::promotion::split_vector;
+use konfidence_sdk::text::OneLine;
+use maud::{Markup, html};
+
+/// Number of colours that mark vectors. Further vectors share a grey.
+const COLOURS: usize = 3;
+
+/// Shows the control and invisible characters of a whole document as the command line does. No template has any of its
+/// own, and so none can forget this.
+pub(super) fn visible(document: String) -> String {
+    let is_plain = |letter: char| matches!(letter, ' '..='~');
+    let (mut shown, mut rest) = (String::with_capacity(document.len()), &*document);
+    while let Some(start) = rest.find(|letter| !is_plain(letter)) {
+        let end = rest[start..].find(is_plain).map_or(rest.len(), |length| start + length);
+        let _ = write!(shown, "{}{}", &rest[..start], OneLine(&rest[start..end]));
+        rest = &rest[end..];
+    }
+    if shown.is_empty() { document } else { shown + rest }
+}
+
+/// Makes a message of the SDK a sentence. One that begins with the name of an object keeps its case.
+pub(super) fn capital(text: &str) -> String {
+    let first = text.split([' ', ';', ',', ':']).next().unwrap_or_default();
+    let mut text = text.to_owned();
+    if !first.is_empty() && first.bytes().all(|byte| byte.is_ascii_lowercase()) {
+        text[..1].make_ascii_uppercase();
+    }
+    if !text.is_empty() && !text.ends_with(['.', '!', '?']) {
+        text.push('.');
+    }
+    text
+}
+
+/// Shows a message as a sentence, with its times in the browser's zone.
+pub(super) fn sentence(text: &str) -> Markup {
+    let text = capital(text);
+    let pieces = text.split_inclusive(' ').map(|piece| {
+        let word = piece.trim_end_matches([' ', ',', ';', ':', '.', ')']);
+        (word.parse::<Timestamp>().ok().filter(|_| word.ends_with('Z')), &piece[word.len()..], piece)
+    });
+    html! { @for (time, rest, piece) in pieces { @if let Some(time) = time { (at(time)) (rest) } @else { (piece) } } }
+}
+
+pub(super) fn plural(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Joins names as a sentence does, and counts those beyond the fifth.
+pub(super) fn listed(names: &[String]) -> String {
+    match names {
+        [] => String::new(),
+        [only] => only.clone(),
+        _ if names.len() > 6 => format!("{} and {} more", names[..5].join(", "), names.len() - 5),
+        [first @ .., last] => format!("{} and {last}", first.join(", ")),
+    }
+}
+
+/// Shows an instant. The script replaces the text, here and below.
+pub(super) fn at(time: Timestamp) -> Markup {
+    html! { time datetime=(format!("{time:.3}")) data-as="at" { (time.strftime("%Y-%m-%d %H:%M UTC").to_string()) } }
+}
+
+/// Shows the time that has passed since `time`, such as `14 min`.
+pub(super) fn since(time: Timestamp, now: Timestamp) -> Markup {
+    html! { time datetime=(format!("{time:.3}")) data-as="since" { (span(now.duration_since(time).as_secs())) } }
+}
+
+/// Counts down to `time` on the server's clock.
+pub(super) fn countdown(time: Timestamp, now: Timestamp) -> Markup {
+    html! { time datetime=(format!("{time:.3}")) data-as="left" { (span(time.duration_since(now).as_secs())) } }
+}
+
+pub(super) fn span(seconds: i64) -> String {
+    match seconds.max(0) {
+        seconds @ ..60 => format!("{seconds} s"),
+        seconds @ ..3600 => format!("{} min", seconds / 60),
+        seconds @ ..172_800 => format!("{} h", seconds / 3600),
+        seconds => format!("{} days", seconds / 86_400),
+    }
+}
+
+/// The vectors of one page or graph. Equal ones get the same colour, in the order in which they appear.
+pub(super) struct Marks {
+    /// Repository and component of the source's vector.
+    component: Option<String>,
+    seen: RefCell<Vec<String>>,
+}
+
+impl Marks {
+    /// Begins with `vectors`, of which the first is the source's.
+    pub(super) fn new<'a>(vectors: impl IntoIterator<Item = &'a str>) -> Self {
+        let mut vectors = vectors.into_iter().filter(|vector| !vector.is_empty()).peekable();
+        let component = vectors.peek().and_then(|first| split_vector(first)).map(|(component, _)| component.to_owned());
+        let marks = Self { component, seen: RefCell::default() };
+        vectors.for_each(|vector| _ = marks.colour(vector));
+        marks
+    }
+
+    fn colour(&self, vector: &str) -> usize {
+        let mut seen = self.seen.borrow_mut();
+        if seen.len() < COLOURS && seen.iter().all(|known| known != vector) {
+            seen.push(vector.to_owned());
+        }
+        seen.iter().position(|known| known == vector).unwrap_or(COLOURS)
+    }
+
+    /// Shows a vector. Its version stands for it only if the rest is that of the source's vector: the same version of
+    /// another component must not look like the expected one.
+    pub(super) fn vector(&self, vector: &str) -> Markup {
+        if vector.is_empty() {
+            return html! { span.dim { "No vector" } };
+        }
+        let version = split_vector(vector).filter(|(component, _)| self.component.as_deref() == Some(component));
+        let shown = version.map_or(vector, |(_, version)| version);
+        // The milliseconds of an assembled version are the part that people do not read.
+        let milliseconds = shown.len().checked_sub(4).filter(|at| *at >= 14 && shown.ends_with('Z'));
+        let (read, rest) = milliseconds.and_then(|at| shown.split_at_checked(at)).unwrap_or((shown, ""));
+        html! { span class={ "version v" (self.colour(vector)) } title=(vector) {
+            code { (read) @if !rest.is_empty() { span.dim { (rest) } } }
+        } }
+    }
+}
+
+/// Shows a whole reference, with its version in bold.
+pub(super) fn reference(vector: &str) -> Markup {
+    let version = split_vector(vector).map_or("", |(_, version)| version);
+    html! { p.reference { code { (vector[..vector.len() - version.len()]) wbr; b { (version) } } } }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn w63_only_vectors_of_the_source_are_shortened() {
+        let marks = Marks::new(["example/menu:2"]);
+        let shown = ["example/menu:1", "other/menu:2", "example/menu:2", "example/menu:1"].map(|vector| {
+            let html = marks.vector(vector).into_string();
+            format!("{} {}", &html[21..23], html.split("code>").nth(1).unwrap().trim_end_matches("</"))
+        });
+        assert_eq!(shown, ["v1 1", "v2 other/menu:2", "v0 2", "v1 1"]);
+    }
+}

@@ -1,0 +1,122 @@
+//! What a user can decide now, in all projects (W74).
+
+use std::sync::Arc;
+
+use konfidence_sdk::pipeline::{OpenPromotion, UserStep};
+use konfidence_sdk::types::pipeline::Preparation;
+use konfidence_sdk::types::upgrade::{UpgradeCondition, UpgradeRun};
+use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig};
+use konfidence_sdk::{ResourceExt, Timestamp};
+
+use super::{Board, Flow, count, open_promotions, pipelines, visible};
+use crate::act::{Action, Deed};
+use crate::call::{Call, encode};
+use crate::problem::Answer;
+use crate::service::Area;
+
+pub(crate) enum Decision {
+    /// A candidate that waits for approval.
+    Promotion(Arc<Flow>, Arc<VectorPromotion>),
+    /// A group of a run that waits for approval.
+    Group(Arc<UpgradeRun>, String),
+    /// An open promotion of a pipeline, in which the user has a step.
+    Open(Box<OpenPromotion>),
+}
+
+impl Decision {
+    /// Returns since when it waits.
+    pub(crate) fn since(&self) -> Timestamp {
+        let time = match self {
+            Self::Open(open) => return open.since,
+            Self::Promotion(_, promotion) => promotion.creation_timestamp(),
+            Self::Group(run, _) => run.condition(UpgradeCondition::Approved).map(|it| it.last_transition_time.clone()),
+        };
+        time.map(|time| time.0).unwrap_or_default()
+    }
+
+    /// Returns kind, project and name of the object that is decided on.
+    pub(crate) fn subject(&self) -> (&'static str, &str, String) {
+        match self {
+            Self::Promotion(flow, promotion) => ("VectorPromotion", flow.project(), promotion.name_any()),
+            Self::Open(open) => ("Preparation", &open.namespace, open.preparation.clone()),
+            Self::Group(run, _) => ("UpgradeRun", "", run.name_any()),
+        }
+    }
+
+    pub(crate) fn waits_for(&self) -> String {
+        match self {
+            Self::Promotion(_, promotion) => {
+                format!("approval for {} in {}", promotion.spec.target.name, promotion.spec.target.landscape)
+            }
+            Self::Open(open) => open.waits_for.clone(),
+            Self::Group(_, group) => format!("approval of the group {group}"),
+        }
+    }
+
+    /// Returns the user's step: `Review` or `Promote`.
+    pub(crate) fn step(&self) -> &'static str {
+        match self {
+            Self::Open(open) if open.step == Some(UserStep::Promote) => "Promote",
+            _ => "Review",
+        }
+    }
+
+    /// Returns the page of the console, with the dialog of that step.
+    pub(crate) fn page(&self) -> String {
+        let (_, project, name) = self.subject();
+        let (project, name) = (encode(project), encode(&name));
+        match self {
+            Self::Promotion(flow, _) => format!("/p/{project}/flows/{}?dialog=approve&of={name}", encode(&flow.name)),
+            Self::Open(_) => {
+                let dialog = if self.step() == "Promote" { "promote" } else { "approve" };
+                format!("/p/{project}/preparations/{name}?dialog={dialog}&of={name}")
+            }
+            Self::Group(_, group) => format!("/upgrade/runs/{name}?dialog=approve&of={}", encode(group)),
+        }
+    }
+
+    /// Returns a key that orders the oldest first.
+    pub(crate) fn order(&self) -> String {
+        let sequence = if let Self::Promotion(_, promotion) = self { promotion.spec.sequence } else { 0 };
+        format!("{:020} {sequence:020} {:?}", self.since().as_second(), self.subject())
+    }
+}
+
+/// Returns the decisions in `projects` and in upgrades, in no order.
+pub(crate) async fn inbox(call: &Call, projects: &[String]) -> Answer<Vec<Decision>> {
+    let mut decisions = Vec::new();
+    let may = async |deed, project: &str| Answer::Ok(Action::new(deed, project, "").lacking(call).await?.is_none());
+    for project in projects.iter().filter(|_| call.service.serves(Area::Promotion)) {
+        let has_flows = count::<VectorPromotionConfig>(call, project).await?.is_some_and(|number| number > 0);
+        if !has_flows || !call.may_list::<VectorPromotion>(project).await? {
+            continue;
+        }
+        let board = Board::of(&call.service, project).await?;
+        if board.counts.keys().any(|(_, waits)| *waits) && may(Deed::Approve(String::new()), project).await? {
+            for flow in board.flows.iter().filter(|flow| flow.summary.waiting > 0) {
+                decisions.extend(flow.waiting().map(|it| Decision::Promotion(flow.clone(), it.clone())));
+            }
+        }
+    }
+    for project in projects {
+        if count::<Preparation>(call, project).await?.is_some_and(|number| number > 0) {
+            let open = open_promotions(call, &pipelines(call, project).await?).await?;
+            decisions.extend(open.into_iter().filter(|it| it.step.is_some()).map(|it| Decision::Open(Box::new(it))));
+        }
+    }
+    for run in visible::<UpgradeRun>(call, "").await? {
+        let Some(group) = waiting_group(&run) else { continue };
+        if may(Deed::ApproveGroup { group: group.clone(), comment: None }, "").await? {
+            decisions.push(Decision::Group(run, group));
+        }
+    }
+    Ok(decisions)
+}
+
+/// Returns the group that a run reports as waiting for approval, unless that has been given since.
+fn waiting_group(run: &UpgradeRun) -> Option<String> {
+    let is_open = !run.is_terminal() && run.superseded_by().is_none() && run.metadata.deletion_timestamp.is_none();
+    run.condition(UpgradeCondition::Approved).filter(|approved| is_open && approved.status == "False")?;
+    let group = run.status.as_ref()?.rollout_groups.iter().find(|group| !group.is_closed())?;
+    run.spec.approvals.iter().all(|approval| approval.group != group.name).then(|| group.name.clone())
+}

@@ -1,0 +1,39 @@
+//! The pipelines of a project, from the cache.
+
+use std::sync::Arc;
+
+use konfidence_sdk::kernel::Reader;
+use konfidence_sdk::pipeline::{OpenPromotion, Pipelines, User, Viewer};
+use konfidence_sdk::store::Object;
+use konfidence_sdk::types::pipeline::{Decision, Order, Serving};
+
+use crate::act::{Action, Deed, tag};
+use crate::call::Call;
+use crate::problem::Answer;
+use crate::service::digest;
+
+/// Reads all that the views of `project` need. The caller has checked the user's right for the kind that it shows.
+pub(crate) async fn pipelines(call: &Call, project: &str) -> Answer<Pipelines> {
+    Ok(Pipelines::load(&Reader::cached(&call.service.store), project).await?)
+}
+
+pub(crate) fn named<'a, K: Object>(objects: &'a [Arc<K>], name: &str) -> Option<&'a K> {
+    objects.iter().find(|object| object.meta().name.as_deref() == Some(name)).map(|object| &**object)
+}
+
+/// Returns the `etag` of an Order (W15).
+pub(crate) fn order_tag(order: &Order, serving: Option<&Serving>) -> String {
+    digest(format!("{} {:?}", tag(order), serving.map(tag)))[..20].to_owned()
+}
+
+/// Returns the user with the groups that admission will see.
+pub(crate) fn voter(call: &Call) -> User {
+    User::new(&*call.user.name, call.user.groups.iter().map(String::as_str).chain(["system:authenticated"]))
+}
+
+/// Returns the promotions that need a person, each with this user's step (K115).
+pub(crate) async fn open_promotions(call: &Call, pipelines: &Pipelines) -> Answer<Vec<OpenPromotion>> {
+    let may = async |deed| Answer::Ok(Action::new(deed, &pipelines.namespace, "").lacking(call).await?.is_none());
+    let may_approve = may(Deed::Vote(Decision::Approve, String::new())).await?;
+    Ok(pipelines.open_promotions(&Viewer::new(voter(call), may_approve, may(Deed::PromoteOrder(None)).await?)))
+}

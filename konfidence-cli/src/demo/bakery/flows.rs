@@ -1,0 +1,120 @@
+//! Two applications whose vectors are assembled, promoted and served.
+//!
+//! ```text
+//!   menu ──► dev ──► test ─┬─► prod in eu    two candidates wait, and one was rejected
+//!                          └─► prod in us    rolled back, and held
+//!   checkout ──► till-dev ──► till           in sync
+//! ```
+
+use konfidence_sdk::assembly;
+use konfidence_sdk::clock::{Clock, SystemClock};
+use konfidence_sdk::promotion::Promotions;
+use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_types::{SourceRef, Stage, TargetRef, VectorPromotion, VectorTemplate};
+use kube::ResourceExt;
+use serde_json::{Value, json};
+
+use super::{Bakery, PROJECT};
+use crate::failure::Failure;
+
+const API: &str = "konfidence.cloud/v1alpha1";
+
+/// Each flow: its name, its source, its target, and whether it needs approval. A source without a Landscape is a template.
+const FLOWS: [(&str, (&str, &str), (&str, &str), bool); 6] = [
+    ("menu-to-dev", ("", "menu"), ("lab", "dev"), false),
+    ("dev-to-test", ("lab", "dev"), ("lab", "test"), false),
+    ("test-to-eu", ("lab", "test"), ("eu", "prod"), true),
+    ("test-to-us", ("lab", "test"), ("us", "prod"), true),
+    ("checkout-to-dev", ("", "checkout"), ("lab", "till-dev"), false),
+    ("till-to-eu", ("lab", "till-dev"), ("eu", "till"), true),
+];
+
+pub(super) async fn bake(bakery: &Bakery<'_>) -> Result<(), Failure> {
+    bakery.apply(places()).await?;
+    bakery.assemble("checkout", &[("till", "4.2.0"), ("receipts", "1.1.3")]).await?;
+    bakery.approve("till-to-eu-1", "chloe", "").await?;
+
+    let first = bakery.menu(1, &[("recipes", "2.0.4"), ("prices", "1.8.2")]).await?;
+    bakery.approve("test-to-eu-1", "ben", "").await?;
+    bakery.approve("test-to-us-1", "ben", "").await?;
+    bakery.menu(2, &[("recipes", "2.1.0"), ("prices", "1.8.2")]).await?;
+    bakery.approve("test-to-eu-2", "anna", "Autumn menu").await?;
+    bakery.approve("test-to-us-2", "chloe", "").await?;
+    bakery.menu(3, &[("recipes", "2.1.0"), ("prices", "1.8.3")]).await?;
+    let promotions = Promotions::over(bakery.store.clone());
+    promotions.reject(&Key::new(PROJECT, "test-to-eu-3"), "ben", "Wrong price of rye").await?;
+    bakery.menu(4, &[("recipes", "2.2.0"), ("prices", "1.9.0")]).await?;
+    bakery.menu(5, &[("recipes", "2.3.0"), ("prices", "1.9.0"), ("allergens", "0.9.0")]).await?;
+
+    let rollback = promotions.promote(&Key::new(PROJECT, "test-to-us"), &first, "ben").await?;
+    bakery.approve(&rollback.name_any(), "ben", "Ounces are printed as grams").await
+}
+
+fn places() -> Vec<Value> {
+    let object = |kind, namespace: &str, name: &str, spec| json!({"apiVersion": API, "kind": kind, "metadata": {"namespace": namespace, "name": name}, "spec": spec});
+    let mut objects = Vec::new();
+    for landscape in ["lab", "eu", "us"] {
+        let namespace = format!("{PROJECT}-{landscape}");
+        objects.push(object("Landscape", PROJECT, landscape, json!({"namespace": namespace})));
+        let listeners = json!([{"name": "http", "protocol": "HTTP", "port": 80}]);
+        let spec = json!({"gatewayClassName": "simulated", "listeners": listeners});
+        objects.push(object("Gateway", &namespace, "konfidence-router", spec));
+        objects
+            .last_mut()
+            .into_iter()
+            .for_each(|gateway| gateway["apiVersion"] = json!("gateway.networking.k8s.io/v1"));
+    }
+    for (name, (from, source), (to, target), needs_approval) in FLOWS {
+        objects.push(object("Stage", &format!("{PROJECT}-{to}"), target, json!({})));
+        let source = if from.is_empty() { SourceRef::template(source) } else { SourceRef::stage(from, source) };
+        let spec = json!({"source": source, "target": TargetRef::stage(to, target), "requireApproval": needs_approval});
+        objects.push(object("VectorPromotionConfig", PROJECT, name, spec));
+    }
+    objects
+}
+
+impl Bakery<'_> {
+    /// Pushes versions of components, and returns the vector that the template assembles from them.
+    async fn assemble(&self, template: &str, components: &[(&str, &str)]) -> Result<String, Failure> {
+        let key = Key::<VectorTemplate>::new(PROJECT, template);
+        let latest = |it: &VectorTemplate| it.status.as_ref()?.latest_vector.clone();
+        let before = self.store.get(&key).await?.as_deref().and_then(latest);
+        let mut listed = Vec::new();
+        for (name, version) in components {
+            let repository = self.repository(name)?;
+            self.registry.insert_image(&repository, version, &format!("{name} {version}"));
+            listed.push(json!({"name": format!("http://{repository}:>=0.1.0")}));
+        }
+        let metadata =
+            json!({"namespace": PROJECT, "name": template, "annotations": {"konfidence.cloud/mode": "assemble"}});
+        let spec = json!({"uploadTarget": format!("http://{}", self.repository(template)?), "components": listed, "settle": "0s"});
+        self.apply([json!({"apiVersion": API, "kind": "VectorTemplate", "metadata": metadata, "spec": spec})]).await?;
+        assembly::refresh(&self.store, &key, SystemClock.now()).await.map_err(Failure::other)?;
+        self.until(key, |it: &VectorTemplate| latest(it).filter(|vector| Some(vector) != before.as_ref())).await
+    }
+
+    /// Assembles the menu for the `number`th time, and waits until it is a candidate for both prods.
+    async fn menu(&self, number: u8, components: &[(&str, &str)]) -> Result<String, Failure> {
+        let vector = self.assemble("menu", components).await?;
+        for landscape in ["eu", "us"] {
+            self.candidate(&format!("test-to-{landscape}-{number}")).await?;
+        }
+        Ok(vector)
+    }
+
+    async fn candidate(&self, name: &str) -> Result<(), Failure> {
+        self.until(Key::new(PROJECT, name), |it: &VectorPromotion| it.status.as_ref().map(drop)).await
+    }
+
+    /// Approves a promotion, and waits until its Stage serves the vector.
+    async fn approve(&self, name: &str, user: &str, comment: &str) -> Result<(), Failure> {
+        self.candidate(name).await?;
+        let promotions = Promotions::over(self.store.clone());
+        let spec = &promotions.approve_with_comment(&Key::new(PROJECT, name), None, user, comment).await?.spec;
+        let key = Key::new(format!("{PROJECT}-{}", spec.target.landscape), &*spec.target.name);
+        self.until(key, |it: &Stage| {
+            it.status.as_ref()?.active.as_ref().filter(|it| it.vector == spec.vector).map(drop)
+        })
+        .await
+    }
+}

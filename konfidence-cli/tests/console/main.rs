@@ -1,0 +1,13 @@
+//! The API and the console of `konfidence dev` and `konfidence demo --serve`, with a client and in Chromium.
+
+#![allow(clippy::unwrap_used, clippy::panic)]
+
+mod actions;
+mod guards;
+mod live;
+mod pictures;
+mod pipelines;
+mod reading;
+mod script;
+mod support;
+mod tour;

@@ -1,0 +1,100 @@
+//! Views, lists and events.
+
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::support::{Project, Server, each, objects};
+
+/// W7, W8, W10, W12
+#[tokio::test]
+async fn a_flow_has_its_candidates_and_its_explanation() {
+    let project = Project::with_candidates(Server::shared().await, "views").await;
+    let flow = project.get("/flows/dev-to-test").await;
+    let summary = ["state", "sourceVector", "targetVector"].map(|field| &flow[field]);
+    assert_eq!(summary, [&json!("Waiting"), &json!("menu:2"), &Value::Null]);
+    assert_eq!(each(&flow["candidates"], "/wouldSupersede"), [r#"["dev-to-test-1"]"#, "[]"]);
+    assert_eq!(
+        (&flow["explain"]["topic"], &flow["object"]["kind"]),
+        (&json!("config"), &json!("VectorPromotionConfig"))
+    );
+    assert_eq!(flow["can"]["suspend"], json!({"allowed": true}));
+    assert!(flow["can"]["release"]["because"].as_str().unwrap().starts_with("nothing is held"), "{flow}");
+
+    assert_eq!(each(&project.get("/flows?state=Waiting").await["items"], "/object/metadata/name"), ["dev-to-test"]);
+    assert_eq!(each(&project.get("/flows/dev-to-test/promotions").await["items"], "/object/spec/sequence"), ["2", "1"]);
+    assert_eq!(each(&project.get("/stages").await["items"], "/object/spec/vector"), ["menu:2", ""]);
+    assert_eq!(project.get("/stages/lab/dev").await["object"]["metadata"]["namespace"], "views-lab");
+    assert_eq!(project.get("/templates/menu").await["object"]["status"]["latestVector"], "menu:2");
+    assert_eq!(each(&project.get("/templates").await["items"], "/object/metadata/name"), ["menu"]);
+    for query in ["/flows?colour=red", "/flows?state=Green", "/flows?limit=501", "/flows?limit=1&limit=2"] {
+        assert_eq!(project.api.get(&project.route(query)).await.outcome(), "400 bad-request", "{query}");
+    }
+    let difference =
+        project.api.get(&project.route("/diff?from=registry.example/menu:1&to=registry.example/menu:2")).await;
+    assert_eq!(difference.outcome(), "403 forbidden", "there is no --registry");
+}
+
+#[tokio::test]
+async fn w11_paging_neither_repeats_nor_skips() {
+    let project = Project::with_candidates(Server::shared().await, "paging").await;
+    let first = project.get("/flows?limit=1").await;
+    project.flow("a-new-one", json!({"kind": "VectorTemplate", "name": "cake"}), "shelf").await;
+    project.api.until(&project.route("/flows"), "/total", 3).await;
+    let second = project.get(&format!("/flows?limit=1&cursor={}", first["next"].as_str().unwrap())).await;
+    let names = [&first, &second].map(|page| each(&page["items"], "/object/metadata/name").concat());
+    assert_eq!((names, &second["next"]), (["dev-to-test", "menu-to-dev"].map(String::from), &Value::Null));
+
+    project.server.kube("DELETE", &objects("paging", "vectorpromotionconfigs/a-new-one"), &json!({})).await;
+    project.api.until(&project.route("/flows"), "/total", 2).await;
+}
+
+/// W29, W49
+#[tokio::test]
+async fn a_stream_reports_changes_and_a_user_has_twelve() {
+    let project = Project::with_candidates(Server::shared().await, "streams").await;
+    let (api, mut streams) = (project.api.with("konfidence-as", "watcher"), Vec::new());
+    for _ in 0..12 {
+        streams.push(api.events("?project=streams").await.unwrap());
+    }
+    assert_eq!(api.events("?project=streams").await.err(), Some(429));
+    assert_eq!(streams[0].next().await.unwrap(), "event: changed\ndata: {}\n\n");
+    project.publish("menu:3").await;
+    assert_eq!(streams[0].next().await.unwrap(), "event: changed\ndata: {}\n\n");
+    streams.pop();
+    browser::until(async || api.events("?project=streams").await.map_err(|status| status.to_string())).await;
+}
+
+/// W2, W13
+#[tokio::test]
+async fn a_missing_definition_or_domain_gives_the_remedy() {
+    let server = Server::start("dev --listen 127.0.0.1:0 --console 127.0.0.1:0 --domains promotion,upgrade").await;
+    let definition = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/upgradeplans.platform.syntasso.io";
+    server.kube("DELETE", definition, &json!({})).await;
+    let api = server.api();
+    let problem = api.until("/upgrade/plans", "/code", "not-found").await;
+    assert!(problem["detail"].as_str().unwrap().ends_with("UpgradePlan; install its CRD"), "{problem}");
+    assert!(api.send("GET", "/upgrade/plans", "").await.text().contains("install its CRD"));
+    assert_eq!(api.get("/projects/default/flows").await.ok()["total"], 0);
+    let off = api.get("/projects/default/products").await;
+    assert_eq!(off.header("content-type"), "application/problem+json");
+    assert_eq!(off.json()["detail"], "the domain pipeline is off: add it to --domains");
+}
+
+#[tokio::test]
+async fn w5_the_console_takes_a_free_port_and_only_loopback() {
+    let servers = [Server::start("dev --listen 127.0.0.1:0").await, Server::start("dev --listen 127.0.0.1:0").await];
+    assert_ne!(servers[0].console, servers[1].console);
+    for server in &servers {
+        assert_eq!(server.api().get("/me").await.ok()["via"], "dev");
+    }
+    let taken = servers[0].console.trim_start_matches("http://");
+    for (address, code, message) in
+        [("0.0.0.0:7410", 2, "needs a loopback address"), (taken, 1, "another address with --console")]
+    {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_konfidence"));
+        let ended = command.args(["dev", "--listen", "127.0.0.1:0", "--console", address]).output().unwrap();
+        assert_eq!((ended.status.code(), &*ended.stdout), (Some(code), &[][..]));
+        assert!(String::from_utf8_lossy(&ended.stderr).contains(message), "{ended:?}");
+    }
+}

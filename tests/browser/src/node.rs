@@ -1,0 +1,65 @@
+//! The pinned npm packages. They are installed into the cache of the tools, without running their scripts.
+
+use std::fs;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::path::PathBuf;
+use std::process::Command;
+
+use real_apiserver::tools;
+
+use crate::Process;
+
+const FILES: [(&str, &str); 2] = [
+    ("package.json", include_str!("../node/package.json")),
+    ("package-lock.json", include_str!("../node/package-lock.json")),
+];
+
+/// The folder that has the packages in its `node_modules`.
+#[derive(Debug)]
+pub struct Packages(PathBuf);
+
+impl Packages {
+    /// Installs the packages unless they are in the cache. Without Node, reports that `what` is skipped.
+    pub fn fetch(what: &str) -> Option<Self> {
+        if !tools::has(&["node", "npm"], what) {
+            return None;
+        }
+        let mut hash = DefaultHasher::new();
+        FILES.hash(&mut hash);
+        let folder = tools::cache("tools").expect("a cache").join(format!("npm-{:016x}", hash.finish()));
+        let _lock = tools::lock(&folder).expect("the lock of the cache");
+        if !folder.join("complete").exists() {
+            for (name, text) in FILES {
+                fs::write(folder.join(name), text).expect("a file in the cache");
+            }
+            let installed = tools::command("npm").args(["ci", "--ignore-scripts"]).current_dir(&folder).output();
+            let installed = installed.expect("npm runs");
+            if !installed.status.success() {
+                tools::skip(&format!("{what}: npm ci failed: {}", String::from_utf8_lossy(&installed.stderr).trim()));
+                return None;
+            }
+            fs::write(folder.join("complete"), "").expect("a file in the cache");
+        }
+        Some(Self(folder))
+    }
+
+    /// Returns the command for a program of the packages, such as `tsc`.
+    pub fn command(&self, program: &str) -> Command {
+        tools::command(self.0.join("node_modules/.bin").join(program))
+    }
+
+    /// Returns the source of axe-core.
+    pub fn axe(&self) -> String {
+        fs::read_to_string(self.0.join("node_modules/axe-core/axe.min.js")).expect("axe-core")
+    }
+
+    /// Starts an OpenID provider for the client `konfidence` with the secret `dough`, and returns it with its issuer.
+    /// Its page signs in any user: `anna+bakers` is `anna@bakery.example` in the group `bakers`.
+    pub async fn provider(&self, console: &str) -> (Process, String) {
+        let mut node = tools::command("node");
+        node.args(["--input-type=module", "--eval", include_str!("../node/provider.js")]);
+        let mut provider = Process::start(node.env("CONSOLE", console).current_dir(&self.0));
+        let issuer = provider.after("issuer: ").await;
+        (provider, issuer)
+    }
+}
