@@ -11,7 +11,7 @@ use crate::compile::{Architecture, rustc};
 use crate::helm::Helm;
 use crate::layer::DATA_CRATES;
 use crate::layout::{Image, Revision, sha256};
-use crate::{PROGRAM, REPOSITORY, Result, VERSION};
+use crate::{API, PROGRAM, REPOSITORY, Result, VERSION};
 
 /// Returns the crates whose code or data is in the image, as components of the SBOM.
 pub(crate) fn crates(checkout: &Path, architecture: Architecture) -> Result<Vec<Value>> {
@@ -22,10 +22,11 @@ pub(crate) fn crates(checkout: &Path, architecture: Architecture) -> Result<Vec<
         cargo.args(["tree", "--locked", "--edges=normal,no-proc-macro", "--prefix=none"]);
         output(cargo.args(["--format={l}|{p}", "--target", &architecture.target()]).args(selection))
     };
-    let (linked, own) = (tree(&["--package", PROGRAM])?, tree(&["--package", env!("CARGO_PKG_NAME"), "--depth=1"])?);
+    let linked = tree(&["--package", PROGRAM, "--package", API])?;
+    let own = tree(&["--package", env!("CARGO_PKG_NAME"), "--depth=1"])?;
     let data = own.lines().filter(|line| DATA_CRATES.iter().any(|name| line.contains(&format!("|{name} "))));
     let mut crates = BTreeMap::new();
-    for line in linked.lines().chain(data) {
+    for line in linked.lines().filter(|line| !line.is_empty()).chain(data) {
         let component = component(line, &lock).ok_or_else(|| format!("unexpected line from cargo tree: {line}"))?;
         crates.insert(component["purl"].to_string(), component);
     }

@@ -8,7 +8,7 @@ use std::{env, fmt, fs};
 use clap::ValueEnum;
 
 use crate::command::{cargo, output, version};
-use crate::{PROGRAM, Result};
+use crate::{API, PROGRAM, Result};
 
 /// A processor architecture, named as in OCI.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
@@ -70,8 +70,8 @@ impl Architecture {
     }
 }
 
-/// Builds the controllers of `checkout` and returns the executable.
-pub(crate) fn program(checkout: &Path, architecture: Architecture) -> Result<Vec<u8>> {
+/// Builds the controllers and the API of `checkout`, and returns their executables.
+pub(crate) fn programs(checkout: &Path, architecture: Architecture) -> Result<[Vec<u8>; 2]> {
     architecture.require_target()?;
     let (target, directory) = (architecture.target(), checkout.join("target/image-build"));
     let home = env::var_os("CARGO_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cargo")));
@@ -88,6 +88,7 @@ pub(crate) fn program(checkout: &Path, architecture: Architecture) -> Result<Vec
 
     let mut cargo = cargo(checkout);
     cargo.args(["build", "--locked", "--release", "--package", PROGRAM, "--bin", PROGRAM]);
+    cargo.args(["--package", API, "--bin", API]);
     cargo.args(["--target", &target, "--target-dir"]).arg(&directory);
     // Takes precedence over `RUSTFLAGS` and the flags in the user's configuration.
     cargo.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f")).env("CARGO_INCREMENTAL", "0");
@@ -99,7 +100,8 @@ pub(crate) fn program(checkout: &Path, architecture: Architecture) -> Result<Vec
     if !cargo.status()?.success() {
         return Err(format!("the build for {target} failed: see its output above").into());
     }
-    Ok(fs::read(directory.join(target).join("release").join(PROGRAM))?)
+    let read = |name| fs::read(directory.join(&target).join("release").join(name));
+    Ok([read(PROGRAM)?, read(API)?])
 }
 
 /// Returns what determines the programs besides the commit: compilers, and variables that override the profile.

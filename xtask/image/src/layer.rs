@@ -6,7 +6,7 @@ use std::path::Path;
 use pem::{EncodeConfig, LineEnding, Pem};
 use tar::{EntryType, Header};
 
-use crate::{PROGRAM, Result, helm};
+use crate::{API, PROGRAM, Result, helm};
 
 /// Relative paths and contents, in any order.
 pub(crate) type Files = Vec<(String, Vec<u8>)>;
@@ -26,7 +26,7 @@ pub(crate) fn data() -> Result<Vec<u8>> {
     archive(&files)
 }
 
-/// Returns the layer with the entrypoint, and `others`: the licences of both layers, and Helm if it was named.
+/// Returns the layer with the entrypoint, and `others`: the API, the licences of both layers, and Helm if it was named.
 pub(crate) fn program(executable: Vec<u8>, others: Files) -> Result<Vec<u8>> {
     let mut files = others;
     files.push((PROGRAM.to_owned(), executable));
@@ -36,7 +36,7 @@ pub(crate) fn program(executable: Vec<u8>, others: Files) -> Result<Vec<u8>> {
 fn archive(files: &[(String, Vec<u8>)]) -> Result<Vec<u8>> {
     let mut entries = BTreeMap::new();
     for (path, content) in files {
-        let mode = if path == PROGRAM || path == helm::PATH { 0o755 } else { 0o644 };
+        let mode = if [PROGRAM, API, helm::PATH].contains(&path.as_str()) { 0o755 } else { 0o644 };
         entries.insert(Path::new(path), (EntryType::Regular, mode, &content[..]));
         // Without an entry, the mode of a directory would depend on the runtime's umask.
         for directory in Path::new(path).ancestors().skip(1).filter(|path| path.file_name().is_some()) {

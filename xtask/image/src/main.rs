@@ -29,6 +29,8 @@ use crate::layout::{Image, Revision};
 
 /// Name of the package, of its program, and of the image.
 const PROGRAM: &str = "konfidence-controllers";
+/// Name of the second program in the image, and of its package.
+const API: &str = "konfidence-api";
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const REPOSITORY: &str = env!("CARGO_PKG_REPOSITORY");
 /// Output directory, relative to a checkout.
@@ -117,7 +119,9 @@ fn program_layer(checkout: &Path, architecture: Architecture, helms: &[Helm]) ->
     // First, so that a missing text is reported before minutes of compilation.
     let mut others = licenses::collect(checkout, architecture, licenses::musl()?)?;
     others.extend(helm_for(helms, architecture).map(Helm::files).transpose()?.unwrap_or_default());
-    layer::program(compile::program(checkout, architecture)?, others)
+    let [controllers, api] = compile::programs(checkout, architecture)?;
+    others.push((API.to_owned(), api));
+    layer::program(controllers, others)
 }
 
 /// Replaces the output directory of `checkout` with the image, its SBOMs and its provenance.
