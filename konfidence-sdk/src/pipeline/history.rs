@@ -46,7 +46,9 @@ pub(super) fn healthy_seconds(entry: &HistoryEntry, now: Timestamp) -> i64 {
     ablate!(PausesCount => return entry.healthy_since.as_ref().map_or(0, |it| now.as_second() - it.0.as_second()));
     let end = entry.paused_since.as_ref().or(entry.ended_time.as_ref()).map_or(now, |end| end.0);
     let running = entry.healthy_since.as_ref().map_or(0, |since| end.as_second() - since.0.as_second());
-    running.max(entry.longest_healthy_seconds.unwrap_or(0)).max(0)
+    // Of these times only `healthyTime` is signed, so a forger must gain nothing by the others.
+    let possible = entry.healthy_time.as_ref().map_or(0, |healthy| now.as_second() - healthy.0.as_second());
+    running.max(entry.longest_healthy_seconds.unwrap_or(0)).min(possible).max(0)
 }
 
 /// Returns whether the entry has completed a soak (K45 to K47).
@@ -57,10 +59,12 @@ pub(super) fn qualifies(entry: &HistoryEntry, soak_seconds: i32, now: Timestamp)
         && healthy_seconds(entry, now) >= soak_seconds.into()
 }
 
-/// Returns when the soak of an entry ends, if it is running.
+/// Returns when an entry that does not qualify yet will, if nothing happens to it.
 pub(super) fn soak_end(entry: &HistoryEntry, soak_seconds: i32) -> Option<Timestamp> {
-    let since = entry.healthy_since.as_ref().filter(|_| entry.is_open() && entry.paused_since.is_none())?;
-    Some(after(since.0, SignedDuration::from_secs(soak_seconds.into())))
+    let healthy = entry.healthy_time.as_ref()?.0;
+    let starts = [healthy, entry.healthy_since.as_ref().map_or(healthy, |since| since.0.max(healthy))];
+    let ends = starts.map(|start| after(start, SignedDuration::from_secs(soak_seconds.into())));
+    ends.into_iter().find(|end| qualifies(entry, soak_seconds, *end))
 }
 
 /// Brings the history up to date with the health of the stage (K53 to K56).

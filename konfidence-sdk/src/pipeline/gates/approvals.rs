@@ -141,5 +141,12 @@ pub(crate) fn evaluate(preparation: &Preparation) -> Gate {
             format!("{}; the votes are sealed next, as the Preparation's ApprovalsSealed shows", gate.message);
         return Gate::closed(ApprovedReason::SealingApprovals, message);
     }
-    if gate.reason == ApprovedReason::AwaitingApprovals.as_str() { gate.about("waits for") } else { gate }
+    match gate.reason.parse() {
+        Ok(ApprovedReason::AwaitingApprovals) => gate.about("waits for"),
+        Ok(ApprovedReason::ChangesRequested) => {
+            let remedy = "the Approval may have a comment, and only its voter can take it back, by approving";
+            Gate { message: format!("{}: {remedy}", gate.message), ..gate }
+        }
+        _ => gate,
+    }
 }

@@ -31,11 +31,13 @@ pub(crate) fn evaluate(case: &Case<'_>, witness: &dyn Witness) -> Gate {
         let Some(work) = work else {
             return Some(Gate::closed(EvidenceReason::SignatureMissing, format!("{subject} is not written yet")));
         };
-        let remedy = match work {
-            Work::Find => "restore it, or render a new Preparation",
-            _ => "trust the key that signed it in the Kitchen, or render a new Preparation",
-        };
-        Some(witness.ask(&Subject::from(preparation).request(work)).err()?.about(subject).remedied(remedy))
+        Some(
+            witness
+                .ask(&Subject::from(preparation).request(work))
+                .err()?
+                .about(subject)
+                .remedied("render a new Preparation"),
+        )
     });
     let verified = || Gate::open(EvidenceReason::SignaturesVerified, "the artifact exists, and its signatures verify");
     held.min_by_key(|gate| gate.state).unwrap_or_else(verified)

@@ -65,20 +65,22 @@ impl Gate {
         matches!(self.state, State::Open | State::Closed).then(|| self.is_open())
     }
 
-    /// Returns whether a record is known to be missing or invalid.
-    pub(crate) fn lacks_record(&self) -> bool {
-        let reasons = [EvidenceReason::SignatureMissing, EvidenceReason::SignatureInvalid];
-        self.state == State::Closed && reasons.iter().any(|reason| reason.as_str() == self.reason)
-    }
-
     /// Completes a message that continues a sentence, by putting its subject before it.
     pub(crate) fn about(self, subject: impl Display) -> Self {
         Self { message: format!("{subject} {}", self.message), ..self }
     }
 
-    /// Adds what to do about a missing or invalid record.
-    pub(crate) fn remedied(self, remedy: &str) -> Self {
-        if self.lacks_record() { Self { message: format!("{}: {remedy}", self.message), ..self } } else { self }
+    /// Adds what to do about a missing or invalid record. `otherwise` is the way on without it.
+    pub(crate) fn remedied(self, otherwise: &str) -> Self {
+        let remedy = match self.reason.parse().ok().filter(|_| self.state == State::Closed) {
+            Some(EvidenceReason::SignatureMissing) => "restore it, or",
+            Some(EvidenceReason::SignatureInvalid) if self.message.ends_with("known key") => {
+                "if an earlier key of the Kitchen signed it, add that key to trustedKeys; otherwise"
+            }
+            Some(EvidenceReason::SignatureInvalid) => "find out who changed the status that names it, and",
+            _ => return self,
+        };
+        Self { message: format!("{}: {remedy} {otherwise}", self.message), ..self }
     }
 }
 

@@ -111,7 +111,10 @@ fn passage<'a>(case: &Case<'a>, after: &'a After) -> Passage<'a> {
         Passage { after, gate, until: None, evidence: None, qualifying: Vec::new() }
     };
     let Some(stage) = case.stages.get(name) else {
-        return closed(UpstreamReason::NotDeployedUpstream, "does not exist".into());
+        return closed(
+            UpstreamReason::NotDeployedUpstream,
+            "does not exist: create it, or correct promotion.after".into(),
+        );
     };
     if stage.order.spec.product_ref != case.order.spec.product_ref {
         let product = &stage.order.spec.product_ref.name;
@@ -122,7 +125,9 @@ fn passage<'a>(case: &Case<'a>, after: &'a After) -> Passage<'a> {
     let qualifying: Vec<_> = matching.iter().copied().filter(|entry| qualifies(entry, soak, case.now)).collect();
     let soaking =
         matching.iter().find(|it| it.is_open() && it.healthy_time.is_some() && !qualifies(it, soak, case.now));
-    let until = soaking.and_then(|entry| soak_end(entry, soak));
+    // An entry that has ended can still lie ahead, if the clock of another controller does.
+    let ahead = matching.iter().filter(|entry| !qualifies(entry, soak, case.now));
+    let until = ahead.filter_map(|entry| soak_end(entry, soak)).min();
     let revision = short(revision);
     if !qualifying.is_empty() {
         let soaked = if soak > 0 { format!(" for {soak}s") } else { String::new() };
@@ -131,11 +136,11 @@ fn passage<'a>(case: &Case<'a>, after: &'a After) -> Passage<'a> {
         return Passage { after, gate, until, evidence: None, qualifying };
     }
     if let Some(entry) = soaking {
-        let state = match (until, &entry.paused_since) {
+        let progress = match (until, &entry.paused_since) {
             (Some(until), _) => format!("soak ends {until}"),
             (None, paused) => format!("soak paused since {}", paused.as_ref().unwrap_or(&entry.started_time).0),
         };
-        return Passage { until, ..closed(UpstreamReason::Soaking, format!("runs revision {revision}, {state}")) };
+        return Passage { until, ..closed(UpstreamReason::Soaking, format!("runs revision {revision}, {progress}")) };
     }
     let text = match matching.first() {
         None => format!("has not deployed revision {revision}"),
@@ -163,7 +168,7 @@ fn verify<'a>(case: &Case<'a>, stage: &mut Passage<'a>, witness: &dyn Witness) {
             return Err(Gate::closed(EvidenceReason::SignatureMissing, message));
         };
         let claim = Claim::deployment(record, &case.full_name(name), entry);
-        let remedy = "trust the key that signed it in the Kitchen, or deploy the revision there again";
+        let remedy = "deploy the revision there again";
         let answer = witness.ask(&Subject::from(entry).request(Work::Verify(claim)));
         answer.map(drop).map_err(|gate| gate.about(subject).remedied(remedy))
     };

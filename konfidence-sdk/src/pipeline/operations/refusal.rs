@@ -62,7 +62,7 @@ pub enum Refusal {
         preparation: Key<Preparation>,
     },
     /// The votes are final.
-    #[error("the votes on Preparation {preparation} are sealed: to stop it, withdraw it or promote another")]
+    #[error("the votes on Preparation {preparation} are sealed and final: to stop or undo it, promote another")]
     VotesSealed {
         /// Key of the Preparation.
         preparation: Key<Preparation>,

@@ -151,6 +151,14 @@ impl<'a> Desk<'a> {
         self.wants_fresh.set(true);
     }
 
+    /// Returns whether this process has just stored `record` about the artifact `subject`.
+    pub(super) fn has_stored(&self, subject: &str, record: &str) -> bool {
+        self.answers.progress.iter().any(|(request, progress)| {
+            matches!((&request.work, &progress.answer), (Work::Store { .. }, Some(Ok(Found::Digest(it)))) if it == record)
+                && request.subject == subject
+        })
+    }
+
     fn progress(&self, request: &Request) -> Option<&'a Progress> {
         let keys = self.answers.keys.as_ref().ok()?;
         self.answers.progress.get(request).filter(|progress| progress.keys == keys.id)

@@ -44,6 +44,17 @@ fn k78_k64_the_application_follows_from_the_entry_alone() {
 }
 
 #[test]
+fn k63_a_forged_entry_leaves_the_application_as_it_is() {
+    let mut world = World::new();
+    world.stage("dev", after(&[]));
+    let genuine = world.entry("dev");
+    world.forge("dev", |status| status.history[0].digest = format!("sha256:{}", "0".repeat(64)));
+    world.assert("dev", "Ready=False/DeploymentFailed", "is about another artifact: find out who");
+    world.forge("dev", |status| status.history[0].oci_ref = "oci://elsewhere.example/till".into());
+    assert_eq!(world.applications("dev")[0].spec["source"]["targetRevision"], genuine.digest);
+}
+
+#[test]
 fn k78_a_long_name_is_cut_to_a_label() {
     assert_eq!(application_name("bakery", "till-eu", "in-cluster"), "kokumi-bakery-till-eu-d2e8c465");
     let name = application_name(&"n".repeat(45), "a.b", "here");

@@ -72,7 +72,9 @@ fn k77_k92_the_chain_leads_to_the_first_stage_by_the_registry_alone() {
     world.healthy("prod");
     world.healthy("edge");
     let dev = world.entry("dev");
-    ["dev", "prod"].into_iter().for_each(|order| world.delete::<konfidence_types::pipeline::Order>(order));
+    for order in ["dev", "prod"] {
+        world.delete::<konfidence_types::pipeline::Order>(order);
+    }
     world.lose(&dev.oci_ref, dev.promotion_record.as_ref().unwrap());
     let chain = verified(&world).unwrap().chain;
     let chain: Vec<_> =

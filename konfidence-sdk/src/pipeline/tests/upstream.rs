@@ -37,6 +37,18 @@ fn k53_a_soak_is_never_shorter_than_asked() {
 }
 
 #[test]
+fn k53_no_forged_time_makes_a_soak_end_before_the_signed_one() {
+    let mut world = World::with_soak(60);
+    world.healthy("dev");
+    let long_ago = Some(konfidence_types::Time(world.now() - SignedDuration::from_hours(1)));
+    world.forge("dev", |status| {
+        (status.history[0].healthy_since, status.history[0].longest_healthy_seconds) = (long_ago, Some(3600));
+    });
+    world.wait(59);
+    world.assert("prod", "UpstreamDeployed=False/Soaking", "soak ends 2026-03-02T05:01:00Z");
+}
+
+#[test]
 fn k3_k5_k48_a_stage_waits_for_all_before_it_reads_a_record() {
     let mut world = World::with_soak(0);
     world.stage("prod", after(&[("qa", 0), ("dev", 0)]));
@@ -117,7 +129,7 @@ fn k35_k41_gates_are_the_preparations_and_the_first_row_wins() {
     world.stage("prod", manual(after(&[("dev", 0), ("oven", 0)])));
     world.stage("prod", manual(after(&[])));
     world.promote("prod", 1);
-    world.assert("prod", "UpstreamDeployed=False/NotDeployedUpstream", "dev does not exist; oven does not exist");
+    world.assert("prod", "UpstreamDeployed=False/NotDeployedUpstream", "correct promotion.after; oven does not exist");
     world.spec::<Environment>(
         "prod",
         json!({"promotion": {"requireAfter": [{"environment": "qa", "minSoakSeconds": 5}]}}),
@@ -204,7 +216,7 @@ fn k77_a_forged_history_gets_no_record() {
     world.healthy("dev");
     let revision = world.newest("prod").spec.product_revision.clone();
     world.forge("dev", |status| {
-        (status.history[0].product_revision, status.history[0].deployment_record) = (revision, None)
+        (status.history[0].product_revision, status.history[0].deployment_record) = (revision, None);
     });
     world.assert("dev", "Recorded=False/Recording", "its promotion record states another productRevision");
     world.assert("prod", "UpstreamDeployed=False/SignatureMissing", "is not written yet");

@@ -43,7 +43,8 @@ fn k10_environments_in_a_cycle_leave_the_stages_alone() {
     assert!(graph.cycle.as_ref().unwrap().ends_with("int → prod → int"));
     assert_eq!(graph.columns.iter().map(|column| &column.title).collect::<Vec<_>>(), [""; 3]);
     assert_eq!(edges(&graph), ["first>second", "first>third", "second>third"]);
-    ["first", "second"].into_iter().for_each(|order| world.healthy(order));
+    world.healthy("first");
+    world.healthy("second");
     assert_eq!(world.deployed("third"), Some(1));
     // Orders in a cycle are invalid, and are still shown.
     world.stage_in("first", "int", after(&[("third", 0)]));
@@ -65,6 +66,28 @@ fn k11_a_stage_shows_what_it_runs_and_what_holds_the_next() {
     world.change();
     world.stage("prod", json!({"mode": "Manual"}));
     assert_eq!(lines(&world), [(true, ""), (false, "Not promoted"), (false, "Waits for approvals")]);
+}
+
+#[test]
+fn k11_k93_k115_the_views_show_what_has_failed() {
+    let mut world = World::new();
+    world.stage("dev", manual(after(&[])));
+    world.change();
+    world.promote("dev", 2);
+    world.argo("dev", "Degraded");
+    let troubles = |world: &World| stages(&world.pipelines().graphs()[0]).next().unwrap().troubles.join("\n");
+    assert!(troubles(&world).contains("its workloads are degraded"));
+    world.promote("dev", 1);
+    assert_eq!(world.pipelines().open_promotions(&Viewer::default())[0].waits_for, "promote (it was degraded here)");
+
+    let broken = json!({"signing": {"trustedKeys": [{"name": "old", "publicKey": "none"}]}});
+    world.spec::<konfidence_types::pipeline::Kitchen>("kokumi/default", broken);
+    world.change();
+    let explained = world.pipelines().explain("dev", None, world.now()).unwrap();
+    assert!(explained.about("signing").next().unwrap().text.contains("the trusted key old"));
+    world.order("dev", json!({"values": {"colour": "red"}}));
+    let troubles = troubles(&world);
+    assert!(troubles.starts_with("nothing is rendered: ") && troubles.contains("is not signed: "), "{troubles}");
 }
 
 #[test]

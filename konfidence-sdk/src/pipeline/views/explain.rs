@@ -36,7 +36,7 @@ impl Pipelines {
     /// Describes what an Order runs, and the gates of `preparation`, also those behind a closed one.
     ///
     /// Without a name that is the candidate, or else the newest Ready Preparation unless it is deployed. The facts below
-    /// the root have the topics `order`, `deployed`, `queue`, `upstream` (with a `stage` each), `checks`, `approvals`,
+    /// the root have the topics `order`, `deployed`, `signing`, `queue`, `upstream` (with a `stage` each), `checks`, `approvals`,
     /// `evidence`, `backend` and `starved`.
     ///
     /// # Errors
@@ -61,15 +61,20 @@ impl Pipelines {
         let preparation = preparation.filter(|it| deployed.is_none_or(|entry| entry.preparation_name != it.name_any()));
 
         let mut facts: Vec<_> = trouble_of(&stage.order).into_iter().chain([running(&stage)]).collect();
+        facts.extend(self.unsigned(&stage.order).map(|(unsigned, ready)| {
+            let text =
+                format!("signing: {} cannot be deployed until it is signed: {}", unsigned.name_any(), ready.message);
+            Fact::new("signing", FactState::Waiting, text).object(ObjectRef::of(unsigned))
+        }));
         facts.push(self.queue(&stage, preparation));
         facts.extend(preparation.map(|preparation| self.gates(&stage, preparation, now)).unwrap_or_default());
-        let state = [FactState::Failed, FactState::Blocked, FactState::Waiting, FactState::Active];
-        let state = state.into_iter().find(|state| facts.iter().any(|fact| fact.state == *state));
+        let by_urgency = [FactState::Failed, FactState::Blocked, FactState::Waiting, FactState::Active];
+        let worst = by_urgency.into_iter().find(|it| facts.iter().any(|fact| fact.state == *it));
         let spec = &stage.order.spec;
         let (product, environment, mode) = (&spec.product_ref.name, &spec.environment_ref.name, stage.order.mode());
         let text =
             format!("Order {}/{order} of Product {product}, in Environment {environment}, {mode:?}", self.namespace);
-        let root = Fact::new("stage", state.unwrap_or(FactState::Done), text).object(ObjectRef::of(&*stage.order));
+        let root = Fact::new("stage", worst.unwrap_or(FactState::Done), text).object(ObjectRef::of(&*stage.order));
         Ok(root.detail("preparation", preparation.map(ResourceExt::name_any)).with(facts))
     }
 
@@ -88,7 +93,7 @@ impl Pipelines {
         };
         let queued = waiting_with(stage, preparation).and_then(|serving| serving.condition(QUEUED));
         let order = stage.order.name_any();
-        let (state, text) = match (candidate.map(|it| it.metadata.name == preparation.metadata.name), queued) {
+        let (progress, text) = match (candidate.map(|it| it.metadata.name == preparation.metadata.name), queued) {
             (Ok(true), Some(it)) if it.reason == QueuedReason::Recording.as_str() => {
                 (FactState::Active, format!("has passed its gates, and {}", it.message))
             }
@@ -103,7 +108,7 @@ impl Pipelines {
             _ => (FactState::Blocked, format!("is not promoted: `konfidence pipeline promote {order}` queues it")),
         };
         let (name, revision) = (preparation.name_any(), &preparation.spec.product_revision);
-        let fact = Fact::new("queue", state, format!("next: {name} (revision {}) {text}", short(revision)));
+        let fact = Fact::new("queue", progress, format!("next: {name} (revision {}) {text}", short(revision)));
         fact.reason(queued.map_or("", reason_of)).object(ObjectRef::of(preparation)).detail("revision", &**revision)
     }
 
@@ -137,6 +142,9 @@ impl Pipelines {
                     "{name} has run the revision healthily{}",
                     if soak > 0 { format!(" for {soak}s") } else { String::new() }
                 );
+                if !is_verified {
+                    fact.text.push_str(", by its history alone");
+                }
                 fact.state = if is_verified { FactState::Done } else { FactState::Note };
                 fact.reason = if is_verified { UpstreamReason::Satisfied.as_str() } else { NOT_CHECKED };
             }
@@ -150,8 +158,13 @@ impl Pipelines {
             Ok(UpstreamReason::Satisfied) if !whole.facts.is_empty() => Some("passed"),
             Ok(UpstreamReason::Soaking) => Some("waits for a soak"),
             Ok(UpstreamReason::NotDeployedUpstream) => Some("waits for a healthy deployment of the revision"),
+            Ok(UpstreamReason::InvalidPipeline) => Some("the pipeline is invalid"),
             _ => None,
         };
+        if whole.reason == UpstreamReason::PipelineRequired.as_str() {
+            whole.text =
+                whole.facts.iter().fold(whole.text.clone(), |text, part| text.replace(&format!("; {}", part.text), ""));
+        }
         whole.text = summary.map_or(whole.text, |summary| format!("upstream: {summary}"));
 
         let mut facts = vec![
@@ -228,7 +241,7 @@ fn running(stage: &Stage) -> Fact {
         return Fact::new("deployed", FactState::Note, "deployed: nothing yet").reason(ServingReason::Pending.as_str());
     };
     let name = format!("{} (revision {})", entry.preparation_name, short(&entry.product_revision));
-    let (state, text) = match serving.condition(READY) {
+    let (progress, text) = match serving.condition(READY) {
         Some(ready) if ready.reason.parse::<BackendReason>().is_ok() => {
             (FactState::Blocked, format!("{name}; {}", ready.message))
         }
@@ -236,7 +249,7 @@ fn running(stage: &Stage) -> Fact {
         Some(ready) if ready.status == "False" => (FactState::Failed, ready.message.clone()),
         ready => (FactState::Active, ready.map_or(name, |ready| ready.message.clone())),
     };
-    Fact::new("deployed", state, format!("deployed: {text}"))
+    Fact::new("deployed", progress, format!("deployed: {text}"))
         .reason(serving.condition(READY).map_or("", reason_of))
         .object(ObjectRef::of(&**serving))
         .detail("preparation", &*entry.preparation_name)

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_types::pipeline::condition_type::QUEUED;
+use konfidence_types::Condition;
+use konfidence_types::pipeline::condition_type::{QUEUED, READY};
 use konfidence_types::pipeline::{Conditions, Order, QueuedReason};
 use kube::core::ResourceExt;
 use serde::Serialize;
@@ -82,6 +83,9 @@ pub struct GraphStage {
     /// The Preparation that is not deployed yet, and what holds it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next: Option<NextPreparation>,
+    /// Why the Order does not render, its newest Preparation is not signed, or what it runs has failed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub troubles: Vec<String>,
 }
 
 /// What holds the next Preparation of a stage.
@@ -186,7 +190,18 @@ impl Pipelines {
             is_degraded: deployed.is_some_and(|entry| entry.ended(konfidence_types::pipeline::EndReason::Degraded)),
             is_current: deployed.is_some_and(|entry| Some(&*entry.product_revision) == current),
             next: self.line(stage),
+            troubles: self.troubles(stage),
         }
+    }
+
+    fn troubles(&self, stage: &Stage) -> Vec<String> {
+        let failure = |ready: Option<&Condition>| ready.filter(|it| it.status == "False").map(|it| it.message.clone());
+        let rendering = failure(stage.order.condition(READY)).map(|why| format!("nothing is rendered: {why}"));
+        let unsigned = self
+            .unsigned(&stage.order)
+            .map(|(it, ready)| format!("{} is not signed: {}", it.name_any(), ready.message));
+        let running = stage.serving().and_then(|serving| failure(serving.condition(READY)));
+        [rendering, unsigned, running].into_iter().flatten().collect()
     }
 
     fn line(&self, stage: &Stage) -> Option<NextPreparation> {

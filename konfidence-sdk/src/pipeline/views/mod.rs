@@ -9,12 +9,14 @@ mod open;
 
 use std::sync::Arc;
 
-use konfidence_types::pipeline::{Approval, Environment, Order, Preparation, Product, Serving};
+use konfidence_types::Condition;
+use konfidence_types::pipeline::condition_type::READY;
+use konfidence_types::pipeline::{Approval, Conditions, Environment, Order, Preparation, Product, Serving};
 
 pub use self::graph::{Column, Edge, Graph, GraphEnvironment, GraphStage, NextPreparation};
 pub use self::open::{OpenPromotion, UserStep, Viewer};
 use super::gates::Stage;
-use super::gates::candidate::{candidate, newest};
+use super::gates::candidate::{candidate, is_own, newest};
 use crate::kernel::{Reader, domain_store};
 use crate::store::{Object, Query, StoreError};
 
@@ -80,6 +82,12 @@ impl Pipelines {
 
     fn stage(&self, order: &Arc<Order>) -> Stage {
         Stage::new(Arc::clone(order), named(&self.servings, order.metadata.name.as_deref().unwrap_or_default()))
+    }
+
+    /// Returns the newest Preparation of the Order if it is not signed, with the condition that says why.
+    fn unsigned(&self, order: &Order) -> Option<(&Preparation, &Condition)> {
+        let newest = self.preparations.iter().filter(|it| is_own(it, order)).max_by_key(|it| it.spec.sequence)?;
+        Some((newest, newest.condition(READY).filter(|ready| ready.status != "True")?))
     }
 
     /// Returns the stage's candidate, or else its newest Ready Preparation unless that is deployed. The flag says

@@ -1,7 +1,7 @@
 //! The open promotions: those that need a person (K115).
 
 use jiff::Timestamp;
-use konfidence_types::pipeline::{ApprovedReason, Decision, Mode, Preparation};
+use konfidence_types::pipeline::{ApprovedReason, Decision, EndReason, Mode, Preparation};
 use kube::core::ResourceExt;
 use serde::Serialize;
 
@@ -87,7 +87,7 @@ impl Pipelines {
         let (preparation, is_candidate) = self.next(stage)?;
         let (votes, needs_request) =
             (approvals::stored_verdict(preparation), !is_candidate && stage.order.mode() == Mode::Manual);
-        let waits_for = match (votes.is_open(), needs_request) {
+        let mut waits_for = match (votes.is_open(), needs_request) {
             (true, false) => return None,
             (true, true) => "promote".to_owned(),
             (false, true) if votes.reason == ApprovedReason::AwaitingApprovals.as_str() => {
@@ -95,6 +95,10 @@ impl Pipelines {
             }
             (false, _) => votes.message.clone(),
         };
+        let latest = stage.history().iter().find(|entry| entry.preparation_name == preparation.name_any());
+        if latest.is_some_and(|entry| entry.ended(EndReason::Degraded)) {
+            waits_for.push_str(" (it was degraded here)");
+        }
         let review = (!votes.is_open() && viewer.can_review(preparation)).then_some(UserStep::Review);
         Some(OpenPromotion {
             namespace: self.namespace.clone(),

@@ -116,7 +116,7 @@ impl Domain for ArgoCd {
         match rules::next(application, facts.now) {
             // An Application has no status subresource.
             Next::Write(merge) => {
-                plan.push(Step::write((), Write::patch(facts.key, Version::of(&**application), merge)))
+                plan.push(Step::write((), Write::patch(facts.key, Version::of(&**application), merge)));
             }
             Next::Wait(until) => plan.wake_up = until,
         }

@@ -138,7 +138,7 @@ impl<'a> Draft<'a> {
         self.record_deployments(&desk);
         let queue = self.queue(&desk);
         let mut targets = self.targets();
-        let writes = self.applications(&mut targets);
+        let writes = self.applications(&mut targets, &desk);
         self.report(&targets, queue);
 
         let others =
@@ -195,7 +195,7 @@ impl<'a> Draft<'a> {
                 self.notes.normal(PipelineEvent::DeploymentHealthy, format!("{name} is healthy"));
             }
             Change::Recovered => {
-                self.notes.normal(PipelineEvent::DeploymentRecovered, format!("{name} is healthy again"))
+                self.notes.normal(PipelineEvent::DeploymentRecovered, format!("{name} is healthy again"));
             }
             Change::Degraded => {
                 self.transitions.push(Transition::Degraded);

@@ -56,7 +56,7 @@ impl Passed<'_> {
     }
 }
 
-impl<'a> Draft<'a> {
+impl Draft<'_> {
     pub(super) fn queue(&mut self, desk: &Desk<'_>) -> Outcome {
         let (objects, requested) = (self.objects, self.serving.spec.preparation_name.as_deref());
         let preparation = match candidate(self.order, requested, self.status.deployed(), &objects.preparations) {
@@ -81,8 +81,8 @@ impl<'a> Draft<'a> {
         };
         let before_gates = match self.backend() {
             _ if !preparation.is_ready() => {
-                let cause = preparation.condition("Ready").map_or("it has no status", |it| &it.message);
-                Some((QueuedReason::WaitingForPreparation, format!("it is not Ready yet: {cause}")))
+                let why = preparation.condition("Ready").map_or("it has no status", |it| &it.message);
+                Some((QueuedReason::WaitingForPreparation, format!("it is not Ready yet: {why}")))
             }
             Err(barred) if case.environment.is_none() => Some((QueuedReason::WaitingForBackend, barred.message)),
             _ => None,

@@ -91,7 +91,7 @@ fn count(
             Some((reason, message)) => _ = notes.set(APPROVALS_SEALED, false, reason, message),
             None if state.sealed_time.is_none() => {}
             None => {
-                _ = notes.set(APPROVALS_SEALED, true, PreparationReason::Sealed, "the votes are sealed and attested")
+                notes.set(APPROVALS_SEALED, true, PreparationReason::Sealed, "the votes are sealed and attested");
             }
         }
     }
