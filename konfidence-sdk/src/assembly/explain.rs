@@ -54,10 +54,11 @@ fn ready(template: &VectorTemplate) -> Option<(&Condition, Reason)> {
 
 fn readiness(template: &VectorTemplate) -> Fact {
     let Some((ready, reason)) = ready(template) else {
-        let text = "assembly has not reported yet; if that lasts, check that the controllers run the domain assembly";
+        let text = "assembly has not reported yet: a registry that does not answer is reported after a minute; if it \
+ takes longer, check that the controllers run the domain assembly";
         return Fact::new(TOPIC, FactState::Waiting, text).reason("Pending");
     };
-    let (state, remedy) = remedy(reason);
+    let (state, remedy) = remedy(reason, &ready.message);
     let mut fact = Fact::new(TOPIC, state, format!("assembly: {}", ready.message)).reason(reason.as_str());
     fact.facts.extend(remedy.map(|remedy| Fact::new("remedy", state, remedy)));
     if ready.observed_generation.is_some_and(|seen| Some(seen) < template.metadata.generation) {
@@ -66,7 +67,7 @@ fn readiness(template: &VectorTemplate) -> Fact {
     fact
 }
 
-fn remedy(reason: Reason) -> (FactState, Option<&'static str>) {
+fn remedy(reason: Reason, message: &str) -> (FactState, Option<&'static str>) {
     let waiting = |remedy| (FactState::Waiting, Some(remedy));
     let remedy = match reason {
         Reason::VectorCreated | Reason::VectorAdopted | Reason::NoDriftDetected => return (FactState::Done, None),
@@ -77,12 +78,16 @@ fn remedy(reason: Reason) -> (FactState, Option<&'static str>) {
         Reason::InvalidReference => "correct the reference: host/path:tag, or host/path//component:version for OCM",
         Reason::DuplicateComponent => "remove one of the entries, or give it another name with `as`",
         Reason::UploadTargetConflict => "give each template an uploadTarget of its own",
-        Reason::BaseCycle => "remove spec.base from one of the templates",
+        Reason::BaseCycle => "these bases form a cycle or too long a chain: remove spec.base from one of the templates",
         Reason::BaseNotFound => "create the base in this namespace, or correct spec.base",
         Reason::SecretNotFound => "create the Secret in the template's namespace",
         Reason::SecretInvalid => "correct the Secret; `konfidence vector refresh` has it read at once",
         Reason::Unauthorized => "name a Secret with a login for this repository in spec.credentials.ocm.refs",
+        Reason::TagNotFound if message.contains(".x: not found") => {
+            "that is read as a tag; write a range as ^1 or ~1.4"
+        }
         Reason::TagNotFound => "push the tag, or correct the reference",
+        Reason::CertificateInvalid if message.contains("does not use TLS") => "begin the reference with http://",
         Reason::CertificateInvalid => "name a Secret with the registry's CA as ca.crt in spec.credentials.ocm.refs",
         Reason::InvalidArtifact => "push the artifact again, or name another",
         Reason::NotDigestible => "add the digests with `ocm hash` or `ocm sign`, and push the component again",

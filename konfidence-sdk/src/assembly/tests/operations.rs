@@ -57,3 +57,11 @@ fn a87_the_explanation_has_cause_remedy_and_reservation() {
     world.annotate("dev", MODE, Some("external"));
     assert_eq!(explain(&world.get("dev")), None);
 }
+
+#[test]
+fn a87_a_range_in_the_form_of_helm_gets_its_own_remedy() {
+    let mut world = World::new();
+    world.template("dev", json!({"components": components(&["web:1.x"])}));
+    world.wait(1);
+    assert!(explain(&world.get("dev")).unwrap().to_string().ends_with("write a range as ^1 or ~1.4"));
+}
