@@ -133,7 +133,7 @@ fn lasting_words(output: &str) -> Vec<&str> {
 /// A block `sh` that a block `text` follows only reads, and is repeated until it prints that text.
 #[test]
 fn the_guide_of_assembly_shows_what_its_commands_print() {
-    if !real_apiserver::tools::has(&["kubectl", "oras", "cosign", "openssl"], "the guide of assembly") {
+    if !real_apiserver::tools::has(&["kubectl", "oras", "cosign", "openssl", "helm"], "the guide of assembly") {
         return;
     }
     let port = std::net::TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).expect("a free port").port();
