@@ -75,7 +75,7 @@ pub(super) fn decide(loaded: &Loaded, now: Timestamp, plan: &mut Plan<Platform>)
             PlatformReason::KeyMissing,
             format!(
                 "Secret {SIGNING_SECRET} is gone: restore it, or add status.signing.publicKey to signing.trustedKeys to \
-                 get a new key"
+                 get a new key; the Secret is read every minute"
             ),
         ),
         (Stored::Invalid(why), _) => (PlatformReason::KeyInvalid, why.clone()),

@@ -6,7 +6,7 @@ use konfidence_types::pipeline::{Layout, Patch, PatchTarget};
 
 use super::MAX_BYTES;
 use super::archive::Files;
-use super::path::Path;
+use super::path::{Element, Path};
 use super::yaml::{self, Budget, Node, Scalar};
 
 /// The file of the layout `Single`.
@@ -65,7 +65,7 @@ impl Manifests {
                 (matched, document.text) = (true, None);
                 for (path, value) in &paths {
                     let failed = |why| format!("cannot patch {path} of {kind} {name}: {why}; correct the path");
-                    path.set(object, typed(value)).map_err(failed)?;
+                    path.set(object, typed(value, path)).map_err(failed)?;
                 }
             }
         }
@@ -146,12 +146,27 @@ fn images(object: &mut Node) -> Vec<&mut Node> {
     found
 }
 
-/// Returns the value of a patch: a number or a boolean if it is one in JSON, and else a string.
-fn typed(value: &str) -> Node {
+/// Returns the value of a patch: a number or a boolean if it is one in JSON, and else a string. The field may take only
+/// strings, and the tags `!!str` and `!!int` choose the type in any field.
+fn typed(value: &str, path: &Path) -> Node {
     let is_number = value.trim() == value && value.parse::<serde_json::Number>().is_ok();
-    Node::Scalar(if is_number || matches!(value, "true" | "false") {
-        Scalar::plain(value)
-    } else {
-        Scalar::string(value)
+    Node::Scalar(match value.split_once(' ') {
+        Some(("!!str", text)) => Scalar::string(text),
+        Some(("!!int", digits)) => Scalar::plain(digits),
+        _ if (is_number || matches!(value, "true" | "false")) && !takes_only_strings(path) => Scalar::plain(value),
+        _ => Scalar::string(value),
     })
+}
+
+/// Returns whether Kubernetes refuses a number or a boolean at `path`, in the fields where users most often need one.
+fn takes_only_strings(path: &Path) -> bool {
+    match &path.0[..] {
+        [Element::Key(map), Element::Key(_)] if matches!(&**map, "data" | "stringData") => true,
+        [.., Element::Key(list), Element::Index(_), Element::Key(member)] => list == "env" && member == "value",
+        [.., Element::Key(map), Element::Key(_)] => {
+            matches!(&**map, "labels" | "annotations" | "matchLabels" | "nodeSelector")
+        }
+        [.., Element::Key(list), Element::Index(_)] => matches!(&**list, "args" | "command"),
+        _ => false,
+    }
 }

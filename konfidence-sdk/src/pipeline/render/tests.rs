@@ -104,6 +104,16 @@ fn k86_paths_reach_members_and_items_and_values_are_typed() {
     }
 }
 
+#[test]
+fn k86_a_patch_keeps_a_string_where_only_strings_fit() {
+    let body = "data: {v: 1}\nlabels: {v: 1}\nenv: [{value: 1}]\nargs: [1]\nv: 1\nmode: 1";
+    let set = json!({
+        "data.v": "1.10", "labels.v": "true", "env[0].value": "3", "args[0]": "4", "v": "!!str 1.10", "mode": "!!int 0644",
+    });
+    let expected = r#"data: v: "1.10" labels: v: "true" env: - value: "3" args: - "4" v: "1.10" mode: 0644"#;
+    assert_eq!(patched(body, &set).unwrap().split_whitespace().collect::<Vec<_>>().join(" "), expected);
+}
+
 /// The tests of the command line compare such a document with what the real kubectl reads.
 #[test]
 fn k86_scalars_keep_their_spelling_when_a_document_changes() {

@@ -40,7 +40,7 @@ enum Style {
     Plain,
     /// Certainly a string.
     Quoted,
-    /// With this tag of the core schema, such as `binary`.
+    /// With this standard tag, such as `binary`.
     Tagged(&'static str),
 }
 
@@ -54,7 +54,8 @@ impl Scalar {
     }
 
     fn read(text: String, style: ScalarStyle, tag: Option<&Tag>) -> Self {
-        let suffix = tag.and_then(Tag::core_suffix);
+        let suffix = tag.and_then(|tag| tag.suffix_in_namespace("tag:yaml.org,2002:"));
+        let suffix = suffix.as_deref();
         // Kubernetes reads such a scalar as its decoded text, which may be a key, a kind or an image.
         let decoded = || String::from_utf8(STANDARD.decode(text.replace(char::is_whitespace, "")).ok()?).ok();
         if let Some(text) = (suffix == Some("binary")).then(decoded).flatten() {
