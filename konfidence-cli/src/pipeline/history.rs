@@ -1,6 +1,7 @@
 //! `konfidence pipeline history`: the deployments of a stage, and their signed records (K92, K77).
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,7 +9,7 @@ use std::sync::Arc;
 use clap::{Args, ValueHint};
 use konfidence_registry::{DockerLogin, HttpRegistry, RustCrypto};
 use konfidence_sdk::pipeline::{
-    self, DEFAULT_REGISTRY, Deployment, History, KITCHEN, RecordCheck, RecordState, Settings, Verifier,
+    self, DEFAULT_REGISTRY, Deployment, History, KITCHEN, RecordCheck, RecordKind, RecordState, Settings, Verifier,
 };
 use konfidence_sdk::registry::{Cryptography, Location, Logins, PublicKey, Repository};
 use konfidence_sdk::store::{Key, ObjectStore, Query};
@@ -19,7 +20,7 @@ use konfidence_types::pipeline::{Kitchen, Registry, Scheme};
 use super::{Common, short};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
-use crate::format::columns;
+use crate::format::{columns, complain};
 use crate::name;
 
 /// List the deployments of a stage, newest first, and verify their signed records
@@ -78,14 +79,16 @@ impl HistoryArgs {
             }
         }
         self.common.print(&history, &text(&history, verifies))?;
-        let of_entries = history.entries.iter().flat_map(|it| [&it.promotion, &it.deployment]).flatten();
-        match of_entries
-            .chain(history.chain.iter().map(|link| &link.check))
-            .find(|it| it.state != RecordState::Verified)
-        {
-            Some(check) => Err(Failure::Other(format!("not all records verify: {}", check.message))),
-            None => Ok(()),
+        let faults = faults(&history);
+        faults.iter().for_each(complain);
+        if faults.is_empty() {
+            return Ok(());
         }
+        Err(Failure::Other(
+            "not all records verify: check that the keys are those that signed, earlier ones included; otherwise the \
+             history or the registry was changed by hand"
+                .into(),
+        ))
     }
 
     async fn keys(&self, cluster: &Cluster) -> Result<Vec<PublicKey>, Failure> {
@@ -119,6 +122,18 @@ impl HistoryArgs {
         own.extend(cluster.store.get(&Key::new(&*self.pipeline_namespace, DEFAULT_REGISTRY)).await.ok().flatten());
         own
     }
+}
+
+/// Returns a line for each record that does not verify.
+fn faults(history: &History) -> BTreeSet<String> {
+    let of_entries = history.entries.iter().flat_map(|it| {
+        let checks = [(RecordKind::Promotion, &it.promotion), (RecordKind::Deployment, &it.deployment)];
+        checks.into_iter().filter_map(|(kind, check)| Some((kind, &it.entry.preparation_name, check.as_ref()?)))
+    });
+    let all = of_entries.chain(history.chain.iter().map(|link| (link.kind, &link.preparation, &link.check)));
+    all.filter(|(.., check)| check.state != RecordState::Verified)
+        .map(|(kind, preparation, check)| format!("the {kind:?} record of {preparation} {}", check.message))
+        .collect()
 }
 
 fn text(history: &History, is_verified: bool) -> String {
