@@ -89,6 +89,10 @@ pub(crate) fn namespace_name(name: &str) -> Result<String, &'static str> {
     is_label.then(|| name.to_owned()).ok_or("a namespace has 1 to 63 lower-case letters, digits and inner hyphens")
 }
 
+pub(crate) fn path(text: &str) -> Result<std::path::PathBuf, &'static str> {
+    if text.trim().is_empty() { Err("it is blank") } else { Ok(text.into()) }
+}
+
 /// A failure to start.
 #[derive(Debug, thiserror::Error)]
 enum StartError {

@@ -54,7 +54,8 @@ fn assert_exported(queries: &[String], exported: &str) {
         for selector in query.split("konfidence_").skip(1) {
             let (name, rest) = selector.split_once(r#"{namespace="konfidence-system""#).unwrap();
             let name = format!("konfidence_{name}");
-            let series: String = exported.lines().filter(|line| line.split(['{', ' ']).next() == Some(&*name)).collect();
+            let series: String =
+                exported.lines().filter(|line| line.split(['{', ' ']).next() == Some(&*name)).collect();
             assert!(!series.is_empty(), "{query}: no such metric");
             let matchers = rest.split_once('}').unwrap().0.split(|it: char| !it.is_alphabetic());
             let words: Vec<_> = series.split(|it: char| !it.is_alphabetic()).collect();

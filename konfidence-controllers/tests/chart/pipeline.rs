@@ -7,7 +7,7 @@ use real_apiserver::registry::{Distribution, Options};
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Shell, has};
-use crate::monitoring::assert_queries_match;
+use crate::monitoring::assert_own_queries_match;
 
 const RESERVED: &str = "is reserved for the Konfidence controllers";
 
@@ -81,7 +81,7 @@ async fn a_namespaced_release_deploys_and_enforces_the_rights() {
     shell.until("kubectl -n shop get clusters.delivery.kokumi.dev eu", "True").await;
     let metrics = shell.run(&pod.get("/metrics"));
     assert!(metrics.contains(r#"konfidence_pipeline_promotions_total{mode="automatic"} 1"#), "{metrics}");
-    assert_queries_match("pipeline", &metrics);
+    assert_own_queries_match("pipeline", &metrics);
 
     shell.run("kubectl apply -f konfidence-controllers/tests/chart/users.yaml");
     rights(shell).await;

@@ -32,6 +32,7 @@ struct Flags {
     hook_listen: Option<SocketAddr>,
     /// Assembly: the file with the bearer token that notifications must carry
     #[arg(long, env = "KONFIDENCE_HOOK_TOKEN_FILE", value_name = "FILE", requires = "hook_listen")]
+    #[arg(value_parser = crate::arguments::path)]
     hook_token_file: Option<PathBuf>,
 }
 

@@ -19,7 +19,7 @@ use self::helm::HelmProgram;
 use self::metrics::PipelineMetrics;
 use super::parts::Explained;
 use super::{Assemble, Context, Entry, Parts};
-use crate::arguments::namespace_name;
+use crate::arguments::{namespace_name, path};
 
 pub(super) const ENTRY: Entry =
     Entry::new::<Flags>("pipeline", "Renders Products for their stages, and deploys them through Argo CD")
@@ -37,7 +37,7 @@ struct Flags {
     #[arg(default_value_t = Settings::default().argocd_namespace)]
     argocd_namespace: String,
     /// Pipeline: the program that renders charts [default: helm in $PATH, else /helm]
-    #[arg(long, env = "KONFIDENCE_HELM", value_name = "PATH", value_parser = program)]
+    #[arg(long, env = "KONFIDENCE_HELM", value_name = "PATH", value_parser = path)]
     helm: Option<PathBuf>,
 }
 
@@ -46,10 +46,6 @@ impl Default for Flags {
         let Settings { namespace, argocd_namespace, .. } = Settings::default();
         Self { pipeline_namespace: namespace, argocd_namespace, helm: None }
     }
-}
-
-fn program(text: &str) -> Result<PathBuf, &'static str> {
-    if text.trim().is_empty() { Err("it is blank") } else { Ok(text.into()) }
 }
 
 impl Flags {
