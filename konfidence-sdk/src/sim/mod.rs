@@ -49,6 +49,8 @@ mod deployer;
 mod kernel;
 pub mod kratix;
 pub mod landscape;
+#[cfg(all(test, feature = "pipeline"))]
+mod pipeline;
 pub mod promotion;
 #[cfg(test)]
 mod tests;

@@ -5,7 +5,6 @@ use konfidence_types::pipeline::argocd::{AppProject, Application};
 use konfidence_types::pipeline::condition_type::RECORDED;
 use konfidence_types::pipeline::{Approval, Cluster, Conditions, Environment, Order, Preparation, Serving, annotation};
 use kube::core::ResourceExt;
-use serde::Deserialize;
 
 use super::{ServingUnit, Servings};
 use crate::kernel::{self, Changed, keys};
@@ -17,14 +16,18 @@ type Keys = kernel::Keys<Servings>;
 type Found = Result<Keys, StoreError>;
 
 /// Under the empty value: the Servings that may be waiting for a key or a Registry.
-pub(super) const WAITING: Index<Serving> =
-    Index::<Serving>::new("waiting", |it| Serving::deserialize(it).map(|it| if_waiting(&it)).unwrap_or_default())
-        .typed(if_waiting);
+pub(super) const WAITING: Index<Serving> = Index::<Serving>::new("waiting", |it| {
+    let mut conditions = it["status"]["conditions"].as_array().into_iter().flatten();
+    let is_unrecorded = conditions.any(|it| it["type"] == RECORDED && it["status"] != "True");
+    value_if(is_unrecorded || it["status"]["queuedPreparationName"].is_string())
+})
+.typed(|it| {
+    let is_unrecorded = it.condition(RECORDED).is_some_and(|it| it.status != "True");
+    value_if(is_unrecorded || it.status.as_ref().is_some_and(|it| it.queued_preparation_name.is_some()))
+});
 
-fn if_waiting(serving: &Serving) -> Vec<String> {
-    let is_waiting =
-        serving.status.as_ref().is_some_and(|it| it.queued_preparation_name.is_some() || !serving.is(RECORDED));
-    is_waiting.then(String::new).into_iter().collect()
+fn value_if(is_indexed: bool) -> Vec<String> {
+    is_indexed.then(String::new).into_iter().collect()
 }
 
 fn serving(namespace: &str, name: &str) -> ServingUnit {

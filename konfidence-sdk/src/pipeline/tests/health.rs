@@ -21,6 +21,7 @@ fn counts(world: &World) -> [i32; 4] {
 
 #[test]
 fn k80_a_cluster_has_the_state_of_the_first_row_that_applies() {
+    let mut world = deploying();
     let status = |status: Value| Value::from_iter([("status", status)]);
     let error = |type_: &str| json!([{"type": type_, "message": "no such host"}]);
     let (other, failed) =
@@ -50,7 +51,6 @@ fn k80_a_cluster_has_the_state_of_the_first_row_that_applies() {
             "no such host",
         ),
     ] {
-        let mut world = deploying();
         world.argo_writes("dev", "here", health, &more);
         world.settle();
         let found = world.status("dev").targets.pop().map(|mut target| target.conditions.remove(0));
@@ -109,10 +109,7 @@ fn k56_k59_a_recovery_is_a_new_entry_with_its_own_record() {
     assert_eq!((&new.promotion_record, new.started_time.0), (&old.promotion_record, world.now()));
     assert!(new.healthy_time == Some(new.started_time.clone()) && new.deployment_record.is_some());
     assert_eq!(world.events_of("dev"), ["DeploymentDegraded", "DeploymentRecovered"]);
-    for _ in 0..20 {
-        world.argo("dev", "Degraded");
-        world.healthy("dev");
-    }
+    world.forge("dev", |status| status.history.resize(16, old.clone()));
     world.argo("dev", "Degraded");
     world.change();
     let history = world.status("dev").history;

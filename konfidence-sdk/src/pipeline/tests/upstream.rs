@@ -145,11 +145,12 @@ fn k35_k41_gates_are_the_preparations_and_the_first_row_wins() {
 #[test]
 fn k40_a_rollback_skips_upstream_stages_even_beyond_the_history() {
     let mut world = World::with_soak(0);
-    for _ in 0..17 {
+    for _ in 0..2 {
         world.healthy("dev");
         world.change();
     }
-    assert!(world.status("prod").history.iter().all(|entry| entry.sequence > 1));
+    // As if the second Preparation had flapped sixteen times.
+    world.forge("prod", |status| status.history.truncate(1));
     world.delete::<Order>("dev");
     world.spec::<Environment>(
         "prod",
@@ -158,7 +159,7 @@ fn k40_a_rollback_skips_upstream_stages_even_beyond_the_history() {
     world.stage("prod", manual(after(&[("dev", 0)])));
     world.promote("prod", 1);
     assert_eq!(world.deployed("prod"), Some(1));
-    world.promote("prod", 18);
+    world.promote("prod", 3);
     world.assert("prod", "UpstreamDeployed=False/PipelineRequired", "");
 }
 
