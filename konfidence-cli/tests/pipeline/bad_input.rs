@@ -94,7 +94,9 @@ fn forged_history(world: &World) {
     let attest = "attest --type https://kokumi.dev/attestations/deployment/v1 --predicate record.json";
     world.clients.cosign(attest, &format!("shop/idle@{digest}"));
     let index = manifest(world, &format!("shop/idle:{}", digest.replace(':', "-")));
-    forge(&index["manifests"].as_array().unwrap().last().unwrap()["digest"], "SignatureInvalid", "known key");
+    // cosign lists its own bundles without annotations, and in no particular place.
+    let foreign = index["manifests"].as_array().unwrap().iter().find(|entry| entry["annotations"].is_null()).unwrap();
+    forge(&foreign["digest"], "SignatureInvalid", "known key");
 }
 
 /// K86: kubectl reads the same from the rendered document as from its source, apart from the patch.
