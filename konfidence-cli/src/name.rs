@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use konfidence_sdk::promotion::is_version;
-use konfidence_sdk::registry::Reference;
+use konfidence_sdk::registry::vector::check_name;
 
 use crate::kind::Kind;
 
@@ -79,21 +79,7 @@ pub(crate) fn namespace(text: &str) -> Result<String, String> {
 
 /// Accepts a text of the form of a vector.
 pub(crate) fn vector(text: &str) -> Result<String, String> {
-    const MAX_BYTES: usize = 4096;
-    let parts = text.split_once("//").and_then(|(repository, rest)| {
-        let (component, version) = rest.rsplit_once(':')?;
-        Some([repository, component, version])
-    });
-    let printable = |part: &&str| !part.is_empty() && !part.chars().any(|it| it.is_whitespace() || it.is_control());
-    let is_plain = text.parse::<Reference>().is_ok_and(|reference| reference.target().is_some());
-    if (is_plain || parts.is_some_and(|parts| parts.iter().all(printable))) && text.len() <= MAX_BYTES {
-        Ok(text.to_owned())
-    } else {
-        Err(format!(
-            "<host>/<path>:<version> or <repository>//<component>:<version> is expected, such as \
-             registry.example/bakery//menu:1.0.0, of at most {MAX_BYTES} bytes"
-        ))
-    }
+    check_name(text).map(|()| text.to_owned())
 }
 
 /// Accepts a text of the form of a vector, or a version alone.

@@ -16,6 +16,8 @@ use konfidence_kube::events::PostedEvents;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::event::{EventSink, RecordedEvents};
 use konfidence_sdk::kernel::Reconciler;
+use konfidence_sdk::promotion::is_version;
+use konfidence_sdk::registry::vector::check_name;
 use konfidence_sdk::store::Object;
 use konfidence_sdk::upgrade::Upgrades;
 use kube::Client;
@@ -155,6 +157,11 @@ impl Action {
         }
         if let Some((field, _)) = self.deed.comment().filter(|(_, text)| text.chars().count() > MAX_COMMENT) {
             return Err(Problem::invalid(field, "it has at most 1,024 characters"));
+        }
+        if let Deed::Promote(vector) = &self.deed
+            && !is_version(vector)
+        {
+            check_name(vector).map_err(|expected| Problem::invalid("vector", expected))?;
         }
         if if_match.is_none() && self.deed.needs_tag() {
             let detail = "send the `etag` of what you decided on in If-Match, or * to act on whatever has this name";

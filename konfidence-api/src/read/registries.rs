@@ -142,7 +142,7 @@ impl Registries {
 
     /// Returns the reference of a vector that the project may read.
     pub(crate) fn reference(&self, call: &Call, vector: &str) -> Answer<Reference> {
-        let invalid = |error| Problem::bad_request(format!("the vector is no reference to a registry: {error}"));
+        let invalid = |error| Problem::bad_request(format!("{vector:?} is no reference to a registry: {error}"));
         let reference = vector.parse::<Reference>().map_err(invalid)?;
         admit(&self.context, &reference.repository(), &call.project).map_err(Problem::forbidden)?;
         self.context.hosts().admit(&reference).map_err(Problem::forbidden)?;

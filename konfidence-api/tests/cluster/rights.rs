@@ -82,7 +82,7 @@ fn actions() -> Vec<(&'static str, &'static str, Value, &'static str)> {
     vec![
         ("promotions/gated-1", "reject", json!({"reason": "stale"}), approvers),
         ("promotions/gated-2", "approve", json!({"comment": "tasted"}), approvers),
-        ("flows/gated", "promote", json!({"vector": "menu:0"}), both),
+        ("flows/gated", "promote", json!({"vector": "bakery//menu:0"}), both),
         ("flows/gated", "release", json!({}), approvers),
         ("promotions/refused", "retry", json!({}), both),
         ("flows/open", "promote", json!({"vector": "0"}), approvers),
@@ -119,7 +119,8 @@ pub(crate) async fn predictions_are_outcomes(it: &Installation) {
             };
             // A rejected promotion, also for the roles that may not reject one.
             if verb == "retry" {
-                let created = owner.post(&format!("{flow}/promote"), "*", json!({"vector": "menu:7"})).await.ok();
+                let created =
+                    owner.post(&format!("{flow}/promote"), "*", json!({"vector": "bakery//menu:7"})).await.ok();
                 view = view.replace("refused", created["object"]["metadata"]["name"].as_str().unwrap());
                 owner.post(&format!("{view}/reject"), "*", json!({"reason": ""})).await.ok();
             }

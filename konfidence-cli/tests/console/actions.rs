@@ -38,7 +38,8 @@ async fn a_promote_that_is_sent_twice_creates_one_promotion() {
         "a rejection changes nothing that a promotion depends on"
     );
 
-    let promote = async |etag: &str| project.api.post(&route, etag, json!({"vector": "menu:0"})).await.outcome();
+    assert_eq!(project.api.post(&route, &before, json!({"vector": "<b>menu</b>"})).await.outcome(), "422 invalid");
+    let promote = async |etag: &str| project.api.post(&route, etag, json!({"vector": "a//menu:0"})).await.outcome();
     assert_eq!(promote("").await, "428 precondition-required");
     let mut outcomes = <[_; 2]>::from(tokio::join!(promote(&before), promote(&before)));
     outcomes.sort();

@@ -5,10 +5,12 @@
 mod content;
 mod difference;
 mod encode;
+mod name;
 mod read;
 
 pub use content::{Component, Config, ConfigError, Content, Format};
 pub use difference::{Changed, ConfigDifference, Difference, Entry, Revision};
+pub use name::check_name;
 pub use read::{StoredVector, read};
 
 use super::Reference;
