@@ -30,6 +30,7 @@ use super::argocd::{HEALTH, default_project};
 use super::{Cluster, Observed, Plug, Scenario, Violation, violates};
 use crate::clock::ManualClock;
 use crate::pipeline::{DEPLOYMENT_RECORD, PROMOTION_RECORD, ServingUnit, Servings, application_name};
+use crate::registry::memory::Fault;
 use crate::registry::{Artifact, Digest};
 use crate::store::{Key, ObjectStore, Patch, Version};
 
@@ -68,6 +69,8 @@ enum StageAction {
 #[derive(Clone, Debug, Default)]
 struct Stages {
     needs_approval: bool,
+    /// The seed with which requests to the registry fail until the faults stop.
+    registry_faults: Option<u64>,
     platform: Platform,
     clock: Option<ManualClock>,
     changes: usize,
@@ -114,8 +117,11 @@ impl Stages {
         // A promotion takes a hundred requests, so single turns rarely get that far.
         let faults = &mut scenario.faults;
         (faults.sprint, faults.time, faults.begin, faults.act) = (60, faults.time + 10, 80, faults.act + 15);
-        // A short run has few worlds, and the registry has to fail in them.
-        faults.failed_one_in = if faults.failed_one_in == 0 { 20 } else { faults.failed_one_in };
+        // No request of a sprint fails, so a third of the worlds have few sprints, and the registry fails by itself.
+        if seed % 3 == 1 {
+            (faults.sprint, faults.turn, faults.act, faults.failed_one_in) = (4, 600, 6, 8);
+        }
+        scenario.plug.registry_faults = Some(seed);
         Scenario { resyncs: seed.is_multiple_of(2), ..scenario }
     }
 
@@ -206,6 +212,9 @@ impl Plug for Stages {
 
     fn populate(&mut self, cluster: &Cluster) {
         (self.platform, self.clock) = (Platform::install(cluster), Some(cluster.clock().clone()));
+        if let Some(seed) = self.registry_faults {
+            self.platform.registry.fail_at_random(seed, 30, &Fault::ALL);
+        }
         cluster.create(&Key::<AppProject>::new("argocd", "default"), json!(default_project("argocd")));
         for (name, server, label) in [("here", IN_CLUSTER_SERVER, "yes"), ("north", "https://north.example", "no")] {
             let status = json!({"server": server, "conditions": [ready("Ready")]});
@@ -313,6 +322,7 @@ impl Plug for Stages {
     }
 
     fn heal(&mut self, _: &Scenario<Self>, cluster: &Cluster) {
+        self.platform.registry.fail_at_random(0, 0, &[]);
         for (key, stored) in cluster.all::<Application>() {
             if stored.json()["metadata"]["labels"].is_null() {
                 cluster.delete(&key);
