@@ -41,6 +41,8 @@ fn serve(options: &str, data: &Path, time: Option<&str>) -> Dev {
     while let Some(word) = words.next() {
         match word {
             "--kubeconfig" | "--clock-speed" => _ = words.next(),
+            // A reader who waits applies nothing again. Doing so could set back a binding that a run has just upgraded.
+            "--apply" if time.is_some() => _ = words.next(),
             "--clock-start" => arguments.extend([word, time.or(words.next()).expect("a time")]),
             _ => arguments.push(word),
         }
