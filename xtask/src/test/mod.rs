@@ -76,6 +76,7 @@ fn stages(root: &Path, full: bool, report: &Report) -> TaskResult {
 
     if full {
         report.step("long searches", || search(root));
+        report.step("long simulations of assembly and pipelines", || surveys(root));
         report.step("fault tests at full size", || faults(root));
         report.step("the real Argo CD", || argocd(root));
         report.step("builds from the packages", || packages::install(root));
@@ -129,6 +130,12 @@ fn search(root: &Path) -> TaskResult {
     run("worlds", &["--steps", "1000000"])?;
     run("worlds", &["--domain", "upgrade", "--steps", "500000"])?;
     run("exhaustive", &[])
+}
+
+/// Runs the long simulations of the domains whose plugs exist only in the tests of the SDK.
+fn surveys(root: &Path) -> TaskResult {
+    let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--lib", "--", "--ignored"]);
+    succeed(test.args(["sim::assembly", "sim::pipeline"]))
 }
 
 /// Runs the fault tests at their full sizes.
