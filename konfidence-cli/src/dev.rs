@@ -134,7 +134,7 @@ impl Dev {
                 self.prepare(&embedded, &setup, &manifests).await?;
                 let serving = async {
                     if self.is_demo {
-                        bakery::fill(&embedded).await?;
+                        Box::pin(bakery::fill(&embedded)).await?;
                     }
                     OptionFuture::from(console.map(|it| it.serve(&embedded, &setup, clock.clone()))).await;
                     Ok(())

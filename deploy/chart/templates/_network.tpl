@@ -11,7 +11,7 @@ What one process needs because of its domains' `flags`, `usesRegistries`, `usesS
     {{- range $value, $flag := .flags }}
       {{- with get $domain $value }}{{ $arguments = append $arguments (printf "%s=%s" $flag (include "konfidence.text" .)) }}{{ end }}
     {{- end }}
-    {{- /* An upgrade with --reuse-values has none of the newer defaults. */}}
+    {{- /* With --reuse-values, a release has none of the newer defaults. */}}
     {{- if .usesRegistries }}{{ $_ := set $network "registries" (merge dict ((first $).Values.registries | default dict) (dict "ports" (list 443))) }}{{ end }}
     {{- if .usesScratch }}{{ $_ := set $network "scratch" true }}{{ end }}
     {{- if dig "hook" "tokenSecret" "" . }}{{ $_ := set $network "hook" .hook }}{{ end }}

@@ -135,13 +135,13 @@ impl Action {
         }
         let store = Acting::dry(call.service.store.clone());
         let performer = Performer { call, action: self, store: store.clone(), tag: None, events: Arc::default() };
-        let performed = performer.perform().await;
-        let creates = match (store.intended(), performed) {
+        let outcome = performer.perform().await;
+        let creates = match (store.intended(), outcome) {
             (Some(written), _) => Some(written),
             (None, Ok(_)) => None,
             (None, Err(refusal)) => return Ok(Can::not(refusal.to_string())),
         };
-        for right in creates.iter().flat_map(|created| self.deed.rights_for(created)) {
+        for right in creates.iter().filter_map(|created| self.deed.rights_for(created)) {
             if !call.may(&right, &self.project).await? {
                 return Ok(Can::not(format!("you lack the right {right} in {}", self.project)));
             }
@@ -173,14 +173,14 @@ impl Action {
             Acting::new(KubeStore::direct(client.clone()), service.store.clone(), self.deed.expected(self, tag));
         let events = Arc::<RecordedEvents>::default();
         let performer = Performer { call, action: self, store: store.clone(), tag, events: events.clone() };
-        let performed = performer.perform().await;
+        let outcome = performer.perform().await;
 
         let (sink, posting) = PostedEvents::start(client, service.clock.clone(), "konfidence.cloud/api", "konfidence");
         events.take().into_iter().for_each(|event| sink.emit(event));
         drop(sink);
         service.actions.spawn(tokio::time::timeout(POSTING, posting));
 
-        let problem = match performed {
+        let problem = match outcome {
             Ok(done) => return Ok(done),
             Err(_) if store.has_changed() => Problem::changed(&subject),
             Err(refusal) => Problem::of(&*refusal),

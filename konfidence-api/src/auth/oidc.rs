@@ -25,13 +25,13 @@ use super::unauthenticated;
 use crate::problem::{Answer, Problem};
 use crate::service::digest;
 
-pub(super) const ATTEMPT_LIFETIME: Duration = Duration::from_secs(600);
+pub(super) const ATTEMPT_LIFETIME: Duration = Duration::from_mins(10);
 
 /// Maximum number of sign-ins that have begun and not ended.
 const MAX_ATTEMPTS: usize = 20_000;
 
 /// Time after which the issuer's endpoints and keys are read again, so that a withdrawn key stops counting.
-const METADATA_LIFETIME: Duration = Duration::from_secs(300);
+const METADATA_LIFETIME: Duration = Duration::from_mins(5);
 
 const ASYMMETRIC: [Algorithm; 9] = [
     Algorithm::RsaSsaPkcs1V15Sha256,
@@ -55,7 +55,7 @@ pub(crate) struct OidcFlags {
     #[arg(long = "oidc-issuer", value_name = "URL", value_parser = issuer, requires = "client_id")]
     issuer: Option<IssuerUrl>,
 
-    /// The client that is registered there, with the redirect URI PUBLIC_URL/auth/callback.
+    /// The client that is registered there, with the redirect URI /auth/callback below the public URL.
     #[arg(long = "oidc-client-id", value_name = "ID", requires = "issuer")]
     client_id: Option<String>,
 

@@ -16,7 +16,7 @@ use crate::problem::{Answer, Problem};
 use crate::service::{digest, lock};
 
 const TOKEN_LIFETIME: Duration = Duration::from_secs(30);
-const RIGHT_LIFETIME: Duration = Duration::from_secs(60);
+const RIGHT_LIFETIME: Duration = Duration::from_mins(1);
 
 /// Maximum number of TokenReviews in any second. Anyone can cause one, without being authenticated.
 const TOKEN_REVIEWS: usize = 20;

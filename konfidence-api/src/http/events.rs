@@ -24,7 +24,7 @@ const MAX_STREAMS: usize = 12;
 const PACE: Duration = Duration::from_millis(500);
 
 /// Time after which a stream ends, so that its token is checked again.
-const LIFETIME: Duration = Duration::from_secs(600);
+const LIFETIME: Duration = Duration::from_mins(10);
 
 /// Time after which a silent stream sends a comment, so that proxies keep it open.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);

@@ -60,7 +60,7 @@ pub(super) struct Drawing {
 
 /// Returns the column of each node: its longest path from a source, where the nodes of a cycle count as one.
 pub(super) fn columns(nodes: usize, edges: &[(usize, usize)]) -> Vec<usize> {
-    let reached = |start: usize| {
+    let walk_from = |start: usize| {
         let (mut seen, mut next) = (vec![false; nodes], vec![start]);
         while let Some(node) = next.pop() {
             if !std::mem::replace(&mut seen[node], true) {
@@ -69,7 +69,7 @@ pub(super) fn columns(nodes: usize, edges: &[(usize, usize)]) -> Vec<usize> {
         }
         seen
     };
-    let reaches: Vec<_> = (0..nodes).map(reached).collect();
+    let reaches: Vec<_> = (0..nodes).map(walk_from).collect();
     let (mut columns, mut has_moved) = (vec![0; nodes], true);
     while std::mem::take(&mut has_moved) {
         for &(from, to) in edges {

@@ -25,7 +25,7 @@ use crate::problem::{Answer, Problem};
 use crate::service::{digest, lock};
 
 /// Time for which a result is kept. A failure may be over soon, and a record may be removed.
-const VECTOR_LIFETIME: Duration = Duration::from_secs(600);
+const VECTOR_LIFETIME: Duration = Duration::from_mins(10);
 const SHORT_LIFETIME: Duration = Duration::from_secs(30);
 
 /// Timeout for one reading, with all its requests.
@@ -60,7 +60,9 @@ impl<T: Send + Sync> Reading<T> {
 }
 
 /// Readings by project and subject, each with the time at which it is repeated.
-struct Memo<T>(Mutex<HashMap<(String, String), (Instant, Reading<T>)>>);
+struct Memo<T>(Mutex<Readings<T>>);
+
+type Readings<T> = HashMap<(String, String), (Instant, Reading<T>)>;
 
 impl<T: Send + Sync + 'static> Memo<T> {
     /// Returns the reading of `subject`, and starts `read` if that is due. Its end wakes those who may list `resource`.

@@ -138,8 +138,7 @@ fn publish(folder: &Path, project: &str, vector: &str) {
 
 /// Runs the controllers that need no registry, as an administrator, until the test ends.
 fn start_controllers(server: &Server) {
-    let mut choice = Choice::default();
-    choice.kubeconfig = Some(server.kubeconfig(Role::Admin));
+    let choice = Choice { kubeconfig: Some(server.kubeconfig(Role::Admin)), ..Choice::default() };
     let process = konfidence_kube::process::Process::new(Access::find(&choice).unwrap().connect("test").unwrap());
     let process =
         Flags::default().assemble(domains::defaults(), &Context::default()).join(process).with(Kratix::default());

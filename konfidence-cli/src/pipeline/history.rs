@@ -60,8 +60,8 @@ impl HistoryArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let cluster = self.common.cluster.connect().await?;
         let mut history = pipeline::history(&cluster.store, &Key::new(&*cluster.namespace, &*self.order)).await?;
-        let verifies = self.verify || !self.chain && !self.key.is_empty();
-        if verifies || self.chain {
+        let checks_records = self.verify || !self.chain && !self.key.is_empty();
+        if checks_records || self.chain {
             let (keys, registries) = (self.keys(&cluster).await?, self.registries(&cluster).await);
             let (client, logins) = (HttpRegistry::default(), DockerLogin::default());
             let locate = |repository: &Repository| {
@@ -71,14 +71,14 @@ impl HistoryArgs {
                 Location::new(repository.clone(), logins.access(repository, is_http))
             };
             let verifier = Verifier::new(&client, &RustCrypto, &keys, &locate);
-            if verifies {
+            if checks_records {
                 verifier.verify(&mut history).await.map_err(Failure::other)?;
             }
             if self.chain {
                 verifier.chain(&mut history).await.map_err(Failure::other)?;
             }
         }
-        self.common.print(&history, &text(&history, verifies))?;
+        self.common.print(&history, &text(&history, checks_records))?;
         let faults = faults(&history);
         faults.iter().for_each(complain);
         if faults.is_empty() {

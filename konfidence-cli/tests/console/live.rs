@@ -92,7 +92,7 @@ async fn a_dialog_stops_when_its_subject_changes(browser: &Browser, project: &Pr
     browser.sees("#refusal", &["dev-to-test-1 is superseded by dev-to-test-2"]).await;
     assert_eq!(browser.eval(state).await, json!([true, "crisp crust"]));
 
-    browser.open(&project.page("/flows/dev-to-test?dialog=promote&of=menu:3")).await;
+    browser.open(&project.page("/flows/dev-to-test?dialog=promote&of=bakery//menu:3")).await;
     browser.sees("dialog", &["becomes #4"]).await;
     project.publish("menu:4").await;
     browser.sees("#refusal", &["has changed since you opened"]).await;

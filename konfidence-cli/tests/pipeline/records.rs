@@ -1,6 +1,7 @@
 //! Kokumi's manifests on a real registry with TLS and a login, and their records as `cosign` reads them.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use konfidence_sdk::clock::{Clock, SystemClock};
 use real_apiserver::registry::{Login, Options};
 use serde_json::{Value, json};
 
@@ -20,7 +21,7 @@ fn verify_attestation(world: &World, kind: &str, entry: &Value) -> Value {
 
 /// Attaches Trivy's report of one finding to the image.
 fn scan(world: &World, severity: &str, minutes_ago: i64) {
-    let finished = jiff::Timestamp::now() - jiff::SignedDuration::from_mins(minutes_ago);
+    let finished = SystemClock.now() - jiff::SignedDuration::from_mins(minutes_ago);
     let findings = json!([{"Vulnerabilities": [{"VulnerabilityID": "CVE-2026-1", "Severity": severity}]}]);
     let scanner = json!({"uri": "pkg:github/aquasecurity/trivy", "result": {"SchemaVersion": 2, "Results": findings}});
     let report = json!({"scanner": scanner, "metadata": {"scanStartedOn": finished, "scanFinishedOn": finished}});

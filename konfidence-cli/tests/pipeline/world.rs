@@ -48,7 +48,8 @@ pub(crate) struct World {
 impl World {
     /// Starts a registry, makes it the default Registry, and gives the namespace `shop` its Cluster.
     pub(crate) fn on(kubeconfig: &Path, options: Options) -> Self {
-        let (runtime, registry) = (Runtime::new().unwrap(), Distribution::start(options.clone()).unwrap());
+        let has_tls = options.has_tls;
+        let (runtime, registry) = (Runtime::new().unwrap(), Distribution::start(options).unwrap());
         let (clients, choice) =
             (registry.clients(), Choice { kubeconfig: Some(kubeconfig.into()), ..Choice::default() });
         let client = runtime.block_on(async { Access::find(&choice).unwrap().connect("test").unwrap() });
@@ -58,7 +59,7 @@ impl World {
             kubectl create namespace shop
             kubectl apply -k $ROOT/examples/local");
         let mut access = "scheme: HTTP";
-        if options.has_tls {
+        if has_tls {
             world.sh("kubectl -n kokumi create secret generic access --from-file=.dockerconfigjson=config.json --from-file=ca.crt");
             access = "secretRef: {name: access}, certSecretRef: {name: access}";
         }

@@ -94,8 +94,8 @@ pub(super) fn find_components(value: &Value, names: &mut BTreeSet<String>) {
     match value {
         Value::String(text) => {
             let placeholders = text.split("${").skip(1).filter_map(|piece| Some(piece.split_once('}')?.0));
-            let named = placeholders.filter_map(|placeholder| placeholder.strip_prefix("component.")?.rsplit_once('.'));
-            names.extend(named.filter(|(_, field)| FIELDS.contains(field)).map(|(name, _)| name.to_owned()));
+            let found = placeholders.filter_map(|placeholder| placeholder.strip_prefix("component.")?.rsplit_once('.'));
+            names.extend(found.filter(|(_, field)| FIELDS.contains(field)).map(|(name, _)| name.to_owned()));
         }
         Value::Array(items) => items.iter().for_each(|item| find_components(item, names)),
         Value::Object(fields) => fields.values().for_each(|field| find_components(field, names)),

@@ -138,14 +138,14 @@ impl Route {
 #[derive(Clone, Debug)]
 pub(crate) struct Routes {
     /// In the order in which they are tried.
-    routes: Vec<Route>,
+    candidates: Vec<Route>,
     namespace: String,
     hosts: HostPolicy,
 }
 
 impl Routes {
     pub(crate) fn reach(&self, repository: Repository) -> Result<Reach, Denied> {
-        let route = self.routes.iter().find(|route| serves(&route.registry, &repository));
+        let route = self.candidates.iter().find(|route| serves(&route.registry, &repository));
         let at = match route {
             Some(route) => {
                 let own = format!("{}/{}/", without_scheme(&route.registry.spec.url), self.namespace);
@@ -203,7 +203,7 @@ impl Ports {
         for (registry, is_default) in registries {
             routes.push(Route::load(read, registry, is_default, namespace).await?);
         }
-        Ok(Ok(Routes { routes, namespace: namespace.to_owned(), hosts: self.hosts.clone() }))
+        Ok(Ok(Routes { candidates: routes, namespace: namespace.to_owned(), hosts: self.hosts.clone() }))
     }
 
     /// Returns the access of `namespace` to the repository of `location`, through one of `refs` or the default Registry.

@@ -100,7 +100,9 @@ impl<K: fmt::Debug, T> fmt::Debug for Start<K, T> {
 }
 
 /// What a process remembers of a key: its latest attempt.
-pub struct Memory<T>(Option<(Job<Result<T, Problem>>, Attempt<T>)>);
+pub struct Memory<T>(Option<(Work<T>, Attempt<T>)>);
+
+type Work<T> = Job<Result<T, Problem>>;
 
 impl<T> Default for Memory<T> {
     fn default() -> Self {

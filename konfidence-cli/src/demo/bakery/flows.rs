@@ -19,8 +19,11 @@ use crate::failure::Failure;
 
 const API: &str = "konfidence.cloud/v1alpha1";
 
+/// A Landscape, and the name of a Stage in it.
+type Place = (&'static str, &'static str);
+
 /// Each flow: its name, its source, its target, and whether it needs approval. A source without a Landscape is a template.
-const FLOWS: [(&str, (&str, &str), (&str, &str), bool); 6] = [
+const FLOWS: [(&str, Place, Place, bool); 6] = [
     ("menu-to-dev", ("", "menu"), ("lab", "dev"), false),
     ("dev-to-test", ("lab", "dev"), ("lab", "test"), false),
     ("test-to-eu", ("lab", "test"), ("eu", "prod"), true),

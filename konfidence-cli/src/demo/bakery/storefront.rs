@@ -12,8 +12,11 @@ use serde_json::{Value, json};
 use super::{Bakery, GROUP, PROJECT};
 use crate::failure::Failure;
 
+/// A stage, and its soak in seconds.
+type Upstream = (&'static str, u32);
+
 /// Each stage: its name, its Environment, and the stages that it runs after with their soaks.
-const STAGES: [(&str, &str, &[(&str, u32)]); 7] = [
+const STAGES: [(&str, &str, &[Upstream]); 7] = [
     ("dev", "dev", &[]),
     ("qa", "qa", &[]),
     ("staging-web", "staging", &[("dev", 0), ("qa", 0)]),

@@ -66,14 +66,15 @@ impl super::Flags {
 
 impl Assemble for Flags {
     fn assemble(&self, context: &Context, parts: &mut Parts) {
-        let ports = Ports::new(self.settings(), context.registry(), context.cryptography()).with_hosts(context.hosts());
+        let shared =
+            Ports::new(self.settings(), context.registry(), context.cryptography()).with_hosts(context.hosts());
         let metrics = Arc::new(context.metrics.registry.add(PipelineMetrics::register));
-        let orders = Orders::new(ports.clone(), Arc::new(HelmProgram::new(self.helm.clone())));
+        let orders = Orders::new(shared.clone(), Arc::new(HelmProgram::new(self.helm.clone())));
         parts.run(Controller::new(orders).observed_by(metrics.clone()));
         let servings =
-            Controller::new(Servings::new(ports.clone(), context.clock.clone())).observed_by(metrics.clone());
+            Controller::new(Servings::new(shared.clone(), context.clock.clone())).observed_by(metrics.clone());
         parts.run(servings.on_change(move |change| metrics.count_stages(change)));
-        parts.run(Platform::new(ports, Arc::new(probe::Readyz)));
+        parts.run(Platform::new(shared, Arc::new(probe::Readyz)));
 
         parts.explain::<Order, _>(async |store, clock, key| {
             explain(&store, &*clock, key.namespace(), key.name(), None).await

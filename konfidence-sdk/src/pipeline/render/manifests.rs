@@ -118,7 +118,7 @@ fn objects(root: &mut Node) -> Vec<&mut Node> {
 }
 
 fn items(list: Option<&mut Node>) -> impl Iterator<Item = &mut Node> {
-    if let Some(Node::List(items)) = list { items.iter_mut() } else { [].iter_mut() }
+    list.into_iter().filter_map(|node| if let Node::List(items) = node { Some(items) } else { None }).flatten()
 }
 
 /// Returns the fields of `object` that name an image.

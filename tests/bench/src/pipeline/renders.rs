@@ -16,11 +16,11 @@ use crate::promotion::table::Limit::AtMost;
 const ROUNDS: usize = 3;
 
 /// Renders and pushes the stage `$1` for the round `$0`, with the flags that the controllers give Helm.
-const BARE: &str = r#"mkdir -p $1; cd $1
+const BARE: &str = r"mkdir -p $1; cd $1
 helm template wide-$1 ../till-1.0.0.tgz --namespace shop --skip-tests --skip-schema-validation \
     --set image=$HOST/till:1,replicas=$1,greeting=round-$0 > manifest.yaml
 tar -czf layer.tgz manifest.yaml
-oras push --plain-http $HOST/bare/wide-$1:$0 layer.tgz:application/vnd.oci.image.layer.v1.tar+gzip > /dev/null"#;
+oras push --plain-http $HOST/bare/wide-$1:$0 layer.tgz:application/vnd.oci.image.layer.v1.tar+gzip > /dev/null";
 
 pub(super) async fn measure(shop: &Shop, orders: usize, figures: &mut Figures) -> BenchResult {
     let (controllers, mut api) = (shop.controllers(&[]).await?, shop.connect().await?);

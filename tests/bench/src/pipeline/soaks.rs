@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use konfidence_registry::{HttpRegistry, RustCrypto};
 use konfidence_sdk::Timestamp;
+use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::pipeline::{PROMOTION_RECORD, application_name};
 use konfidence_sdk::registry::cosign::{self, Statement};
 use konfidence_sdk::registry::{Access, Cryptography, Digest, Location, Registry, RegistryExt, Repository};
@@ -66,11 +67,11 @@ async fn one_change(
     for stage in 1..=stages {
         let (end, name) =
             (since + (SOAK + stage - 1) as f64, application_name("shop", &format!("soak-{stage}"), "here"));
-        sleep(Duration::try_from_secs_f64(end - QUIET - seconds(Timestamp::now())).unwrap_or_default()).await;
+        sleep(Duration::try_from_secs_f64(end - QUIET - seconds(SystemClock.now())).unwrap_or_default()).await;
         proxy.map(Proxy::take);
         let is_ahead = |it: &Value| it["spec"]["source"]["targetRevision"] != it["status"]["sync"]["revision"];
         next(&mut applications, |it| it["metadata"]["name"] == name && is_ahead(it)).await?;
-        samples.push((seconds(Timestamp::now()) - end) * 1e3);
+        samples.push((seconds(SystemClock.now()) - end) * 1e3);
     }
     let mut calls = proxy.map(|proxy| proxy.take().calls).unwrap_or_default();
     let last = calls.iter().position(|call| call.resource == "applications" && call.verb == "patch");
@@ -111,7 +112,7 @@ async fn bare(shop: &Shop, calls: &[Call], samples: usize) -> BenchResult<Vec<f6
     let mut times = Vec::new();
     for sample in 0..samples {
         let statement = Statement::new(artifact, PROMOTION_RECORD, json!({"sample": sample, "history": history[0]}));
-        let bundle = statement.sign(&RustCrypto, &key, &subject, Timestamp::now())?;
+        let bundle = statement.sign(&RustCrypto, &key, &subject, SystemClock.now())?;
         // The controllers, too, begin from rest.
         sleep(Duration::from_millis(300)).await;
         let begin = Instant::now();
@@ -120,7 +121,7 @@ async fn bare(shop: &Shop, calls: &[Call], samples: usize) -> BenchResult<Vec<f6
         for (number, call) in calls.iter().enumerate() {
             let (kind, mark) = (call.resource.split('/').next().unwrap_or_default(), format!("bare-{sample}-{number}"));
             let (all, object) = (collection(kind), format!("{}/{}", collection(kind), call.name));
-            match (&*call.verb, kind) {
+            match (call.verb, kind) {
                 ("list", "preparations") => api.get(&format!("{all}?fieldSelector=spec.orderName%3Dsoak-1")).await?,
                 ("list", _) => api.get(&all).await?,
                 ("get", "secrets") => {
