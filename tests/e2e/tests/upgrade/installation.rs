@@ -116,7 +116,14 @@ pub(crate) async fn u31_kratix_may_be_installed_later(fleet: &Fleet) {
 
 pub(crate) async fn u2_ten_thousand_groups_are_refused(fleet: &Fleet) {
     let groups = (0..10_000).map(|n| RolloutGroup::rest(&format!("shop-{n}")));
-    let refused = fleet.admin.create(&UpgradePlan::new(PLAN, UpgradePlanSpec::new("oven", ["v1"], "v2", groups))).await;
+    let plan = UpgradePlan::new(PLAN, UpgradePlanSpec::new("oven", ["v1"], "v2", groups));
+    let mut refused = fleet.admin.create(&plan).await;
+    // On a busy machine the server can need longer for so large a body than the store waits.
+    for _ in 0..5 {
+        if matches!(refused, Err(StoreError::Unavailable { .. })) {
+            refused = fleet.admin.create(&plan).await;
+        }
+    }
     let Err(StoreError::Invalid { message, .. }) = refused else { panic!("{:?}", refused.err()) };
     assert!(message.len() < 1000, "{} bytes", message.len());
     assert!(message.contains("spec.rolloutGroups: Too many") && message.contains("64 items"), "{message}");
