@@ -6,8 +6,8 @@ use serde_json::json;
 
 use crate::support::{Project, Server, objects};
 
-const HOSTILE: &str = "<img src=x onerror=alert(1)>\"'&amp;\u{202e}txt\u{200b}";
-const SHOWN: &str = r#"<img src=x onerror=alert(1)>"'&amp;\u{202e}txt\u{200b}"#;
+const HOSTILE: &str = "<img/src=x/onerror=alert(1)>\"'&amp;\u{202e}txt\u{200b}";
+const SHOWN: &str = r#"<img/src=x/onerror=alert(1)>"'&amp;\u{202e}txt\u{200b}"#;
 
 /// W54, W56, W62, W64, W65, W66, W67, W70, W80
 #[tokio::test]
@@ -111,7 +111,7 @@ async fn a_dialog_stops_when_its_subject_changes(browser: &Browser, project: &Pr
 }
 
 async fn hostile_text_stays_text(browser: &Browser, project: &Project<'_>, axe: &str) {
-    let (vector, user) = (format!("menu:{HOSTILE}"), project.api.with("konfidence-as", HOSTILE));
+    let (vector, user) = (format!("bakery//menu:{HOSTILE}"), project.api.with("konfidence-as", HOSTILE));
     project.publish(&vector).await;
     project.api.until(&project.route("/flows/dev-to-test"), "/candidates/0/vector", &*vector).await;
     let reason = json!({"reason": format!("{HOSTILE}\u{1b}[2J")});
