@@ -60,6 +60,7 @@ mod tests;
 pub use access::{ApiVerb, Permission, permissions};
 pub use apply::{Applied, End, Ports, apply, perform_step};
 pub use back_off::BackOff;
+#[cfg(any(test, feature = "sim"))]
 pub(crate) use background::Jobs;
 pub use background::{Background, Due, Job, JobState};
 pub use classified::{Classified, RefusalClass};
