@@ -6,7 +6,7 @@ use real_apiserver::registry::{Distribution, Login, Options, PASSWORD};
 use real_apiserver::tools;
 use serde_json::{Value, json};
 
-use crate::support::{Dev, eventually, folder, run};
+use crate::support::{Dev, eventually, folder, konfidence, run};
 use crate::{cosign, credentials, object, secret, template};
 
 /// A49, A50, A57, A65, A73, A85, A100, A104, I5, I6
@@ -15,11 +15,15 @@ fn a_signed_push_becomes_a_signed_vector_in_a_stage() {
     if !tools::has(&["kubectl", "docker-registry", "oras", "helm", "cosign"], "assembly with real programs") {
         return;
     }
-    let hook = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
     let token = folder().join("token");
     std::fs::write(&token, "ring-ring\n").unwrap();
+    let (mut command, token) = (konfidence(), token.to_str().unwrap());
+    command.env("RUST_LOG", "warn,konfidence_controllers::domains::assembly::hook=info");
     let dev =
-        Dev::start(&["--assemble-by-default", "--hook-listen", &hook, "--hook-token-file", token.to_str().unwrap()]);
+        Dev::start_by(command, &["--assemble-by-default", "--hook-listen=127.0.0.1:0", "--hook-token-file", token]);
+    let address = || Some(dev.stderr().split_once("address=")?.1.split_once('\n')?.0.to_owned());
+    eventually("the log has the address of the hook", || address().is_some());
+    let hook = address().unwrap();
     let hook = Some((format!("http://{hook}"), "ring-ring".to_owned()));
     let registry = Distribution::start(Options { has_tls: true, login: Login::Token, hook }).unwrap();
     let (clients, host, key) = (registry.clients(), registry.host(), RustCrypto.generate_key().unwrap());

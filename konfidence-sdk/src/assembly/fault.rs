@@ -106,6 +106,11 @@ impl Failing {
         }
     }
 
+    /// Returns the pause that the registry has asked for.
+    pub(super) fn pause(&self) -> SignedDuration {
+        self.last.pause
+    }
+
     /// Returns whether a change of a Secret could end it.
     pub(super) fn may_be_a_secret(&self) -> bool {
         !self.last.is_transient() && !matches!(self.last.reason, Reason::InvalidArtifact | Reason::NotDigestible)

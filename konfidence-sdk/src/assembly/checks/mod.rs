@@ -20,6 +20,9 @@ use crate::registry::{Digest, Repository};
 
 /// Minimum time between two checks that hints ask for (A51).
 const HINTED: SignedDuration = SignedDuration::from_millis(250);
+/// The pauses before a check is repeated that has not found what a hint announced (A51). `distribution` sends its
+/// notification before it moves the tag.
+const REPEATS: [SignedDuration; 2] = [SignedDuration::from_secs(1), SignedDuration::from_secs(10)];
 
 pub(super) struct Checks {
     ports: Ports,
@@ -46,6 +49,10 @@ struct Entry {
     started: Option<Timestamp>,
     job: Option<Job<()>>,
     is_hinted: bool,
+    /// Number of hints with a repository for which no change has been seen.
+    unconfirmed: u32,
+    /// Number of attempts since the last of them.
+    attempts: usize,
     /// Users that asked for a refresh, and decide nothing until the next attempt has ended.
     await_next: BTreeSet<TemplateKey>,
     /// Those that wait for the running attempt.
@@ -91,7 +98,10 @@ impl Entry {
             (None, Some(failing)) => Some(failing.delay(interval)),
             (None, None) => self.question.period(interval).map(|period| self.spread(period)),
         };
-        Schedule { started: self.started, period }
+        let is_waiting = self.job.is_none() && self.unconfirmed > 0;
+        let repeat = REPEATS.get(self.attempts.wrapping_sub(1)).copied().filter(|_| is_waiting);
+        let pause = self.failing.as_ref().map(Failing::pause).unwrap_or_default();
+        Schedule { started: self.started, period: period.into_iter().chain(repeat.map(|it| it.max(pause))).min() }
     }
 
     /// Returns `period` ± 10 %, so that checks that began together drift apart.
@@ -125,6 +135,8 @@ impl Table {
             started: None,
             job: None,
             is_hinted: false,
+            unconfirmed: 0,
+            attempts: 0,
             await_next: BTreeSet::new(),
             await_running: BTreeSet::new(),
         })
@@ -171,7 +183,14 @@ impl Checks {
         for repository in &repositories {
             for entry in table.entries.get_mut(repository).into_iter().flat_map(BTreeMap::values_mut) {
                 // What failed may have waited for this push, such as a signature, which has a tag of its own or none.
-                if !entry.is_hinted && (entry.failing.is_some() || entry.question.is_named_by(hint)) {
+                if entry.failing.is_none() && !entry.question.is_named_by(hint) {
+                    continue;
+                }
+                // Our own pushes are announced too, and their answers are known.
+                if hint.tags.is_some() && (entry.failing.is_some() || entry.question.is_about_component()) {
+                    (entry.unconfirmed, entry.attempts) = (entry.unconfirmed.saturating_add(1), 0);
+                }
+                if !entry.is_hinted {
                     entry.is_hinted = true;
                     entry.leader().into_iter().for_each(|leader| self.background.wake(leader));
                 }
@@ -186,7 +205,7 @@ impl Checks {
     }
 
     fn start(self: &Arc<Self>, entry: &mut Entry, now: Timestamp) {
-        (entry.started, entry.is_hinted) = (Some(now), false);
+        (entry.started, entry.is_hinted, entry.attempts) = (Some(now), false, entry.attempts.saturating_add(1));
         entry.await_running.append(&mut entry.await_next);
         let (checks, ports) = (Arc::downgrade(self), self.ports.clone());
         let (question, before) = (entry.question.clone(), entry.answer.clone());
@@ -212,6 +231,10 @@ impl Checks {
                 before.is_none_or(|before| before.confirmed != failing.confirmed)
             }
         };
+        // Two pushes may share one attempt, which can have seen the first alone.
+        let confirmed = u32::from(concerns_all && entry.failing.is_none());
+        entry.unconfirmed =
+            if entry.attempts > REPEATS.len() { 0 } else { entry.unconfirmed.saturating_sub(confirmed) };
         let users = entry.users.iter().take(if concerns_all { usize::MAX } else { 1 }).map(|(_, key)| key.clone());
         users.chain(std::mem::take(&mut entry.await_running)).for_each(|key| self.background.wake(key));
     }

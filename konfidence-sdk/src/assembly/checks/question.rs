@@ -144,9 +144,13 @@ impl Question {
         }
     }
 
+    pub(super) fn is_about_component(&self) -> bool {
+        matches!(self.inner.subject, Subject::Component)
+    }
+
     pub(super) fn is_named_by(&self, hint: &Hint) -> bool {
         // Checking every vector of a host at each of its webhooks would cost more than the polling that they replace.
-        (hint.tags.is_some() || matches!(self.inner.subject, Subject::Component)) && hint.names(self.reference())
+        (hint.tags.is_some() || self.is_about_component()) && hint.names(self.reference())
     }
 }
 

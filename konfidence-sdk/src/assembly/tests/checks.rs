@@ -100,6 +100,26 @@ fn a51_hints_check_a_tag_four_times_a_second_at_most() {
 }
 
 #[test]
+fn a51_a_notification_may_arrive_before_its_tag_has_moved() {
+    let mut world = World::published();
+    world.change("dev", json!({"spec": {"reconcileInterval": "24h"}}));
+    let notify = |world: &mut World| {
+        world.wait(1);
+        world.forget();
+        world.assembly().notify(&Hint::parse(HOST, br#"{"repository": "shop/web", "tag": "latest"}"#));
+        world.run();
+    };
+    notify(&mut world);
+    let web = world.push("web:latest", "web 2");
+    world.wait(60);
+    assert_eq!((heads(&world, "shop/web"), world.digest("dev", "web")), (2, web));
+
+    notify(&mut world);
+    world.wait(600);
+    assert_eq!(heads(&world, "shop/web"), 3, "a false notification is not followed for ever");
+}
+
+#[test]
 fn a50_a_notification_names_tags_in_one_of_three_ways() {
     let event = |action, media_type: &str, tag: &str| json!({"events": [{"action": action, "target": {"mediaType": media_type, "repository": "shop/web", "tag": tag}}]});
     let manifest = "application/vnd.oci.image.manifest.v1+json";
