@@ -42,7 +42,7 @@ impl Report {
         let began = Instant::now();
         let (passed, output) = capture(command).unwrap_or_else(|error| (false, error.to_string()));
         if !passed {
-            eprintln!("\n== {}\n{output}", program::line(command));
+            eprintln!("\n== {}\n{}", program::line(command), without_successes(&output));
         }
         let skips = output.lines().filter_map(|line| line.split_once(SKIPPED));
         let skips = skips.map(|(_, why)| why.trim_start_matches([':', ' ']).to_owned()).collect();
@@ -92,6 +92,14 @@ impl Report {
 impl Step {
     fn print(&self) {
         println!("{}  {:6}  {}", minutes(self.took), if self.passed { "ok" } else { "FAILED" }, self.name);
+    }
+}
+
+/// Cuts what passing tests have printed from the output of a test binary, where it would bury the failure.
+fn without_successes(output: &str) -> String {
+    match (output.split_once("\nsuccesses:\n"), output.find("\nfailures:\n")) {
+        (Some((head, _)), Some(failures)) => format!("{head}{}", &output[failures..]),
+        _ => output.to_owned(),
     }
 }
 
