@@ -74,6 +74,11 @@ impl<K: Object> Cache<K> {
         self.state().objects.keep(index);
     }
 
+    /// Packs the objects that nothing reads, from now on.
+    pub(super) fn pack(&self) {
+        self.state().objects.pack(self.trim);
+    }
+
     /// Empties the cache, and makes reads report that the kind is not served until a list completes.
     pub(super) fn mark_unserved(&self, watch_error: Option<String>) {
         let mut state = self.state();

@@ -15,11 +15,17 @@ pub type Content<K> = Result<Arc<K>, Arc<Unreadable>>;
 pub(super) struct Entry<K> {
     pub(super) key: Key<K>,
     pub(super) content: Content<K>,
+    /// The text that the object was parsed from, on its way to a cache that may pack it.
+    pub(super) text: Option<Box<str>>,
 }
 
 impl<K: Object> Entry<K> {
     pub(super) fn of(object: K) -> Self {
-        Self { key: Key::of(&object), content: Ok(Arc::new(object)) }
+        Self::new(Key::of(&object), Ok(Arc::new(object)))
+    }
+
+    pub(super) fn new(key: Key<K>, content: Content<K>) -> Self {
+        Self { key, content, text: None }
     }
 
     pub(super) fn uid(&self) -> &str {

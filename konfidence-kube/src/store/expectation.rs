@@ -40,9 +40,9 @@ pub(super) struct Progress {
 
 impl Expectation {
     /// Returns whether a cache at `progress`, with `entry` under the object's name, meets the expectation.
-    pub(super) fn is_met<'a, K: Object>(
+    pub(super) fn is_met<K: Object>(
         &self,
-        entry: impl Fn() -> Option<&'a Entry<K>>,
+        entry: impl Fn() -> Option<Entry<K>>,
         progress: Progress,
         now: Instant,
     ) -> bool {

@@ -168,7 +168,7 @@ impl<K: Object> Source<'_, K> {
         check_version(&page.version)?;
         let mut decoded = 0;
         for item in page.items {
-            self.cache.apply(Event::InitApply(decode::object(item).map_err(kube::Error::SerdeError)?));
+            self.cache.apply(Event::InitApply(decode::item(item).map_err(kube::Error::SerdeError)?));
             decoded += item.len();
             if decoded > SLICE {
                 decoded = 0;

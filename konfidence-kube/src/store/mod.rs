@@ -27,7 +27,9 @@ mod expectation;
 mod feed;
 mod live;
 mod objects;
+mod packed;
 mod restart;
+mod shelf;
 mod state;
 mod watch;
 mod watch_request;
@@ -144,6 +146,9 @@ impl KubeStore {
         {
             for cache in parts.iter() {
                 usage.indexes.iter().for_each(|index| cache.keep(*index));
+                if usage.is_packed {
+                    cache.pack();
+                }
             }
         }
     }

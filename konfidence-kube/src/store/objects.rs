@@ -6,20 +6,16 @@ use std::sync::Arc;
 
 use konfidence_sdk::store::{Index, Key, Object, Query};
 
-use super::entry::Entry;
+use super::entry::{Content, Entry};
+use super::shelf::Shelf;
 
 /// The position of an index, and a value of it.
 type Place = (usize, Arc<str>);
 
-/// An entry, and where the indexes have it.
-struct Indexed<K> {
-    entry: Entry<K>,
-    places: Box<[Place]>,
-}
-
 /// Entries by key and by index.
 pub(super) struct Objects<K> {
-    entries: HashMap<Key<K>, Indexed<K>>,
+    /// Each with where the indexes have it.
+    entries: Shelf<K, Box<[Place]>>,
     /// The keys of `entries`. A search of this tree misses the processor's cache at every step, so only lists use it.
     order: BTreeSet<Key<K>>,
     /// The indexes that were declared or used.
@@ -29,27 +25,47 @@ pub(super) struct Objects<K> {
 
 impl<K: Object> Objects<K> {
     pub(super) fn new() -> Self {
-        Self { entries: HashMap::new(), order: BTreeSet::new(), indexes: Vec::new(), places: HashMap::new() }
+        Self { entries: Shelf::new(), order: BTreeSet::new(), indexes: Vec::new(), places: HashMap::new() }
     }
 
-    pub(super) fn get(&self, key: &Key<K>) -> Option<&Entry<K>> {
-        self.entries.get(key).map(|indexed| &indexed.entry)
+    /// Packs entries from now on; `trim` is what was applied to them.
+    pub(super) fn pack(&mut self, trim: Option<fn(&mut K)>) {
+        self.entries.pack(trim);
     }
 
-    pub(super) fn all(&self) -> impl Iterator<Item = &Entry<K>> {
-        self.order.iter().filter_map(|key| self.get(key))
+    pub(super) fn is_empty(&self) -> bool {
+        self.entries.is_empty()
     }
 
-    /// Stores `entry`, and returns the one that it replaces.
-    pub(super) fn insert(&mut self, mut entry: Entry<K>) -> Option<Entry<K>> {
-        let mut places = self.places_of(&entry);
-        let (before, left) = self.entries.remove(&entry.key).map(|known| (known.entry, known.places)).unzip();
-        let left = left.unwrap_or_default();
+    pub(super) fn get(&self, key: &Key<K>) -> Option<Entry<K>> {
+        self.entries.get(key).map(|content| Entry::new(key.clone(), content))
+    }
+
+    pub(super) fn keys(&self) -> impl Iterator<Item = &Key<K>> {
+        self.order.iter()
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = Content<K>> {
+        self.keys().filter_map(|key| self.entries.get(key))
+    }
+
+    /// Stores `entry`, and returns the content that it replaces.
+    pub(super) fn insert(&mut self, mut entry: Entry<K>) -> Option<Content<K>> {
         // Keys and values are shared, not kept once for each use.
-        match &before {
-            Some(before) => entry.key = before.key.clone(),
-            None => _ = self.order.insert(entry.key.clone()),
-        }
+        let left = if let Some((key, left)) = self.entries.note(&entry.key) {
+            entry.key = key.clone();
+            left.clone()
+        } else {
+            self.order.insert(entry.key.clone());
+            Box::default()
+        };
+        let places = self.index(&entry, &left);
+        self.entries.insert(entry, places).map(|(content, _)| content)
+    }
+
+    /// Moves `entry` from the places `left` to those that it has now, and returns these.
+    fn index(&mut self, entry: &Entry<K>, left: &[Place]) -> Box<[Place]> {
+        let mut places = self.places_of(entry);
         self.unindex(&entry.key, left.iter().filter(|place| places.binary_search(place).is_err()));
         for place in &mut places {
             if let Ok(same) = left.binary_search(place) {
@@ -60,15 +76,14 @@ impl<K: Object> Objects<K> {
                 keys.or_default().insert(entry.key.clone());
             }
         }
-        self.entries.insert(entry.key.clone(), Indexed { entry, places });
-        before
+        places
     }
 
-    pub(super) fn remove(&mut self, key: &Key<K>) -> Option<Entry<K>> {
-        let Indexed { entry, places } = self.entries.remove(key)?;
+    pub(super) fn remove(&mut self, key: &Key<K>) -> Option<Content<K>> {
+        let (content, places) = self.entries.remove(key)?;
         self.order.remove(key);
         self.unindex(key, places.iter());
-        Some(entry)
+        Some(content)
     }
 
     fn unindex<'a>(&mut self, key: &Key<K>, places: impl Iterator<Item = &'a Place>) {
@@ -94,19 +109,20 @@ impl<K: Object> Objects<K> {
         if !self.indexes.contains(&index) {
             self.indexes.push(index);
             self.places.clear();
-            for indexed in std::mem::take(&mut self.entries).into_values() {
-                self.insert(indexed.entry);
+            for key in self.order.clone() {
+                let places = self.get(&key).map(|entry| self.index(&entry, &[]));
+                self.entries.set_note(&key, places.unwrap_or_default());
             }
         }
     }
 
     /// Visits the entries that `query` selects, in order.
-    pub(super) fn select(&self, query: &Query<K>, visit: impl FnMut(&Entry<K>)) {
+    pub(super) fn select(&self, query: &Query<K>, visit: impl FnMut(Content<K>)) {
         if query.index.is_some() {
-            self.indexed(query).filter_map(|key| self.get(key)).for_each(visit);
+            self.indexed(query).filter_map(|key| self.entries.get(key)).for_each(visit);
         } else {
             let keys = self.order.range(first(query)..).take_while(|key| is_in(query, key));
-            keys.filter_map(|key| self.get(key)).for_each(visit);
+            keys.filter_map(|key| self.entries.get(key)).for_each(visit);
         }
     }
 

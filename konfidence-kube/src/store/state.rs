@@ -82,7 +82,11 @@ enum Listing<K> {
     /// Fills an empty cache, page by page.
     First(FirstList<K>),
     /// Replaces the objects when it is complete, not before.
-    Again(BTreeMap<Key<K>, Entry<K>>),
+    Again {
+        /// `None` stands for an object that the cache has already, so that a list does not double the memory.
+        listed: BTreeMap<Key<K>, Option<Entry<K>>>,
+        newest: Option<u64>,
+    },
 }
 
 /// The cached objects: within their coverage, always a state that the server had at some moment.
@@ -125,24 +129,17 @@ impl<K: Object> State<K> {
         match event {
             Event::Init => {
                 self.listing = Some(match self.coverage {
-                    Coverage::Nothing if self.objects.all().next().is_none() => Listing::First(FirstList::new()),
-                    _ => Listing::Again(BTreeMap::new()),
+                    Coverage::Nothing if self.objects.is_empty() => Listing::First(FirstList::new()),
+                    _ => Listing::Again { listed: BTreeMap::new(), newest: None },
                 });
                 self.progress.lists_begun += 1;
             }
-            Event::InitApply(entry) => match &mut self.listing {
-                Some(Listing::First(first)) => {
-                    first.advance(entry.key.namespace());
-                    if !first.overtaken.contains(&entry.key) {
-                        self.progress.number = self.progress.number.max(entry.number());
-                        self.set(entry);
-                    }
-                }
-                Some(Listing::Again(listed)) => _ = listed.insert(entry.key.clone(), entry),
-                None => {}
-            },
+            Event::InitApply(entry) => self.apply_listed(entry),
             Event::InitDone => {
-                if let Some(Listing::Again(listed)) = self.listing.take() {
+                if let Some(Listing::Again { listed, newest }) = self.listing.take() {
+                    // Not the maximum with what was seen before: after a restore of the server's storage the numbers
+                    // start lower.
+                    self.progress.number = newest.unwrap_or(self.progress.number);
                     self.replace(listed);
                 }
                 (self.coverage, self.progress.list) = (Coverage::All, self.progress.lists_begun);
@@ -155,6 +152,24 @@ impl<K: Object> State<K> {
                 self.note_watched(&entry);
                 self.remove(&entry.key);
             }
+        }
+    }
+
+    fn apply_listed(&mut self, entry: Entry<K>) {
+        let is_known = matches!(self.listing, Some(Listing::Again { .. })) && self.has(&entry);
+        match &mut self.listing {
+            Some(Listing::First(first)) => {
+                first.advance(entry.key.namespace());
+                if !first.overtaken.contains(&entry.key) {
+                    self.progress.number = self.progress.number.max(entry.number());
+                    self.set(entry);
+                }
+            }
+            Some(Listing::Again { listed, newest }) => {
+                *newest = Some(entry.number()).max(*newest);
+                listed.insert(entry.key.clone(), (!is_known).then_some(entry));
+            }
+            None => {}
         }
     }
 
@@ -193,38 +208,37 @@ impl<K: Object> State<K> {
     }
 
     /// Replaces the content with a completed list, and reports the differences as changes.
-    fn replace(&mut self, listed: BTreeMap<Key<K>, Entry<K>>) {
-        // Not the maximum with what was seen before: after a restore of the server's storage the numbers start lower.
-        if let Some(newest) = listed.values().map(Entry::number).max() {
-            self.progress.number = newest;
-        }
-        let gone: Vec<_> =
-            self.objects.all().map(|it| &it.key).filter(|key| !listed.contains_key(key)).cloned().collect();
+    fn replace(&mut self, listed: BTreeMap<Key<K>, Option<Entry<K>>>) {
+        let gone: Vec<_> = self.objects.keys().filter(|key| !listed.contains_key(key)).cloned().collect();
         for key in gone {
             self.remove(&key);
         }
-        for entry in listed.into_values() {
+        for entry in listed.into_values().flatten() {
             self.set(entry);
         }
     }
 
-    fn set(&mut self, entry: Entry<K>) {
+    /// Returns whether the cache has the object as `entry` shows it.
+    fn has(&self, entry: &Entry<K>) -> bool {
         // A schema changes what is served of an object, but not its version.
-        let is_same = |it: &Entry<K>| {
+        self.objects.get(&entry.key).is_some_and(|it| {
             it.resource_version() == entry.resource_version()
                 && it.uid() == entry.uid()
                 && (!self.may_be_pruned() || it.json() == entry.json())
-        };
-        if !self.objects.get(&entry.key).is_some_and(is_same) {
+        })
+    }
+
+    fn set(&mut self, entry: Entry<K>) {
+        if !self.has(&entry) {
             let after = Some(entry.content.clone());
-            let before = self.objects.insert(entry).map(|entry| entry.content);
+            let before = self.objects.insert(entry);
             self.notify(&Change { before, after });
         }
     }
 
     fn remove(&mut self, key: &Key<K>) {
         if let Some(before) = self.objects.remove(key) {
-            self.notify(&Change { before: Some(before.content), after: None });
+            self.notify(&Change { before: Some(before), after: None });
         }
     }
 
@@ -235,17 +249,17 @@ impl<K: Object> State<K> {
 
     /// Adds a subscriber and sends it the existing objects.
     pub(super) fn subscribe(&mut self, sender: mpsc::UnboundedSender<Change<K>>) {
-        for entry in self.objects.all() {
+        for content in self.objects.all() {
             // A closed channel is removed at the next change.
-            let _ = sender.send(Change { before: None, after: Some(entry.content.clone()) });
+            let _ = sender.send(Change { before: None, after: Some(content) });
         }
         self.subscribers.push(sender);
     }
 
     /// Adds an observer and calls it with the existing objects.
     pub(super) fn observe(&mut self, observer: Box<Listener<K>>) {
-        for entry in self.objects.all() {
-            observer(&Change { before: None, after: Some(entry.content.clone()) });
+        for content in self.objects.all() {
+            observer(&Change { before: None, after: Some(content) });
         }
         self.observers.push(observer);
     }
@@ -284,7 +298,7 @@ impl<K: Object> State<K> {
 
     pub(super) fn get(&self, key: &Key<K>) -> Option<Content<K>> {
         trace!(entries = 1, "cached read");
-        self.objects.get(key).map(|entry| entry.content.clone())
+        self.objects.get(key).map(|entry| entry.content)
     }
 
     fn is_met(&self, key: &Key<K>, expectation: &Expectation, now: Instant) -> bool {
@@ -307,9 +321,9 @@ impl<K: Object> State<K> {
 
     pub(super) fn select(&self, query: &Query<K>) -> Listed<K> {
         let mut listed = Listed { resource_version: self.progress.number.to_string(), ..Listed::default() };
-        self.objects.select(query, |entry| match &entry.content {
-            Ok(object) => listed.items.push(object.clone()),
-            Err(unreadable) => listed.unreadable.push((**unreadable).clone()),
+        self.objects.select(query, |content| match content {
+            Ok(object) => listed.items.push(object),
+            Err(unreadable) => listed.unreadable.push((*unreadable).clone()),
         });
         trace!(entries = listed.items.len() + listed.unreadable.len(), "cached read");
         listed

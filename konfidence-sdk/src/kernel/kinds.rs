@@ -117,6 +117,8 @@ pub struct KindUse<K: Object, D: Domain> {
     pub scope: Option<fn(&D) -> CacheScope>,
     /// Removes from an object what no decision reads, before it is cached.
     pub trim: Option<fn(&mut K)>,
+    /// Whether a large cache may keep objects compressed. See [`packed`](Self::packed).
+    pub is_packed: bool,
     /// Whether a change of nothing that decisions read queues no key. See [`skipping_noise`](Self::skipping_noise).
     pub skips_noise: bool,
     /// Whether the domain also runs where the kind is not served.
@@ -148,6 +150,7 @@ impl<K: Object, D: Domain> KindUse<K, D> {
             sees: None,
             scope: Some(|_| CacheScope::Everything),
             trim: None,
+            is_packed: false,
             skips_noise: false,
             optional: false,
             definition: None,
@@ -175,6 +178,13 @@ impl<K: Object, D: Domain> KindUse<K, D> {
     #[must_use]
     pub fn trimmed(self, trim: fn(&mut K)) -> Self {
         Self { trim: Some(trim), ..self }
+    }
+
+    /// Lets a cache of more than a thousand objects keep them as compressed text, in a fraction of the memory. Reading
+    /// one that was not used lately then costs as much as parsing it, so this suits kinds of which a pass reads a few.
+    #[must_use]
+    pub fn packed(self) -> Self {
+        Self { is_packed: true, ..self }
     }
 
     /// Lets the domain run while the kind is not served; read it with [`Reader::optional`]. Keys whose plan says `retry`

@@ -46,7 +46,7 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
     });
     let indexes = [CONFIGS_BY_LANDSCAPE, CONFIGS_BY_SOURCE_STAGE, CONFIGS_BY_SOURCE_TEMPLATE, CONFIGS_BY_TARGET];
     let config = config.reading(&["/spec", "/status/sequence"]);
-    let config = config.indexed(indexes).trimmed(trim_owners).verbs([Get]).writing_status();
+    let config = config.indexed(indexes).trimmed(trim_owners).packed().verbs([Get]).writing_status();
     kinds.kind(config.seen_by(|promotions, config, is_deleted| match &config.object {
         _ if is_deleted => promotions.inbox.config_is_gone(&config.key, uid(config)),
         Ok(config) => promotions.inbox.saw_config(config),
@@ -72,13 +72,14 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
         promotion
             .indexed(indexes)
             .indexed([PROMOTIONS_BY_AWAITED_SOURCE])
+            .packed()
             .verbs([Create, Patch, Delete])
             .writing_status(),
     );
     let stage = KindUse::<Stage, _>::watched(|read, stage| Box::pin(by_stage(read, &stage.key))).verbs([Get, Patch]);
     // Another controller updates a Stage's status frequently, so such a change ends no back-off. Only the source gate
     // reads it, for which a status that does not parse may look absent: the gate stays closed (R70).
-    let stage = stage.reading(&["/spec/vector"]).ignoring(&["status"]);
+    let stage = stage.reading(&["/spec/vector"]).ignoring(&["status"]).packed();
     kinds.kind(stage.seen_by(|promotions, stage, is_deleted| match &stage.object {
         _ if is_deleted => promotions.inbox.source_is_gone(&SourceKey::Stage(stage.key.clone())),
         Ok(stage) => promotions.inbox.saw_stage(stage),
@@ -98,7 +99,7 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
     let template = KindUse::<VectorTemplate, _>::watched(|read, template| Box::pin(by_template(read, &template.key)));
     let template = template.reading(&["/status/latestVector"]);
     // Free-form JSON, which takes up to a hundred times its size when it is parsed.
-    let template = template.trimmed(|template| template.spec.vector_config = None);
+    let template = template.trimmed(|template| template.spec.vector_config = None).packed();
     kinds.kind(template.verbs([Get]).seen_by(|promotions, template, is_deleted| match &template.object {
         _ if is_deleted => promotions.inbox.source_is_gone(&SourceKey::Template(template.key.clone())),
         Ok(template) => promotions.inbox.saw_template(template),

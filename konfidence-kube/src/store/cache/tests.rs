@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::store::Content;
+use crate::store::shelf::PARSED;
 
 type Promotions = Cache<VectorPromotion>;
 
@@ -363,4 +364,30 @@ async fn r1_a_read_waits_until_an_unlabelled_object_has_left() {
     assert!(cache.get(&key("menu-1"), true).await.is_err(), "only the first write was delivered");
     cache.apply(Event::Delete(promotion("menu-1", 6)));
     assert_eq!(cache.get(&key("menu-1"), true).await.unwrap(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_packed_object_is_freed_and_reads_as_it_arrived() {
+    let mut cache = empty();
+    cache.trim = Some(|promotion| promotion.spec.vector.truncate(1));
+    cache.pack();
+    let text = |number: usize, config, version| raw(&format!("p{number:04}"), config, version).to_string();
+    let item = |text: String| crate::store::decode::item(&text).unwrap();
+    let all = |count| (0..count).map(|number| item(text(number, "to-dev", 1))).collect();
+    fill(&cache, all(PARSED + 1));
+    let name = key(&format!("p{PARSED:04}"));
+    let read = cache.get(&name, true).await.unwrap().unwrap();
+    let (arrived, held) = ((*read).clone(), Arc::downgrade(&read));
+    drop(read);
+    assert_eq!((&*arrived.spec.vector, held.strong_count()), ("v", 1));
+
+    fill(&cache, all(2 * PARSED + 1));
+    assert_eq!(held.strong_count(), 0);
+    assert_eq!(names(&cache, &of("to-dev")).await.len(), 2 * PARSED + 1);
+    let (sender, mut changes) = mpsc::unbounded_channel();
+    cache.subscribe(sender);
+    while changes.try_recv().is_ok() {}
+    cache.apply(Event::Apply(item(text(PARSED, "to-prod", 2))));
+    assert_eq!(changes.try_recv().unwrap().before, Some(Ok(Arc::new(arrived))));
+    assert_eq!(names(&cache, &of("to-prod")).await, [name.name()]);
 }

@@ -25,6 +25,11 @@ pub(super) use page::Page;
 const OWNERS: &[&str] = &["metadata", "managedFields"];
 
 pub(super) fn object<K: Object>(text: &str) -> serde_json::Result<Entry<K>> {
+    typed(text).map_or_else(|| serde_json::from_str(text), |object| Ok(Entry::of(object)))
+}
+
+/// Decodes an item of the list that fills a cache.
+pub(super) fn item<K: Object>(text: &str) -> serde_json::Result<Entry<K>> {
     directly(text).map_or_else(|| serde_json::from_str(text), Ok)
 }
 
@@ -44,13 +49,18 @@ pub(super) fn event<K: Object>(text: &str) -> serde_json::Result<WatchEvent<Entr
 }
 
 fn directly<K: Object>(text: &str) -> Option<Entry<K>> {
+    Some(Entry { text: Some(text.into()), ..Entry::of(typed(text)?) })
+}
+
+/// Decodes an object whose text has the shape of its type.
+pub(super) fn typed<K: Object>(text: &str) -> Option<K> {
     if text.contains(untrusted::RESERVED_KEYS) {
         return None;
     }
     let needs_owners = fields_with_read_owners::<K>().iter().any(|field| text.contains(field));
     let mut parser = serde_json::Deserializer::from_str(text);
     let object = K::deserialize(Omit::new(&mut parser, if needs_owners { &[] } else { OWNERS })).ok()?;
-    (parser.end().is_ok() && object.meta().name.is_some()).then(|| Entry::of(object))
+    (parser.end().is_ok() && object.meta().name.is_some()).then_some(object)
 }
 
 /// Accepts any object that has `metadata`.
@@ -68,7 +78,7 @@ impl<'de, K: Object> Deserialize<'de> for Entry<K> {
             let object = ObjectRef { uid, ..ObjectRef::named(&key) };
             Arc::new(Unreadable { object, message: error.to_string(), raw: Arc::new(raw) })
         });
-        Ok(Self { key, content })
+        Ok(Self::new(key, content))
     }
 }
 
