@@ -12,7 +12,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::clock::ClockArgs;
 use crate::console::ConsoleArgs;
-use crate::demo::bakery;
+use crate::demo::{self, bakery};
 use crate::embedded::{Embedded, Setup};
 use crate::failure::Failure;
 use crate::format::{complain, say};
@@ -90,7 +90,7 @@ pub(crate) struct Dev {
 }
 
 impl Dev {
-    /// Returns the server of `demo --serve`: on free ports, with a registry and every simulator.
+    /// Returns the server of the demo: on free ports, with a registry and every simulator.
     pub(crate) fn for_demo(console: ConsoleArgs) -> Result<Self, Failure> {
         let line = "dev --listen 127.0.0.1:0 --with-registry 127.0.0.1:0 --warm-up 0 --simulate-deployer --simulate-gateway \
                     --simulate-kratix --simulate-argocd";
@@ -106,17 +106,7 @@ impl Dev {
             kubeconfig::check(path)?;
         }
         let domains = self.simulators.domains(&self.domains);
-        let setup = Setup {
-            accept_hosts: &self.accept_hosts,
-            data_dir: self.data_dir.as_deref(),
-            with_registry: self.with_registry.as_deref(),
-            clock: self.clock.clock(),
-            simulate_kratix: self.simulate_kratix,
-            simulate_gateway: self.simulators.gateway,
-            simulate_argocd: self.simulators.argocd,
-            domains: Some(&domains),
-            flags: self.flags.clone(),
-        };
+        let setup = self.setup(&domains);
         // Nothing is served before all manifests are valid.
         let manifests = tokio::select! {
             biased;
@@ -135,7 +125,9 @@ impl Dev {
                 let serving = async {
                     if self.is_demo {
                         Box::pin(bakery::fill(&embedded)).await?;
+                        demo::explain_addresses(&embedded.url());
                     }
+                    announce(&embedded)?;
                     OptionFuture::from(console.map(|it| it.serve(&embedded, &setup, clock.clone()))).await;
                     Ok(())
                 };
@@ -146,7 +138,40 @@ impl Dev {
         ended.and(embedded.stop().await)
     }
 
-    /// Applies the manifests and writes the kubeconfig, then starts the clock and prints the ready line.
+    /// Serves the API with the controllers and simulators until `work` ends. It prints nothing, and has no console.
+    pub(crate) async fn run_during(
+        &self,
+        work: impl AsyncFnOnce(&Embedded) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let domains = self.simulators.domains(&self.domains);
+        let setup = self.setup(&domains);
+        let (embedded, mut parts) = Embedded::start(&self.listen, &setup).await?;
+        let ended = tokio::select! {
+            failure = parts.failure() => Err(failure),
+            never = self.simulators.run(embedded.client(), Arc::new(SystemClock)) => never,
+            ended = async {
+                self.prepare(&embedded, &setup, &[]).await?;
+                work(&embedded).await
+            } => ended,
+        };
+        ended.and(embedded.stop().await)
+    }
+
+    fn setup<'a>(&'a self, domains: &'a [Entry]) -> Setup<'a> {
+        Setup {
+            accept_hosts: &self.accept_hosts,
+            data_dir: self.data_dir.as_deref(),
+            with_registry: self.with_registry.as_deref(),
+            clock: self.clock.clock(),
+            simulate_kratix: self.simulate_kratix,
+            simulate_gateway: self.simulators.gateway,
+            simulate_argocd: self.simulators.argocd,
+            domains: Some(domains),
+            flags: self.flags.clone(),
+        }
+    }
+
+    /// Applies the manifests and writes the kubeconfig, then starts the clock.
     async fn prepare(
         &self,
         embedded: &Embedded,
@@ -168,9 +193,14 @@ impl Dev {
         if let Some(clock) = &setup.clock {
             clock.start();
         }
-        say(format!("ready: {}", embedded.url()))?;
-        embedded.registry().map_or(Ok(()), |(host, _)| say(format!("registry: http://{host}")))
+        Ok(())
     }
+}
+
+/// Prints the ready line, and the address of the registry.
+fn announce(embedded: &Embedded) -> Result<(), Failure> {
+    say(format!("ready: {}", embedded.url()))?;
+    embedded.registry().map_or(Ok(()), |(host, _)| say(format!("registry: http://{host}")))
 }
 
 /// Accepts a pattern that is not blank: a blank one matches no host.

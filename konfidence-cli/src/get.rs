@@ -219,11 +219,3 @@ impl Printer {
         }
     }
 }
-
-/// Returns the wide table of all promotions in the cluster's namespace.
-pub(crate) async fn promotions(cluster: &Cluster) -> Result<String, Failure> {
-    let (kind, namespace) = (Kind::Promotions, Some(cluster.namespace.clone()));
-    let source = Source { kind, namespace, name: None, config: None, is_table: true };
-    let listing = source.list(cluster).await.map_err(|error| cluster.failure(error))?;
-    Ok(Table::new(kind, true, false).render(&listing.items.iter().collect::<Vec<_>>()))
-}

@@ -1,35 +1,58 @@
-//! The demo and its example, whose flow goes from the first vector to the clean-up.
+//! The demo, and the example that it saves.
 
 mod support;
 
+use std::process::Command;
+
 use support::{Dev, TIMEOUT, eventually, folder, konfidence, run, three_stages};
 
-#[test]
-fn the_demo_succeeds() {
-    let output = run(konfidence().args(["demo", "--pace", "0"])).ok();
-    for chapter in 1..=10 {
-        assert!(output.contains(&format!("\n{chapter}. ")), "chapter {chapter}: {output}");
-    }
-    assert!(output.contains("ok: three candidates wait for stage test"), "{output}");
-    assert!(output.contains("its start supersedes dev-to-test-1, dev-to-test-2"), "{output}");
-    assert!(output.contains("to Stage lab/test (does not exist)"), "{output}");
-    // Every chapter shows a command.
-    for chapter in output.split("\n\n").filter(|part| part.starts_with(|first: char| first.is_ascii_digit())) {
-        assert!(chapter.contains("\n   $ "), "{chapter}");
-    }
-    let (_, end) = output.split_once("All 10 chapters ended as they should.").expect("an end");
-    assert!(end.contains("Seen: ") && end.contains("konfidence demo --save bakery\n"), "{end}");
-    assert!(!output.contains("examples/"), "a hint needs a checkout: {output}");
-    assert!(output.contains("error: promotion bakery/dev-to-test-2 is already Succeeded"), "{output}");
-}
+/// Parts of the output, in their order.
+const STORY: [&str; 16] = [
+    "Simulated: the deployer",
+    "/bakery/recipes:2.1.0",
+    "Changed recipes 2.0.4 2.1.0",
+    "waits for approval: konfidence approve test-to-eu-2",
+    "prices 1.8.2, recipes 2.0.4",
+    "test-to-eu-2 approved by anna",
+    "prices 1.8.2, recipes 2.1.0",
+    "after storefront-staging + 5s",
+    "prod was promoted",
+    "Verified Verified",
+    "4/20 upgraded",
+    "waiting for approval",
+    "anna",
+    "Completed, 20/20 upgraded",
+    "What to try next",
+    " demo --serve",
+];
 
 #[test]
-fn the_saved_manifests_are_served_and_never_replaced() {
-    let saved = folder().join("bakery").display().to_string();
-    let save = || run(konfidence().args(["demo", "--save", &saved]));
-    save().ok();
-    assert!(Dev::start(&["--apply", &saved]).konfidence(&["get", "configs"]).ok().contains("test-to-prod"));
-    save().fails(1, &["1-project.yaml", "already exists"]);
+fn the_demo_shows_every_domain_and_its_hints_work() {
+    let work = folder();
+    // Without a PATH no other program is found. The proxy cannot be reached, and no request may go through it.
+    let mut demo = konfidence();
+    let ended =
+        run(demo.env_clear().env("HTTP_PROXY", "http://127.0.0.1:0").current_dir(&work).args(["demo", "--pace", "0"]));
+    assert_eq!(ended.stderr, "");
+    let output = ended.ok();
+    let words = output.split_whitespace().collect::<Vec<_>>().join(" ");
+    STORY.iter().fold(&*words, |rest, part| rest.split_once(part).unwrap_or_else(|| panic!("{part}: {output}")).1);
+    let soak = words.split("prod was promoted ").nth(1).and_then(|rest| rest.split(' ').next()?.parse::<u32>().ok());
+    assert!(soak >= Some(5), "{output}");
+    assert!(output.lines().count() <= 90, "it no longer fits two screens: {output}");
+    assert_eq!(std::fs::read_dir(&work).expect("a folder").count(), 0);
+
+    let hints = output.lines().map(str::trim).filter(|line| line.contains(env!("CARGO_BIN_EXE_konfidence")));
+    let [_, save, serve, publish, status] = hints.collect::<Vec<_>>()[..] else { panic!("{output}") };
+    let shell = |line: &str| run(Command::new("sh").args(["-c", line]).current_dir(&work));
+    shell(save).ok();
+    shell(save).fails(1, &["1-project.yaml", "already exists"]);
+    // The server of the test has a free port, and a folder of its own for the kubeconfig.
+    assert!(serve.ends_with(" dev --apply bakery --kubeconfig dev.kubeconfig"), "{serve}");
+    let dev = Dev::start(&["--apply", &work.join("bakery").display().to_string()]);
+    std::fs::copy(dev.folder.join("kubeconfig"), work.join("dev.kubeconfig")).expect("a kubeconfig");
+    shell(publish).ok();
+    eventually("test waits", || shell(status).ok().contains("lab/test: 1.0.0 waits for approval"));
 }
 
 /// P47

@@ -1,12 +1,12 @@
-//! `konfidence demo`: a flow on an embedded server, with every step printed and checked.
+//! `konfidence demo`: one release through every domain, on an embedded server.
 //!
-//! [`chapters`] has the steps and what must be true after each; [`project`] changes objects and waits for the results;
-//! [`narrator`] prints. The objects are those of `examples/three-stages`. With `--serve`, [`bakery`] fills a server instead.
+//! [`bakery`] creates objects and waits for the controllers. [`story`] has the chapters, and [`narrator`] runs and prints
+//! their commands. With `--serve` there is no story: the bakery is filled with more objects, for the console.
 
 pub(crate) mod bakery;
-mod chapters;
 mod narrator;
-mod project;
+mod story;
+mod traffic;
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -17,21 +17,25 @@ use clap::{Args, ValueHint};
 
 use crate::console::ConsoleArgs;
 use crate::dev::Dev;
-use crate::embedded::{Embedded, Setup};
 use crate::failure::Failure;
 use crate::format::{complain, say};
 use crate::name;
-use narrator::Narrator;
-use project::Project;
 
-/// Run a promotion flow on an embedded server, print each step, and check the result
+/// Copies of `examples/three-stages`, since a package holds nothing from outside its folder.
+const MANIFESTS: [(&str, &str); 3] = [
+    ("1-project.yaml", include_str!("three-stages/1-project.yaml")),
+    ("2-stages.yaml", include_str!("three-stages/2-stages.yaml")),
+    ("3-flow.yaml", include_str!("three-stages/3-flow.yaml")),
+];
+
+/// Show a release from the push of an image to its traffic, a pipeline and a fleet upgrade; no cluster is needed
 #[derive(Args)]
 pub(crate) struct Demo {
     /// Seconds between two steps
     #[arg(long, value_name = "SECONDS", default_value_t = 1.5, value_parser = pace)]
     pace: f64,
 
-    /// Write the manifests of the flow into this folder instead of running it; no file is replaced
+    /// Write the manifests of a flow of three stages into this folder instead, for `dev --apply`; no file is replaced
     #[arg(long, value_name = "DIR", value_parser = name::path, value_hint = ValueHint::DirPath)]
     save: Option<PathBuf>,
 
@@ -47,7 +51,7 @@ impl Demo {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
         if self.serve {
-            complain("filling the bakery takes a few seconds; then open the address of the console");
+            complain("filling the bakery, which takes about 20 seconds");
             return Box::pin(Dev::for_demo(self.console)?.run()).await;
         }
         if self.console.is_given() {
@@ -56,28 +60,25 @@ impl Demo {
         if let Some(folder) = &self.save {
             return save(folder);
         }
-        let (embedded, mut parts) = Embedded::start("127.0.0.1:0", &Setup::default()).await?;
-        let ended = tokio::select! {
-            ended = self.play(&embedded) => ended,
-            failure = parts.failure() => Err(failure),
-        };
-        let stopped = embedded.stop().await;
-        ended.and(stopped)
+        let pace = Duration::from_secs_f64(self.pace);
+        let server = Dev::for_demo(self.console)?;
+        Box::pin(server.run_during(async |embedded| Box::pin(story::play(embedded, pace)).await)).await
     }
+}
 
-    async fn play(&self, embedded: &Embedded) -> Result<(), Failure> {
-        let mut narrator = Narrator::new(Duration::from_secs_f64(self.pace));
-        let project = Project::create(embedded).await?;
-        say(format!("An embedded server with all controllers is at {}.", embedded.url()))?;
-        chapters::run(&project, &mut narrator).await
-    }
+/// Says what the addresses are for that `demo --serve` has printed.
+pub(crate) fn explain_addresses(server: &str) {
+    let konfidence = narrator::program();
+    complain(format!(
+        "the bakery is open until Ctrl-C; for a terminal: {konfidence} status -n bakery --server {server}"
+    ));
 }
 
 fn save(folder: &Path) -> Result<(), Failure> {
     let failed = |path: &Path, why: &dyn std::fmt::Display| {
         Failure::Other(format!("{}: {why}; choose another folder for --save", path.display()))
     };
-    let files = project::MANIFESTS.map(|(name, text)| (folder.join(name), text));
+    let files = MANIFESTS.map(|(name, text)| (folder.join(name), text));
     if let Some((path, _)) = files.iter().find(|(path, _)| path.exists()) {
         return Err(failed(path, &"the file already exists"));
     }
@@ -86,7 +87,7 @@ fn save(folder: &Path) -> Result<(), Failure> {
         let written = File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));
         written.map_err(|error| failed(&path, &error))?;
     }
-    say(format!("the manifests of the demo are in {}", folder.display()))
+    say(format!("the manifests of a flow of three stages are in {}", folder.display()))
 }
 
 fn pace(text: &str) -> Result<f64, String> {

@@ -1,60 +1,78 @@
-//! Output of the demo.
+//! The output of the demo: titles, and commands with what they print.
 
-use std::fmt::{Debug, Display};
+use std::fmt::Display;
+use std::io::IsTerminal;
+use std::process::Stdio;
 use std::time::Duration;
 
+use tokio::process::Command;
+use tokio::time::sleep;
+
 use crate::failure::Failure;
-use crate::format::{say, say_lines};
+use crate::format::{data, say, say_lines};
 
 /// Prints what happens, with pauses to read it.
 pub(super) struct Narrator {
+    /// URL of the server that the commands are sent to.
+    server: String,
     pace: Duration,
     chapter: usize,
 }
 
 impl Narrator {
-    /// Returns a narrator that pauses for `pace` before each chapter.
-    pub(super) fn new(pace: Duration) -> Self {
-        Self { pace, chapter: 0 }
+    /// Returns a narrator that pauses for `pace` before each chapter, and for half of it in each command.
+    pub(super) fn new(server: String, pace: Duration) -> Self {
+        Self { server, pace, chapter: 0 }
     }
 
     /// Begins the next chapter.
-    pub(super) async fn chapter(&mut self, title: &str) -> Result<(), Failure> {
-        if self.chapter > 0 {
-            tokio::time::sleep(self.pace).await;
-        }
+    pub(super) async fn chapter(&mut self, title: &'static str, text: &'static str) -> Result<(), Failure> {
+        sleep(self.pace).await;
         self.chapter += 1;
-        say_lines(&format!("\n{}. {title}", self.chapter))
+        heading(format!("{}. {title}", self.chapter))?;
+        tell(text)
     }
 
-    /// Prints the end: what was shown, and what to do next.
-    pub(super) fn end(&self, lines: &[&str]) -> Result<(), Failure> {
-        say_lines(&format!("\nAll {} chapters ended as they should.", self.chapter))?;
-        lines.iter().try_for_each(say)
-    }
-
-    /// Prints an action as the command that a user would type.
-    pub(super) async fn act(&self, command: &str) -> Result<(), Failure> {
-        say(format!("   $ {command}"))?;
-        tokio::time::sleep(self.pace / 2).await;
-        Ok(())
+    /// Runs this program with `arguments` against the server, and prints the command and its output.
+    pub(super) async fn run(&self, arguments: &str) -> Result<(), Failure> {
+        let failed = |why: &dyn Display| Failure::Other(format!("the demo cannot run `konfidence {arguments}`: {why}"));
+        say(format!("   $ konfidence {arguments}"))?;
+        let mut command = Command::new(std::env::current_exe().map_err(|error| failed(&error))?);
+        // The user's kubeconfig, proxies and logins are not meant for this server.
+        command.env_clear().args(arguments.split(' ')).args(["--server", &self.server]);
+        let (ended, ()) = tokio::join!(command.stdin(Stdio::null()).kill_on_drop(true).output(), sleep(self.pace / 2));
+        let ended = ended.map_err(|error| failed(&error))?;
+        if !ended.status.success() {
+            return Err(failed(&format_args!("{}: {}", ended.status, String::from_utf8_lossy(&ended.stderr).trim())));
+        }
+        String::from_utf8_lossy(&ended.stdout).lines().try_for_each(|line| say(format!("     {line}").trim_end()))
     }
 }
 
-/// Prints the output of a command.
-pub(super) fn quote(output: impl Display) -> Result<(), Failure> {
-    output.to_string().lines().try_for_each(|line| say(format!("     {line}")))
-}
-
-/// Prints a check that succeeded.
-pub(super) fn holds(what: &str) -> Result<(), Failure> {
-    say(format!("   ok: {what}"))
-}
-
-/// Checks that `found` is what was expected.
-pub(super) fn check<T: PartialEq + Debug>(what: &str, found: &T, expected: &T) -> Result<(), Failure> {
-    if found == expected {
-        return holds(what);
+/// Prints an empty line and a title, which is bold on a terminal.
+pub(super) fn heading(title: impl Display) -> Result<(), Failure> {
+    if crate::is_colored(std::io::stdout().is_terminal(), std::env::var_os("NO_COLOR")) {
+        return data(format!("\n\u{1b}[1m{title}\u{1b}[0m"));
     }
-    Err(Failure::Other(format!("{what}: expected {expected:?}, found {found:?}")))
+    say_lines(&format!("\n{title}"))
+}
+
+/// Prints the lines of `text` below a title.
+pub(super) fn tell(text: &str) -> Result<(), Failure> {
+    text.lines().try_for_each(|line| say(format!("   {line}")))
+}
+
+/// Prints something that the demo did or observed without a command.
+pub(super) fn report(fact: impl Display) -> Result<(), Failure> {
+    say(format!("   > {fact}"))
+}
+
+/// Returns the word by which a shell runs this program. After `cargo run` its name alone would not be found.
+pub(super) fn program() -> String {
+    let word = std::env::args_os().next().and_then(|word| word.into_string().ok());
+    let word = word.filter(|word| !word.is_empty()).unwrap_or_else(|| "konfidence".to_owned());
+    if word.chars().all(|letter| letter.is_ascii_alphanumeric() || "/._-+".contains(letter)) {
+        return word;
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
 }

@@ -6,11 +6,14 @@
 //!   checkout ──► till-dev ──► till           in sync
 //! ```
 
+use std::collections::BTreeSet;
+
 use konfidence_sdk::assembly;
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::promotion::Promotions;
+use konfidence_sdk::registry::{Access, Artifact, Descriptor, Manifest, media_type, vector};
 use konfidence_sdk::store::{Key, ObjectStore};
-use konfidence_types::{SourceRef, Stage, TargetRef, VectorPromotion, VectorTemplate};
+use konfidence_types::{SourceRef, Stage, TargetRef, VectorPromotion, VectorTemplate, condition, condition_type};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
@@ -22,8 +25,10 @@ const API: &str = "konfidence.cloud/v1alpha1";
 /// A Landscape, and the name of a Stage in it.
 type Place = (&'static str, &'static str);
 
-/// Each flow: its name, its source, its target, and whether it needs approval. A source without a Landscape is a template.
-const FLOWS: [(&str, Place, Place, bool); 6] = [
+/// The name of a flow, its source, its target, and whether it needs approval. A source without a Landscape is a template.
+type Flow = (&'static str, Place, Place, bool);
+
+pub(crate) const FLOWS: [Flow; 6] = [
     ("menu-to-dev", ("", "menu"), ("lab", "dev"), false),
     ("dev-to-test", ("lab", "dev"), ("lab", "test"), false),
     ("test-to-eu", ("lab", "test"), ("eu", "prod"), true),
@@ -33,7 +38,7 @@ const FLOWS: [(&str, Place, Place, bool); 6] = [
 ];
 
 pub(super) async fn bake(bakery: &Bakery<'_>) -> Result<(), Failure> {
-    bakery.apply(places()).await?;
+    bakery.apply(places(&FLOWS)).await?;
     bakery.assemble("checkout", &[("till", "4.2.0"), ("receipts", "1.1.3")]).await?;
     bakery.approve("till-to-eu-1", "chloe", "").await?;
 
@@ -53,10 +58,11 @@ pub(super) async fn bake(bakery: &Bakery<'_>) -> Result<(), Failure> {
     bakery.approve(&rollback.name_any(), "ben", "Ounces are printed as grams").await
 }
 
-fn places() -> Vec<Value> {
+/// Returns the objects of `flows`, with their Landscapes, Gateways and Stages.
+pub(crate) fn places(flows: &[Flow]) -> Vec<Value> {
     let object = |kind, namespace: &str, name: &str, spec| json!({"apiVersion": API, "kind": kind, "metadata": {"namespace": namespace, "name": name}, "spec": spec});
     let mut objects = Vec::new();
-    for landscape in ["lab", "eu", "us"] {
+    for landscape in flows.iter().map(|(_, _, (landscape, _), _)| *landscape).collect::<BTreeSet<_>>() {
         let namespace = format!("{PROJECT}-{landscape}");
         objects.push(object("Landscape", PROJECT, landscape, json!({"namespace": namespace})));
         let listeners = json!([{"name": "http", "protocol": "HTTP", "port": 80}]);
@@ -67,7 +73,7 @@ fn places() -> Vec<Value> {
             .into_iter()
             .for_each(|gateway| gateway["apiVersion"] = json!("gateway.networking.k8s.io/v1"));
     }
-    for (name, (from, source), (to, target), needs_approval) in FLOWS {
+    for &(name, (from, source), (to, target), needs_approval) in flows {
         objects.push(object("Stage", &format!("{PROJECT}-{to}"), target, json!({})));
         let source = if from.is_empty() { SourceRef::template(source) } else { SourceRef::stage(from, source) };
         let spec = json!({"source": source, "target": TargetRef::stage(to, target), "requireApproval": needs_approval});
@@ -76,24 +82,47 @@ fn places() -> Vec<Value> {
     objects
 }
 
+fn latest(template: &VectorTemplate) -> Option<String> {
+    template.status.as_ref()?.latest_vector.clone()
+}
+
 impl Bakery<'_> {
+    /// Pushes a tiny image, and returns its reference.
+    pub(crate) async fn push_image(&self, name: &str, version: &str) -> Result<String, Failure> {
+        let (config, layer) = (r#"{"os":"linux"}"#, format!("{name} {version}"));
+        let layers = vec![Descriptor::of(media_type::LAYER, layer.as_bytes())];
+        let manifest = Manifest::new(None, Descriptor::of(media_type::IMAGE_CONFIG, config.as_bytes()), layers);
+        self.push(name, version, &Artifact::new(&manifest, vec![config.into(), layer.into()])).await
+    }
+
+    /// Reads a vector from the registry, and lists its components with their versions.
+    pub(crate) async fn components(&self, vector: &str) -> Result<String, Failure> {
+        let (reference, access) = (vector.parse().map_err(Failure::other)?, Access::default().with_http(true));
+        let stored = vector::read(&self.registry, &access, &reference).await.map_err(Failure::other)?;
+        let components = stored.vector.content.components.iter().map(|it| format!("{} {}", it.name, it.version));
+        Ok(components.collect::<Vec<_>>().join(", "))
+    }
+
     /// Pushes versions of components, and returns the vector that the template assembles from them.
-    async fn assemble(&self, template: &str, components: &[(&str, &str)]) -> Result<String, Failure> {
+    pub(crate) async fn assemble(&self, template: &str, components: &[(&str, &str)]) -> Result<String, Failure> {
         let key = Key::<VectorTemplate>::new(PROJECT, template);
-        let latest = |it: &VectorTemplate| it.status.as_ref()?.latest_vector.clone();
         let before = self.store.get(&key).await?.as_deref().and_then(latest);
         let mut listed = Vec::new();
         for (name, version) in components {
-            let repository = self.repository(name)?;
-            self.registry.insert_image(&repository, version, &format!("{name} {version}"));
-            listed.push(json!({"name": format!("http://{repository}:>=0.1.0")}));
+            self.push_image(name, version).await?;
+            listed.push(json!({"name": format!("http://{}:>=0.1.0", self.repository(name)?)}));
         }
         let metadata =
             json!({"namespace": PROJECT, "name": template, "annotations": {"konfidence.cloud/mode": "assemble"}});
         let spec = json!({"uploadTarget": format!("http://{}", self.repository(template)?), "components": listed, "settle": "0s"});
         self.apply([json!({"apiVersion": API, "kind": "VectorTemplate", "metadata": metadata, "spec": spec})]).await?;
         assembly::refresh(&self.store, &key, SystemClock.now()).await.map_err(Failure::other)?;
-        self.until(key, |it: &VectorTemplate| latest(it).filter(|vector| Some(vector) != before.as_ref())).await
+        self.vector_after(template, before.as_deref()).await
+    }
+
+    /// Waits until a template has another vector than `before`, and returns it.
+    pub(crate) async fn vector_after(&self, template: &str, before: Option<&str>) -> Result<String, Failure> {
+        self.until(Key::new(PROJECT, template), |it| latest(it).filter(|vector| Some(&**vector) != before)).await
     }
 
     /// Assembles the menu for the `number`th time, and waits until it is a candidate for both prods.
@@ -105,19 +134,26 @@ impl Bakery<'_> {
         Ok(vector)
     }
 
-    async fn candidate(&self, name: &str) -> Result<(), Failure> {
+    /// Waits until a promotion exists and has a state.
+    pub(crate) async fn candidate(&self, name: &str) -> Result<(), Failure> {
         self.until(Key::new(PROJECT, name), |it: &VectorPromotion| it.status.as_ref().map(drop)).await
     }
 
     /// Approves a promotion, and waits until its Stage serves the vector.
-    async fn approve(&self, name: &str, user: &str, comment: &str) -> Result<(), Failure> {
+    pub(crate) async fn approve(&self, name: &str, user: &str, comment: &str) -> Result<(), Failure> {
         self.candidate(name).await?;
         let promotions = Promotions::over(self.store.clone());
         let spec = &promotions.approve_with_comment(&Key::new(PROJECT, name), None, user, comment).await?.spec;
-        let key = Key::new(format!("{PROJECT}-{}", spec.target.landscape), &*spec.target.name);
-        self.until(key, |it: &Stage| {
-            it.status.as_ref()?.active.as_ref().filter(|it| it.vector == spec.vector).map(drop)
-        })
-        .await
+        self.until_serving(&spec.target.landscape, &spec.target.name, &spec.vector).await
+    }
+
+    /// Waits until `vector` has the traffic of a Stage.
+    pub(crate) async fn until_serving(&self, landscape: &str, stage: &str, vector: &str) -> Result<(), Failure> {
+        let serves = |it: &Stage| {
+            let status = it.status.as_ref()?;
+            let is_ready = condition(&status.conditions, condition_type::READY)?.status == "True";
+            (is_ready && status.active.as_ref()?.vector == vector).then_some(())
+        };
+        self.until(Key::new(format!("{PROJECT}-{landscape}"), stage), serves).await
     }
 }

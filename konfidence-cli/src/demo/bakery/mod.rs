@@ -1,15 +1,16 @@
-//! The bakery of `konfidence demo --serve`: a project that uses every domain, with decisions waiting (W121).
+//! The bakery of `konfidence demo`: a project that uses every domain.
 //!
 //! It is built as users would build it, by manifests, pushes and operations, so its histories are real.
 
-mod flows;
-mod ovens;
-mod storefront;
+pub(super) mod flows;
+pub(super) mod ovens;
+pub(super) mod storefront;
 
 use std::time::Duration;
 
 use konfidence_kube::store::KubeStore;
-use konfidence_sdk::registry::{MemoryRegistry, Repository};
+use konfidence_registry::HttpRegistry;
+use konfidence_sdk::registry::{Access, Artifact, Location, RegistryExt, Repository};
 use konfidence_sdk::store::{Key, Object, ObjectStore};
 use kube::Client;
 use serde_json::Value;
@@ -29,20 +30,18 @@ const PROJECT: &str = "bakery";
 const TIMEOUT: Duration = Duration::from_mins(2);
 const POLL: Duration = Duration::from_millis(30);
 
-struct Bakery<'a> {
-    client: Client,
+/// Connections to the server and its registry.
+pub(super) struct Bakery<'a> {
+    pub(super) client: Client,
     store: KubeStore,
     /// `HOST:PORT` of the registry.
     host: &'a str,
-    registry: &'a MemoryRegistry,
+    registry: HttpRegistry,
 }
 
-/// Fills a server that has a registry and all simulators.
+/// Fills a server that has a registry and all simulators, and leaves decisions waiting (W121).
 pub(crate) async fn fill(embedded: &Embedded) -> Result<(), Failure> {
-    let (host, registry) =
-        embedded.registry().ok_or_else(|| Failure::other("the demo has no registry; this is a bug"))?;
-    let bakery = Bakery { client: embedded.client(), store: KubeStore::direct(embedded.client()), host, registry };
-    bakery.apply([namespace(PROJECT)]).await?;
+    let bakery = Bakery::found(embedded).await?;
     tokio::try_join!(flows::bake(&bakery), storefront::open(&bakery), ovens::upgrade(&bakery)).map(drop)
 }
 
@@ -50,8 +49,17 @@ fn namespace(name: &str) -> Value {
     serde_json::json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
 }
 
-impl Bakery<'_> {
-    async fn apply(&self, objects: impl IntoIterator<Item = Value>) -> Result<(), Failure> {
+impl<'a> Bakery<'a> {
+    /// Creates the namespace of the project.
+    pub(super) async fn found(embedded: &'a Embedded) -> Result<Self, Failure> {
+        let (host, _) = embedded.registry().ok_or_else(|| Failure::other("the demo has no registry; this is a bug"))?;
+        let (client, store) = (embedded.client(), KubeStore::direct(embedded.client()));
+        let bakery = Self { client, store, host, registry: HttpRegistry::default() };
+        bakery.apply([namespace(PROJECT)]).await?;
+        Ok(bakery)
+    }
+
+    pub(super) async fn apply(&self, objects: impl IntoIterator<Item = Value>) -> Result<(), Failure> {
         let text = objects.into_iter().map(|object| object.to_string()).collect::<Vec<_>>().join("\n---\n");
         manifest::apply(&self.client, &manifest::parse("the demo", &format!("---\n{text}"))?).await
     }
@@ -60,8 +68,15 @@ impl Bakery<'_> {
         Repository::new(self.host, &format!("{PROJECT}/{name}")).map_err(Failure::other)
     }
 
+    /// Pushes an artifact over HTTP, as a build does, and returns its reference.
+    async fn push(&self, name: &str, tag: &str, artifact: &Artifact) -> Result<String, Failure> {
+        let at = Location::new(self.repository(name)?, Access::default().with_http(true));
+        self.registry.push(&at, artifact, Some(tag)).await.map_err(Failure::other)?;
+        Ok(format!("{}:{tag}", at.repository))
+    }
+
     /// Waits until `find` finds something in an object, and returns that.
-    async fn until<K: Object, T>(&self, key: Key<K>, find: impl Fn(&K) -> Option<T>) -> Result<T, Failure> {
+    pub(super) async fn until<K: Object, T>(&self, key: Key<K>, find: impl Fn(&K) -> Option<T>) -> Result<T, Failure> {
         let polling = async {
             loop {
                 if let Some(found) = self.store.get(&key).await?.as_deref().and_then(&find) {

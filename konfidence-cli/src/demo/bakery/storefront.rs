@@ -12,6 +12,9 @@ use serde_json::{Value, json};
 use super::{Bakery, GROUP, PROJECT};
 use crate::failure::Failure;
 
+/// The repository of the manifests.
+const MANIFESTS: &str = "manifests/storefront";
+
 /// A stage, and its soak in seconds.
 type Upstream = (&'static str, u32);
 
@@ -31,8 +34,26 @@ fn object(kind: &str, name: &str, spec: &Value) -> Value {
     json!({"apiVersion": "delivery.kokumi.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec})
 }
 
-fn key<K>(stage: &str) -> Key<K> {
+/// Returns the key of the Order or the Serving of a stage.
+pub(crate) fn key<K>(stage: &str) -> Key<K> {
     Key::new(PROJECT, format!("storefront-{stage}"))
+}
+
+/// Returns the Cluster, and Environments of these names that deploy to it through Argo CD.
+pub(crate) fn platform(environments: &[&str]) -> impl Iterator<Item = Value> {
+    let spec = json!({
+        "clusterSelector": {"matchLabels": {"bakery": "all"}},
+        "deployer": {"type": "ArgoCD", "argoCD": {"project": "default"}},
+    });
+    let cluster = object("Cluster", "in-cluster", &json!({"connection": "InCluster"}));
+    [cluster].into_iter().chain(environments.iter().map(move |name| object("Environment", name, &spec)))
+}
+
+/// Returns the Order of a stage.
+pub(crate) fn order(stage: &str, environment: &str, promotion: &Value) -> Value {
+    let spec =
+        json!({"productRef": {"name": "storefront"}, "environmentRef": {"name": environment}, "promotion": promotion});
+    object("Order", key::<Order>(stage).name(), &spec)
 }
 
 fn orders(has_gates: bool) -> impl Iterator<Item = Value> {
@@ -44,24 +65,18 @@ fn orders(has_gates: bool) -> impl Iterator<Item = Value> {
             promotion["approvals"] = json!({"requiredApprovals": 2, "allowedGroups": [GROUP]});
         }
         let promotion = if has_gates { promotion } else { json!({"mode": "Automatic"}) };
-        let spec = json!({"productRef": {"name": "storefront"}, "environmentRef": {"name": environment}, "promotion": promotion});
-        object("Order", key::<Order>(name).name(), &spec)
+        order(name, environment, &promotion)
     })
 }
 
 pub(super) async fn open(bakery: &Bakery<'_>) -> Result<(), Failure> {
-    let environment = json!({
-        "clusterSelector": {"matchLabels": {"bakery": "all"}},
-        "deployer": {"type": "ArgoCD", "argoCD": {"project": "default"}},
-    });
-    let environments = ["dev", "qa", "staging", "prod"].map(|name| object("Environment", name, &environment));
-    let cluster = object("Cluster", "in-cluster", &json!({"connection": "InCluster"}));
+    let (_, product) = bakery.release("3.3.2").await?;
     // The first version reaches all stages at once. Through the gates it would take a quarter of an hour.
-    bakery.apply([cluster, bakery.release("3.3.2")?].into_iter().chain(environments).chain(orders(false))).await?;
+    bakery.apply(platform(&["dev", "qa", "staging", "prod"]).chain([product]).chain(orders(false))).await?;
     for (stage, ..) in STAGES {
         bakery.until(key(stage), |serving: &Serving| serving.deployed()?.deployment_record.as_ref().map(drop)).await?;
     }
-    bakery.apply(orders(true).chain([bakery.release("3.4.0")?])).await?;
+    bakery.apply(orders(true).chain([bakery.release("3.4.0").await?.1])).await?;
 
     let revision = |product: &Product| {
         let status = product.status.as_ref()?;
@@ -79,8 +94,8 @@ pub(super) async fn open(bakery: &Bakery<'_>) -> Result<(), Failure> {
 }
 
 impl Bakery<'_> {
-    /// Pushes the manifests of a version, and returns the Product that names it.
-    fn release(&self, version: &str) -> Result<Value, Failure> {
+    /// Pushes the manifests of a version, and returns their reference and the Product that names it.
+    pub(crate) async fn release(&self, version: &str) -> Result<(String, Value), Failure> {
         let text =
             format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: storefront\ndata:\n  version: {version}\n");
         let (mut archive, mut header) =
@@ -89,14 +104,10 @@ impl Bakery<'_> {
         header.set_mode(0o644);
         archive.append_data(&mut header, "storefront.yaml", text.as_bytes()).map_err(Failure::other)?;
         let layer = archive.into_inner().and_then(GzEncoder::finish).map_err(Failure::other)?;
-        let repository = self.repository("manifests/storefront")?;
         let artifact = Artifact::single("application/vnd.konfidence.demo", media_type::LAYER, layer.into());
-        self.registry.insert(&repository, Some(version), &artifact);
-        Ok(object(
-            "Product",
-            "storefront",
-            &json!({"source": {"url": format!("oci://{repository}"), "version": version}}),
-        ))
+        let reference = self.push(MANIFESTS, version, &artifact).await?;
+        let source = json!({"url": format!("oci://{}", self.repository(MANIFESTS)?), "version": version});
+        Ok((reference, object("Product", "storefront", &json!({"source": source}))))
     }
 
     /// Waits until a stage has a Ready Preparation of `revision`, and returns its key.
