@@ -9,12 +9,12 @@ use support::{Dev, TIMEOUT, eventually, folder, konfidence, run, three_stages};
 /// Parts of the output, in their order.
 const STORY: [&str; 16] = [
     "Simulated: the deployer",
-    "/bakery/recipes:2.1.0",
-    "Changed recipes 2.0.4 2.1.0",
+    "/bakery/recipes:2.0.5",
+    "Changed recipes 2.0.4 2.0.5",
     "waits for approval: konfidence approve test-to-eu-2",
     "prices 1.8.2, recipes 2.0.4",
     "test-to-eu-2 approved by anna",
-    "prices 1.8.2, recipes 2.1.0",
+    "prices 1.8.2, recipes 2.0.5",
     "after storefront-staging + 5s",
     "prod was promoted",
     "Verified Verified",

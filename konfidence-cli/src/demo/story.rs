@@ -65,7 +65,7 @@ impl Story<'_> {
         let text = "The application \"menu\" has two images. A build pushes a new one, and Konfidence pins both in a vector:\n\
                     one immutable version of the whole application.";
         self.narrator.chapter("An image is pushed, and a vector is assembled", text).await?;
-        report(format!("pushed {}", self.bakery.push_image("recipes", "2.1.0").await?))?;
+        report(format!("pushed {}", self.bakery.push_image("recipes", "2.0.5").await?))?;
         self.narrator.run("vector refresh menu -n bakery").await?;
         let second = self.bakery.vector_after("menu", Some(first)).await?;
         self.narrator.run("vector diff promotion/test-to-eu-1 template/menu -n bakery").await?;

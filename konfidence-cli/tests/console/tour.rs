@@ -126,7 +126,7 @@ async fn stages_templates_and_search(tour: &Tour) {
     browser.sees(".node", &["menu", "3 components", "Assembled"]).await;
     tour.audit().await;
     browser.click("main", "", "menu").await;
-    browser.sees("main", &["Latest vector", "allergens – 0.9.0 Added", "/bakery/recipes:>=0.1.0"]).await;
+    browser.sees("main", &["Latest vector", "allergens – 0.9.0 Added", "/bakery/recipes:~2.3"]).await;
     tour.audit().await;
     tour.act("Refresh", "read from their registries now", "Refresh").await;
     let template = tour.server.api().get("/projects/bakery/templates/menu").await.ok();

@@ -110,7 +110,9 @@ impl Bakery<'_> {
         let mut listed = Vec::new();
         for (name, version) in components {
             self.push_image(name, version).await?;
-            listed.push(json!({"name": format!("http://{}:>=0.1.0", self.repository(name)?)}));
+            // With a wider range, a check between two pushes would assemble one vector more.
+            let minor = version.rsplit_once('.').map_or(*version, |(minor, _)| minor);
+            listed.push(json!({"name": format!("http://{}:~{minor}", self.repository(name)?)}));
         }
         let metadata =
             json!({"namespace": PROJECT, "name": template, "annotations": {"konfidence.cloud/mode": "assemble"}});
