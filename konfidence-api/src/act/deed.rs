@@ -50,7 +50,7 @@ pub(crate) enum Deed {
 impl Deed {
     /// Returns a promotion to predict with, before the user has chosen a vector.
     pub(crate) fn any_promotion() -> Self {
-        Self::Promote("vector".to_owned())
+        Self::Promote("any//vector:0".to_owned())
     }
 
     /// Returns the start of a run to predict with, before the user has chosen a name.

@@ -18,7 +18,8 @@ use konfidence_sdk::event::{EventSink, RecordedEvents};
 use konfidence_sdk::kernel::Reconciler;
 use konfidence_sdk::promotion::is_version;
 use konfidence_sdk::registry::vector::check_name;
-use konfidence_sdk::store::Object;
+use konfidence_sdk::store::{Key, Object};
+use konfidence_sdk::types::VectorPromotion;
 use konfidence_sdk::upgrade::Upgrades;
 use kube::Client;
 use kube::client::Body;
@@ -128,10 +129,26 @@ impl Action {
         Ok(None)
     }
 
+    /// Returns the form that is expected, if it promotes a text that is no vector. One that the project has had is
+    /// accepted in any form: a publisher may have named it, and a rollback to it has to be possible.
+    async fn malformed(&self, call: &Call) -> Answer<Option<String>> {
+        let Deed::Promote(text) = &self.deed else { return Ok(None) };
+        let Some(expected) = check_name(text).err().filter(|_| !is_version(text)) else { return Ok(None) };
+        // The answer must not tell a user what a project has had that they may not read.
+        let is_known = call.may_list::<VectorPromotion>(&self.project).await? && {
+            let resolved = call.promotions().resolve_vector(&Key::new(&*self.project, &*self.name), text).await;
+            resolved.is_ok_and(|resolved| resolved.is_known)
+        };
+        Ok((!is_known).then_some(expected))
+    }
+
     /// Predicts whether it is possible. Sends nothing to the cluster but reviews of rights.
     pub(crate) async fn can(&self, call: &Call) -> Answer<Can> {
         if let Some(because) = self.lacking(call).await? {
             return Ok(Can::not(because));
+        }
+        if let Some(expected) = self.malformed(call).await? {
+            return Ok(Can::not(format!("this is not a vector: {expected}")));
         }
         let store = Acting::dry(call.service.store.clone());
         let performer = Performer { call, action: self, store: store.clone(), tag: None, events: Arc::default() };
@@ -158,10 +175,8 @@ impl Action {
         if let Some((field, _)) = self.deed.comment().filter(|(_, text)| text.chars().count() > MAX_COMMENT) {
             return Err(Problem::invalid(field, "it has at most 1,024 characters"));
         }
-        if let Deed::Promote(vector) = &self.deed
-            && !is_version(vector)
-        {
-            check_name(vector).map_err(|expected| Problem::invalid("vector", expected))?;
+        if let Some(expected) = self.malformed(call).await? {
+            return Err(Problem::invalid("vector", expected));
         }
         if if_match.is_none() && self.deed.needs_tag() {
             let detail = "send the `etag` of what you decided on in If-Match, or * to act on whatever has this name";

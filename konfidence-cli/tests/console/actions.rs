@@ -58,6 +58,18 @@ async fn a_promote_that_is_sent_twice_creates_one_promotion() {
 }
 
 #[tokio::test]
+async fn a_rollback_takes_an_earlier_vector_of_any_form() {
+    let project = Project::with_candidates(Server::shared().await, "rolling").await;
+    for (vector, outcome) in [("menu:9", "422 invalid"), ("menu:1", "200")] {
+        let dialog = format!("/p/rolling/flows/menu-to-dev?dialog=promote&of={vector}");
+        let is_offered = project.api.send("GET", &dialog, "").await.text().contains("data-allowed");
+        let reply =
+            project.api.post(&project.route("/flows/menu-to-dev/promote"), "*", json!({"vector": vector})).await;
+        assert_eq!((&*reply.outcome(), is_offered), (outcome, outcome == "200"), "{}", reply.text());
+    }
+}
+
+#[tokio::test]
 async fn w21_an_approval_cannot_reach_a_namesake() {
     let project = Project::with_candidates(Server::shared().await, "namesake").await;
     let (path, seen) =
