@@ -40,7 +40,9 @@ impl Site {
         if let Some(foreign) = hosts.find(|host| !self.accepts(host)) {
             let remedy = match self {
                 Self::Public(url) => format!("use {url}"),
-                Self::Loopback(_) => "use localhost, or name the host with `konfidence dev --accept-hosts`".to_owned(),
+                Self::Loopback(_) => {
+                    "use localhost; `konfidence dev` also serves the hosts of its --accept-hosts".to_owned()
+                }
             };
             return Err(Problem::new(421, "wrong-host", format!("the host {foreign:?} is not served here: {remedy}")));
         }

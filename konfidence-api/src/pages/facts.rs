@@ -2,6 +2,7 @@
 
 use konfidence_sdk::Timestamp;
 use konfidence_sdk::kernel::{Fact, FactState};
+use konfidence_sdk::types::upgrade::WaitReason;
 use maud::{Markup, html};
 
 use super::parts::{Look, NEXT, card};
@@ -24,6 +25,7 @@ pub(super) fn about<'a>(root: &'a Fact, topics: &[&'static str]) -> Vec<&'a Fact
 pub(super) fn plain(fact: &Fact) -> &str {
     let reason = fact.details.get("reason").and_then(|reason| reason.as_str()).unwrap_or(fact.reason);
     match fact.text.split_once(": ") {
+        Some(("deployed", "nothing yet")) => "nothing is deployed yet",
         Some((label, text)) if label == fact.topic && fact.topic != "next" => text,
         Some((label, text)) if !reason.is_empty() && label.split(' ').next() == Some(reason) => text,
         _ => &fact.text,
@@ -37,7 +39,20 @@ pub(super) fn statement(fact: &Fact, now: Timestamp) -> Markup {
         @if let Some(until) = fact.until.filter(|until| *until > now) {
             " " span.nowrap { "In " b { (countdown(until, now)) } "." }
         }
-        @for remedy in fact.about("remedy") { p.dim { (sentence(plain(remedy))) } }
+        @for remedy in fact.about("remedy") { p.dim { (sentence(own_remedy(fact).unwrap_or(plain(remedy)))) } }
+    }
+}
+
+/// Returns the remedy for a wait of a run where the SDK's says to delete the run, which the console calls cancelling.
+fn own_remedy(fact: &Fact) -> Option<&'static str> {
+    // Other domains have reasons of the same names.
+    fact.about("remedy").find(|remedy| remedy.text.contains("delete"))?;
+    match fact.reason.parse().ok()? {
+        WaitReason::Approval => Some("approve the group, or cancel the run"),
+        WaitReason::Suspended => Some("resume the run, or cancel it"),
+        WaitReason::Queued => Some("let that run end, or cancel it; a suspended run keeps its turn"),
+        WaitReason::StatusContradicts => Some("cancel the run and start a new one"),
+        _ => None,
     }
 }
 

@@ -14,7 +14,7 @@ use super::flows::{end_link, end_name, end_state, state};
 use super::parts::{
     ACTIVE, BLOCKED, DONE, FAILED, Look, Opener, SKIPPED, WAITING, card, nothing, person, table, title,
 };
-use super::text::{Marks, at, plural, sentence, since};
+use super::text::{Marks, at, plural, quoted, sentence, since};
 use super::{Page, flow_dialogs};
 use crate::act::{Action, Can, Deed};
 use crate::call::Call;
@@ -126,7 +126,13 @@ fn summary(flow: &Flow, explanation: &Fact, now: Timestamp) -> Markup {
     let facts: Vec<_> = about(explanation, &["drift", "refused", "next"]).into_iter().filter(is_news).collect();
     state(flow).0.callout(&html! {
         div.lead { (headline) }
-        @for fact in &facts { div { (statement(fact, now)) } }
+        @for fact in &facts { div { @match flow.summary.hold.as_ref().filter(|_| fact.reason == "Held") {
+            Some((_, overrule)) => {
+                "Held by " (overrule.by) ", who chose another vector than that of " (source.name) ". The flow follows "
+                (source.name) " again when you release it, or when " (source.name) " has a new vector."
+            },
+            None => (statement(fact, now)),
+        } } }
         @if flow.summary.state == FlowState::Waiting && waiting > 1 {
             div { "The one that you approve supersedes the older ones when it starts." }
         } @else if flow.summary.state == FlowState::InSync && facts.is_empty() {
@@ -209,7 +215,7 @@ fn ended_promotions(
                 }
                 @match (decided, ended) {
                     (_, Some(ended)) if look == FAILED && word != "Rejected" => p.comment { (sentence(&ended.message)) },
-                    (Some((_, comment)), _) if !comment.is_empty() => p.comment { q { (comment) } },
+                    (Some((_, comment)), _) if !comment.is_empty() => p.comment { (quoted(comment)) },
                     _ => {},
                 }
             }

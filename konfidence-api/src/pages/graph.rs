@@ -14,6 +14,8 @@ pub(super) fn graph(name: &str, drawing: &Drawing, top: i32, tones: &[&str], con
     lines.sort_by_key(|(_, tone)| matches!(**tone, "active" | "blocked" | "failed"));
     let (width, height) = (drawing.width, drawing.height + top);
     html! { div.graph tabindex="0" role="group" aria-label={ "Graph of " (name) } {
+        // The drawing shrinks with the page down to the width of this empty one, and then scrolls.
+        svg.narrowest width=(width * 4 / 5) height="0" aria-hidden="true" {}
         svg width=(width) height=(height) viewBox={ "0 " (-top) " " (width) " " (height) } {
             g.edges aria-hidden="true" { @for (line, tone) in lines {
                 g class=(tone) {

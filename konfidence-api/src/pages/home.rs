@@ -45,7 +45,7 @@ fn item(call: &Call, decision: &Decision) -> Markup {
     let what = match decision {
         Decision::Promotion(flow, promotion) => html! {
             b { (flow.name) " #" (promotion.spec.sequence) }
-            (Marks::new(flow.summary.source_vector.as_deref()).vector(&promotion.spec.vector))
+            (Marks::of_source(flow.summary.source_vector.as_deref()).vector(&promotion.spec.vector))
         },
         Decision::Open(open) => html! { b { (open.order) } code.dim { (super::gates::short(&open.revision)) } },
         Decision::Group(run, _) => html! { b { (run.name_any()) } },

@@ -141,7 +141,8 @@ impl Drafting<'_> {
         let blocks = (0..self.blocks.len()).filter(|block| self.blocks[*block].column == column).map(|block| {
             let first =
                 self.ports(block).into_iter().find_map(|(edge, _)| Some((level(edge)?, self.edges[edge].offsets)));
-            let top = first.map(|(level, offsets)| level - offsets.map_or(self.height(block) / 2, |it| it.1));
+            // A block with offsets holds several nodes, and stays below the title of its column.
+            let top = first.filter(|(_, offsets)| offsets.is_none()).map(|(level, _)| level - self.height(block) / 2);
             (first.map_or(i32::MAX, |first| first.0), Occupant::Block(block), top.unwrap_or(0))
         });
         let lanes = (0..self.edges.len()).filter(|edge| self.blocks[self.edges[*edge].to].column > column);
@@ -180,7 +181,9 @@ impl Drafting<'_> {
         }
         ends.sort_unstable();
         for (arrives, edge, y) in ends {
-            let (outer, inner) = ((x - self.gutter + BEND, y), (x, y));
+            // An edge with offsets has no label, and so the whole gutter to bend in.
+            let is_bare = self.edges[edge].offsets.is_some() && !self.is_cyclic(edge);
+            let (outer, inner) = ((if is_bare { x - GAP } else { x - self.gutter + BEND }, y), (x, y));
             self.drawing.lines[edge].points.extend(if arrives { [outer, inner] } else { [inner, outer] });
         }
         for (index, edge) in self.edges.iter().enumerate() {

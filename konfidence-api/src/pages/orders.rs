@@ -1,8 +1,10 @@
 //! The pages of an Order and of a Preparation (W124 to W127).
 
+use std::sync::Arc;
+
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::pipeline::{Deployment, Pipelines, RecordCheck, RecordState};
-use konfidence_sdk::types::pipeline::{Conditions, Decision, Mode, Order, Preparation, Serving};
+use konfidence_sdk::types::pipeline::{Approval, Conditions, Decision, Mode, Order, Preparation, Serving};
 use maud::{Markup, html};
 
 use super::gates::{
@@ -12,7 +14,7 @@ use super::parts::{
     ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, Opener, WAITING, card, link, nothing, paged, person, table, tabs, title,
 };
 use super::products::stages_of;
-use super::text::{Marks, at, listed, reference, sentence};
+use super::text::{Marks, at, listed, quoted, reference, sentence};
 use super::{Page, facts, order_dialogs};
 use crate::act::{Action, Deed};
 use crate::auth::Resource;
@@ -69,7 +71,12 @@ fn pipeline(call: &Call, all: &Pipelines, product: &str, marks: &Marks) -> Marku
         tr data-key=(stage.order) aria-current=[(stage.order == call.name).then_some("true")] {
             td { a href=(link(&call.project, "orders", &stage.order)) { b { (stage.order) } } }
             td { (stage.environment) }
-            td { @match &stage.preparation { Some(name) => (preparation_link(&call.project, name)), None => "–" } }
+            td { @match &stage.preparation {
+                Some(name) => a.text href=(link(&call.project, "preparations", name)) title=(name) {
+                    (name.strip_prefix(&stage.order).and_then(|rest| rest.strip_prefix('-')).unwrap_or(name))
+                },
+                None => "–",
+            } }
             td { span.row {
                 @if let Some(revision) = &stage.revision { (marks.vector(short(revision))) }
                 @if stage.is_current { span.tag.current { "current" } }
@@ -125,6 +132,8 @@ pub(super) async fn preparation(call: &Call) -> Answer<Page> {
     let has_gates = explanation.about("upstream").next().is_some();
     let steps = steps(call, &all, &preparation, has_gates).await?;
     let artifact = if call.parameter("tab") == "artifact" { Some(artifact(call, &preparation).await) } else { None };
+    // A comment is part of a spec, which only those may see who may list its kind (W43).
+    let approvals = if call.may_list::<Approval>(&call.project).await? { call.list().await? } else { Vec::new() };
     let dialog = order_dialogs::dialog(call, &all).await?;
 
     let (look, word) = state(&all, &preparation);
@@ -132,7 +141,7 @@ pub(super) async fn preparation(call: &Call) -> Answer<Page> {
         "Revision " code { (short(&spec.product_revision)) } ", rendered for "
         a.text href=(link(&call.project, "orders", &spec.order_name)) { (spec.order_name) }
         @if let Some(created) = preparation.creation_timestamp() { " at " (at(created.0)) } "."
-        @if let Some(message) = &spec.commit_message { " " q { (message) } }
+        @if let Some(message) = &spec.commit_message { " " (quoted(message)) }
     };
     let main = html! {
         (title(&call.name, Some((look, &word)), &lead, &steps))
@@ -141,14 +150,15 @@ pub(super) async fn preparation(call: &Call) -> Answer<Page> {
             (facts::callout(&facts::about(&explanation, if has_gates { &["queue", "deployed"] } else { &["deployed"] }), now))
             div.split.wide.single[!has_gates] {
                 @if has_gates { (card("Gates", "in the order in which they are passed", &gates(&explanation, now))) }
-                (votes(&preparation))
+                (votes(&preparation, &approvals))
             }
         }
     };
     Ok(Page::object(call, "Products", &explanation, main).with(dialog))
 }
 
-fn votes(preparation: &Preparation) -> Markup {
+/// Lists the votes, each with the comment that its Approval among `approvals` has.
+fn votes(preparation: &Preparation, approvals: &[Arc<Approval>]) -> Markup {
     let Some(policy) = &preparation.spec.promotion.approvals else {
         return card("Votes", "", &nothing("This stage needs no approvals."));
     };
@@ -163,6 +173,8 @@ fn votes(preparation: &Preparation) -> Markup {
                     @if vote.decision == Decision::Approve { (DONE.badge("Approved")) } @else { (BLOCKED.badge("Changes requested")) }
                     @if vote.result != "Counted" { span.tag { "not counted: " (vote.result) } }
                     @if let Some(time) = &vote.submitted_time { span.dim.end { (at(time.0)) } }
+                    @let approval = approvals.iter().find(|it| it.metadata.name.as_ref() == Some(&vote.approval_name));
+                    @if let Some(comment) = approval.and_then(|it| it.spec.comment.as_ref()) { p.comment { (quoted(comment)) } }
                 }
             } } }
         },
@@ -186,12 +198,12 @@ async fn artifact(call: &Call, preparation: &Preparation) -> Markup {
             }
         }
     };
-    html! { div.split.wide {
+    html! { div.stack {
         (card("Records", "checked against the keys of the Kitchen", &records))
         (card("Artifact", "", &html! { div.body {
             (reference(&spec.artifact.oci_ref))
             dl.pairs {
-                dt { "Digest" } dd { code { (spec.artifact.digest) } }
+                @if !spec.artifact.oci_ref.ends_with(&spec.artifact.digest) { dt { "Digest" } dd { code { (spec.artifact.digest) } } }
                 dt { "Source" } dd { code { (spec.source.url) } }
                 dt { "Namespace" } dd { (spec.target_namespace) }
                 @if !spec.images.is_empty() { dt { "Images" } dd { @for image in &spec.images { p { code { (image.reference) } } } } }

@@ -24,13 +24,18 @@ use crate::read;
 /// Maximum number of resources that a group of a preview names.
 const MAX_NAMED: usize = 24;
 
+/// Returns the name of the plan's active run. Its status has an empty name while there is none.
+fn active_run(plan: &UpgradePlan) -> Option<&str> {
+    plan.status.as_ref()?.active_run_ref.as_deref().filter(|name| !name.is_empty())
+}
+
 fn state(plan: &UpgradePlan) -> (Look, &'static str) {
     let status = plan.status.as_ref();
     let is_invalid =
         status.is_some_and(|it| it.conditions.iter().any(|it| it.type_ == "Valid" && it.status == "False"));
     match status {
         _ if is_invalid => (FAILED, "Invalid"),
-        Some(status) if status.active_run_ref.is_some() => (ACTIVE, "Running"),
+        _ if active_run(plan).is_some() => (ACTIVE, "Running"),
         _ if plan.spec.suspend == Some(true) => (PAUSED, "Suspended"),
         Some(status) if status.next_run_at.is_some() => (WAITING, "Scheduled"),
         _ => (NOTE, "Started by hand"),
@@ -50,7 +55,7 @@ pub(super) async fn list(call: &Call) -> Answer<Page> {
         section.card aria-label="Plans" {
             @if plans.is_empty() {
                 (empty("plan", "There is no upgrade plan yet.", &html! {
-                    p { "Apply an UpgradePlan. " code { "konfidence upgrade preview" } " shows beforehand what it would do." }
+                    p { "Apply an UpgradePlan. Its page then has a preview of what a run would do." }
                 }))
             } @else { ul.items { @for plan in shown {
                 @let (name, (look, word)) = (plan.name_any(), state(plan));
@@ -226,7 +231,7 @@ async fn dialog(call: &Call, plan: &UpgradePlan, preview: &Result<Preview, Strin
 
 fn start(call: &Call, plan: &UpgradePlan, preview: &Result<Preview, String>) -> Markup {
     let mut consequences = Vec::new();
-    if let Some(active) = plan.status.as_ref().and_then(|status| status.active_run_ref.as_ref()) {
+    if let Some(active) = active_run(plan) {
         consequences
             .push((WAITING, html! { "It " b { "waits for " (active) } " to end, and then takes its snapshot." }));
     }

@@ -47,7 +47,10 @@ fn summary(product: &Product, graph: Option<&Graph>) -> Markup {
     html! {
         "Version " (product.spec.source.version)
         @if let Some(revision) = graph.and_then(|graph| graph.revision.as_ref()) { ", revision " code { (short(revision)) } }
-        ". It runs on " (stages().filter(|stage| stage.is_current).count()) " of " (plural(stages().count(), "stage")) "."
+        "."
+        @if let count @ 1.. = stages().count() {
+            " It runs on " (stages().filter(|stage| stage.is_current).count()) " of " (plural(count, "stage")) "."
+        }
     }
 }
 
@@ -167,7 +170,7 @@ fn open_promotion(call: &Call, promotion: &OpenPromotion) -> Markup {
         div {
             a href=(link(&call.project, "preparations", &promotion.preparation)) { b { (promotion.order) } }
             " " code.dim { (short(&promotion.revision)) }
-            p { (sentence(&promotion.waits_for)) }
+            p { (sentence(if promotion.waits_for == "promote" { "waits to be promoted" } else { &promotion.waits_for })) }
         }
         @match promotion.step {
             Some(UserStep::Review) => (opener("Review", "approve").style("primary").show(&Can::yes())),

@@ -11,7 +11,7 @@ use super::parts::{
     ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, Opener, PAUSED, SKIPPED, WAITING, card, here, link, meter, paged, table,
     title,
 };
-use super::text::{at, plural, sentence, since};
+use super::text::{at, plural, quoted, sentence, since};
 use super::{Page, facts, run_dialogs};
 use crate::act::{Action, Can, Deed};
 use crate::call::Call;
@@ -204,7 +204,7 @@ impl Shown<'_> {
                         (group_state(status, is_current, progress, self.call.now()))
                         @if let Some(approval) = approval {
                             " Approved by " b { (approval.approver) }
-                            @if let Some(comment) = &approval.comment { ": " q { (comment) } } @else { "." }
+                            @if let Some(comment) = &approval.comment { ": " (quoted(comment)) } @else { "." }
                         }
                     }
                     @if self.names_resources && progress.is_some() && !status.is_closed() && status.total > 0 {

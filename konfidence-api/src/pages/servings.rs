@@ -8,7 +8,7 @@ use super::gates::{QUEUE, marks, next_preparation, preparation_link, queued, sho
 use super::parts::{
     ACTIVE, DONE, FAILED, Look, NOTE, SKIPPED, card, empty, heading, link, nothing, paged, table, tabs, title,
 };
-use super::text::{Marks, at, sentence};
+use super::text::{Marks, at, plural, sentence};
 use super::{Page, facts, order_dialogs};
 use crate::call::Call;
 use crate::problem::Answer;
@@ -78,7 +78,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
             @let marks = marks(&all, order.map_or("", |order| &order.product_ref.name));
             (card("Deployments", "newest first", &history(&call.project, entries, &marks)))
         } @else {
-            (facts::callout(&facts::about(&explanation, &["deployed", "order"]), call.now()))
+            (facts::callout(&facts::about(&explanation, &["order", "deployed"]), call.now()))
             (next)
             (card("Clusters", "", &clusters(&serving)))
         }
@@ -88,7 +88,14 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
 
 fn clusters(serving: &Serving) -> Markup {
     let targets = serving.status.as_ref().map_or(&[][..], |status| &status.targets);
-    html! { @if targets.is_empty() { (nothing("Nothing is deployed to a cluster yet.")) } @else { ul.items {
+    let counts = serving.status.as_ref().and_then(|status| status.clusters.as_ref());
+    let Some(counts) = counts.filter(|counts| counts.healthy > 0 || !targets.is_empty()) else {
+        return nothing("Nothing is deployed to a cluster yet.");
+    };
+    let selected = plural(usize::try_from(counts.selected).unwrap_or(0), "cluster");
+    // The status names only the Clusters that are not healthy.
+    html! { ul.items {
+        (if targets.is_empty() { DONE } else { NOTE }.item(&html! { "Healthy on " b { (counts.healthy) " of " (selected) } "." }))
         @for target in targets {
             @let ready = konfidence_sdk::types::condition(&target.conditions, condition_type::READY);
             @let look = match ready.map(|ready| (&*ready.status, &*ready.reason)) {
@@ -100,7 +107,7 @@ fn clusters(serving: &Serving) -> Markup {
                 b { (target.cluster) } @if let Some(ready) = ready { " " span.tag { (ready.reason) } p { (sentence(&ready.message)) } }
             }))
         }
-    } } }
+    } }
 }
 
 fn history(project: &str, entries: &[HistoryEntry], marks: &Marks) -> Markup {

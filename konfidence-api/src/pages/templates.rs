@@ -11,7 +11,7 @@ use super::parts::{
     ACTIVE, DONE, FAILED, Look, NEXT, NOTE, Opener, PAUSED, card, empty, heading, link, nothing, paged, title,
 };
 use super::stages::{flows_at, version_of};
-use super::text::{plural, reference};
+use super::text::{path, plural, reference};
 use super::{Page, facts};
 use crate::act::{Action, Deed, tag};
 use crate::call::Call;
@@ -118,7 +118,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                 @for component in &spec.components {
                     (Look::plain("product").item(&html! {
                         b { (component.as_.as_deref().unwrap_or(short(&component.name))) }
-                        p { code { (component.name) } }
+                        p { code { (path(&component.name)) } }
                     }))
                 }
             } }))

@@ -8,8 +8,17 @@ use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk::text::OneLine;
 use maud::{Markup, html};
 
+use super::gates::short;
+
 /// Number of colours that mark vectors. Further vectors share a grey.
 const COLOURS: usize = 3;
+
+/// Commands that the SDK's remedies name, each with the button that does the same on the page of their object.
+const BUTTONS: [(&str, &str); 3] = [
+    ("konfidence pipeline promote", "Promote"),
+    ("konfidence resume", "Resume"),
+    ("konfidence vector refresh", "Refresh"),
+];
 
 /// Shows the control and invisible characters of a whole document as the command line does. No template has any of its
 /// own, and so none can forget this.
@@ -26,7 +35,7 @@ pub(super) fn visible(document: String) -> String {
 
 /// Makes a message of the SDK a sentence. One that begins with the name of an object keeps its case.
 pub(super) fn capital(text: &str) -> String {
-    let first = text.split([' ', ';', ',', ':']).next().unwrap_or_default();
+    let first = text.split([' ', ';', ',']).next().unwrap_or_default().trim_end_matches(':');
     let mut text = text.to_owned();
     if !first.is_empty() && first.bytes().all(|byte| byte.is_ascii_lowercase()) {
         text[..1].make_ascii_uppercase();
@@ -37,14 +46,46 @@ pub(super) fn capital(text: &str) -> String {
     text
 }
 
-/// Shows a message as a sentence, with its times in the browser's zone.
+/// Shows a message as a sentence, with its times in the browser's zone and its commands as buttons or as code.
 pub(super) fn sentence(text: &str) -> Markup {
     let text = capital(text);
+    let parts: Vec<_> = text.split('`').collect();
+    // A vector or a name may have backquotes too, but no space between them.
+    let is_command = |place: usize| place % 2 == 1 && place + 1 < parts.len() && parts[place].contains(' ');
+    html! { @for (place, part) in parts.iter().enumerate() {
+        @if is_command(place) { (command(part)) } @else {
+            @if place > 0 && !is_command(place - 1) { "`" }
+            (words(part))
+        }
+    } }
+}
+
+fn command(text: &str) -> Markup {
+    let button = BUTTONS.iter().find(|(command, _)| text.starts_with(command));
+    html! { @if let Some((_, label)) = button { "“" (label) "”" } @else { code { (text) } } }
+}
+
+fn words(text: &str) -> Markup {
     let pieces = text.split_inclusive(' ').map(|piece| {
         let word = piece.trim_end_matches([' ', ',', ';', ':', '.', ')']);
-        (word.parse::<Timestamp>().ok().filter(|_| word.ends_with('Z')), &piece[word.len()..], piece)
+        // The SDK abbreviates a revision to twelve digits, and the rest of a page to seven.
+        let revision = word.strip_prefix("sha256:").filter(|digits| digits.len() == 12);
+        let time = word.parse::<Timestamp>().ok().filter(|_| word.ends_with('Z'));
+        html! {
+            @if let Some(time) = time { (at(time)) }
+            @else if let Some(revision) = revision { code title=(word) { (short(revision)) } }
+            @else if word == "InProgress" { "in progress" }
+            @else { (word) }
+            (piece[word.len()..])
+        }
     });
-    html! { @for (time, rest, piece) in pieces { @if let Some(time) = time { (at(time)) (rest) } @else { (piece) } } }
+    html! { @for piece in pieces { (piece) } }
+}
+
+/// Quotes what a user has written, with its line breaks.
+pub(super) fn quoted(text: &str) -> Markup {
+    let lines = text.trim().lines().filter(|line| !line.trim().is_empty());
+    html! { q { @for (number, line) in lines.enumerate() { @if number > 0 { br; } (line) } } }
 }
 
 pub(super) fn plural(number: usize, noun: &str) -> String {
@@ -90,6 +131,8 @@ pub(super) struct Marks {
     /// Repository and component of the source's vector.
     component: Option<String>,
     seen: RefCell<Vec<String>>,
+    /// Number of vectors that get a colour.
+    colours: usize,
 }
 
 impl Marks {
@@ -97,14 +140,19 @@ impl Marks {
     pub(super) fn new<'a>(vectors: impl IntoIterator<Item = &'a str>) -> Self {
         let mut vectors = vectors.into_iter().filter(|vector| !vector.is_empty()).peekable();
         let component = vectors.peek().and_then(|first| split_vector(first)).map(|(component, _)| component.to_owned());
-        let marks = Self { component, seen: RefCell::default() };
+        let marks = Self { component, seen: RefCell::default(), colours: COLOURS };
         vectors.for_each(|vector| _ = marks.colour(vector));
         marks
     }
 
+    /// Colours the source's vector alone, for a line that shares its list with those of other flows.
+    pub(super) fn of_source(vector: Option<&str>) -> Self {
+        Self { colours: 0, ..Self::new(vector) }
+    }
+
     fn colour(&self, vector: &str) -> usize {
         let mut seen = self.seen.borrow_mut();
-        if seen.len() < COLOURS && seen.iter().all(|known| known != vector) {
+        if seen.len() < self.colours && seen.iter().all(|known| known != vector) {
             seen.push(vector.to_owned());
         }
         seen.iter().position(|known| known == vector).unwrap_or(COLOURS)
@@ -130,12 +178,32 @@ impl Marks {
 /// Shows a whole reference, with its version in bold.
 pub(super) fn reference(vector: &str) -> Markup {
     let version = split_vector(vector).map_or("", |(_, version)| version);
-    html! { p.reference { code { (vector[..vector.len() - version.len()]) wbr; b { (version) } } } }
+    html! { p.reference { code { (path(&vector[..vector.len() - version.len()])) b { (version) } } } }
+}
+
+/// Shows a path that wraps after its slashes.
+pub(super) fn path(text: &str) -> Markup {
+    html! { @for element in text.split_inclusive('/') { (element) wbr; } }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_message_becomes_a_sentence_in_the_terms_of_the_page() {
+        for (message, shown) in [
+            ("`konfidence resume template/menu` continues it", "“Resume” continues it."),
+            ("sign it with `cosign sign <b>`", "Sign it with <code>cosign sign &lt;b&gt;</code>."),
+            (
+                "oci://rye runs sha256:0123456789ab",
+                r#"oci://rye runs <code title="sha256:0123456789ab">0123456</code>."#,
+            ),
+            ("vector a`b`c is not `d e", "Vector a`b`c is not `d e."),
+        ] {
+            assert_eq!(sentence(message).into_string(), shown);
+        }
+    }
 
     #[test]
     fn w63_only_vectors_of_the_source_are_shortened() {

@@ -8,6 +8,8 @@ use crate::support::{Project, Server, objects};
 
 const HOSTILE: &str = "<img/src=x/onerror=alert(1)>\"'&amp;\u{202e}txt\u{200b}";
 const SHOWN: &str = r#"<img/src=x/onerror=alert(1)>"'&amp;\u{202e}txt\u{200b}"#;
+/// A script that returns the number of images, and whether an invisible character has reached the page.
+const TRACES: &str = r"[document.images.length, /[\u202e\u200b]/.test(document.body.innerHTML)]";
 
 /// W54, W56, W62, W64, W65, W66, W67, W70, W80
 #[tokio::test]
@@ -119,15 +121,15 @@ async fn hostile_text_stays_text(browser: &Browser, project: &Project<'_>, axe: 
     for page in ["", "/stages", "/stages/lab/dev", "/templates/menu", "/flows/dev-to-test"] {
         browser.open(&project.page(page)).await;
         browser.sees("main", &[SHOWN]).await;
-        assert_eq!(
-            browser.eval("[document.images.length, /[\\u202e\\u200b]/.test(document.body.innerHTML)]").await,
-            json!([0, false])
-        );
+        assert_eq!(browser.eval(TRACES).await, json!([0, false]));
     }
     browser.sees("tr", &["#6", &format!(r"{SHOWN}\u{{1b}}[2J")]).await;
     browser.resize(320, 700).await;
     browser.audit(axe).await;
     browser.resize(1440, 900).await;
+
+    hostile_names_and_messages_stay_text(browser, project).await;
+    browser.open(&project.page("/flows/dev-to-test")).await;
 
     // What is sent is the vector itself, and not its visible form.
     browser.click(".title", "", "Promote another vector").await;
@@ -136,6 +138,34 @@ async fn hostile_text_stays_text(browser: &Browser, project: &Project<'_>, axe: 
     browser.sees("dialog .reference", &[SHOWN]).await;
     browser.confirm("Promote").await;
     assert_eq!(project.get("/promotions/dev-to-test-7").await["object"]["spec"]["vector"], vector);
+}
+
+async fn hostile_names_and_messages_stay_text(browser: &Browser, project: &Project<'_>) {
+    let template = json!({"uploadTarget": HOSTILE, "components": [{"name": HOSTILE}]});
+    project.create("bakery", "VectorTemplate", "cake", template).await;
+    // Its condition quotes the URL, which names no host.
+    let spec = json!({"source": {"url": format!("oci://{HOSTILE}"), "version": "1"}});
+    let product = json!({"apiVersion": "delivery.kokumi.dev/v1alpha1", "kind": "Product", "metadata": {"name": "till"}, "spec": spec});
+    project.server.kube("POST", "/apis/delivery.kokumi.dev/v1alpha1/namespaces/bakery/products", &product).await;
+    let groups = json!([{"name": HOSTILE, "selectors": {"matchLabels": {"site": "kitchen"}}}]);
+    let spec = json!({"promiseRef": {"name": HOSTILE}, "upgradePath": {"from": ["v1"], "to": HOSTILE}, "rolloutGroups": groups});
+    let plan = json!({"apiVersion": "platform.syntasso.io/v1alpha1", "kind": "UpgradePlan", "metadata": {"name": "ovens"}, "spec": spec});
+    project.server.kube("POST", "/apis/platform.syntasso.io/v1alpha1/upgradeplans", &plan).await;
+
+    let encoded = HOSTILE.replace('&', "%26");
+    for (page, part) in [
+        ("/p/bakery/templates/cake".to_owned(), "main"),
+        ("/p/bakery/products/till".to_owned(), ".callout"),
+        ("/upgrade/plans/ovens?tab=preview".to_owned(), "main"),
+        (format!("/search?q={encoded}"), ".title"),
+        (format!("/p/bakery/flows/dev-to-test?dialog=approve&of={encoded}"), "#refusal"),
+    ] {
+        browser.open(&project.server.url(&page)).await;
+        browser.sees(part, &[SHOWN]).await;
+        assert_eq!(browser.eval(TRACES).await, json!([0, false]), "{page}");
+    }
+    browser.open(&project.server.url("/upgrade/plans")).await;
+    browser.sees("li.item", &[SHOWN, "Started by hand"]).await;
 }
 
 async fn graphs_have_cycles_and_a_limit(browser: &Browser, project: &Project<'_>, axe: &str) {

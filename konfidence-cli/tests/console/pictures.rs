@@ -1,5 +1,5 @@
-//! Screenshots. `cargo test --package konfidence-cli --test console pictures -- --ignored` writes those of the book, and
-//! every page in both themes and two widths into `target/tmp/console`.
+//! Screenshots. `cargo test --package konfidence-cli --test console pictures -- --ignored` writes those of the book and
+//! the README, and every page in both themes and several widths into `target/tmp/console`.
 
 use std::fs;
 use std::path::Path;
@@ -8,29 +8,53 @@ use browser::Browser;
 
 use crate::support::Server;
 
-/// Each page: its name, its path, and a text that it shows once it is complete.
-const PAGES: [(&str, &str, &str); 17] = [
-    ("product", "/p/bakery/products/storefront", "Soak of 15 min"),
-    ("inbox", "/", "Needs you"),
-    ("flows", "/p/bakery", "2 waiting"),
-    ("flow", "/p/bakery/flows/test-to-us", "The flow is held"),
-    ("approve", "/p/bakery/flows/test-to-eu?dialog=approve&of=test-to-eu-5", "recipes 2.1.0 → 2.2.0"),
-    ("stages", "/p/bakery/stages", "Serving for"),
-    ("stage", "/p/bakery/stages/eu/prod", "Gateway"),
-    ("templates", "/p/bakery/templates", "Assembled"),
-    ("template", "/p/bakery/templates/menu", "Last changes"),
-    ("products", "/p/bakery/products", "Queued"),
-    ("order", "/p/bakery/orders/storefront-web", "Next Preparation"),
-    ("order-form", "/p/bakery/orders/storefront-canary?dialog=edit&of=storefront-canary", "Runs after"),
-    ("servings", "/p/bakery/servings", "Queued"),
-    ("history", "/p/bakery/servings/storefront-dev?tab=history", "Records"),
-    ("plan", "/upgrade/plans/ovens", "ovens-winter"),
-    ("run", "/upgrade/runs/ovens-winter", "Window"),
-    ("search", "/search?q=prod", "results"),
+/// What a page is shown with besides the demo's bakery.
+#[derive(Clone, Copy, PartialEq)]
+enum Empty {
+    /// A server without objects.
+    Server,
+    /// Its object, to which nothing has happened yet.
+    Object,
+    Never,
+}
+
+/// Each page: its name, its path, a text that it shows once it is complete, and its empty form. `NEXT` and `DEPLOYED`
+/// stand for the names of two Preparations.
+const PAGES: [(&str, &str, &str, Empty); 27] = [
+    ("product", "/p/bakery/products/storefront", "Soak of 15 min", Empty::Object),
+    ("inbox", "/", "Needs you", Empty::Server),
+    ("flows", "/p/bakery", "2 waiting", Empty::Server),
+    ("flow", "/p/bakery/flows/test-to-us", "The flow is held", Empty::Object),
+    ("candidates", "/p/bakery/flows/test-to-eu", "recipes 2.1.0 → 2.2.0", Empty::Never),
+    ("approve", "/p/bakery/flows/test-to-eu?dialog=approve&of=test-to-eu-5", "recipes 2.1.0 → 2.2.0", Empty::Never),
+    ("rollback", "/p/bakery/flows/test-to-us?dialog=choose", "Earlier vectors", Empty::Object),
+    ("stages", "/p/bakery/stages", "Serving for", Empty::Server),
+    ("stage", "/p/bakery/stages/eu/prod", "Gateway", Empty::Object),
+    ("templates", "/p/bakery/templates", "Assembled", Empty::Server),
+    ("template", "/p/bakery/templates/menu", "Last changes", Empty::Object),
+    ("products", "/p/bakery/products", "Queued", Empty::Server),
+    ("order", "/p/bakery/orders/storefront-web", "Next Preparation", Empty::Object),
+    ("order-form", "/p/bakery/orders/storefront-web?dialog=edit&of=storefront-web", "Runs after", Empty::Object),
+    ("preparation", "/p/bakery/preparations/NEXT", "Votes", Empty::Never),
+    ("promote", "/p/bakery/preparations/NEXT?dialog=promote&of=NEXT", "Queue the promotion", Empty::Never),
+    ("artifact", "/p/bakery/preparations/DEPLOYED?tab=artifact", "Verified", Empty::Never),
+    ("servings", "/p/bakery/servings", "Queued", Empty::Server),
+    ("serving", "/p/bakery/servings/storefront-web", "Clusters", Empty::Object),
+    ("history", "/p/bakery/servings/storefront-dev?tab=history", "Records", Empty::Never),
+    ("plans", "/upgrade/plans", "4 groups", Empty::Server),
+    ("plan", "/upgrade/plans/ovens", "ovens-winter", Empty::Object),
+    ("preview", "/upgrade/plans/ovens?tab=preview", "Left out", Empty::Object),
+    ("runs", "/upgrade/runs", "ovens-winter", Empty::Server),
+    ("run", "/upgrade/runs/ovens-winter", "Window", Empty::Server),
+    ("search", "/search?q=prod", "results", Empty::Server),
+    ("overview", "/p/bakery?state=approval", "2 waiting", Empty::Never),
 ];
 
-/// The pictures of the book, with their themes.
-const BOOK: [(&str, &str); 4] = [("flows", "light"), ("approve", "light"), ("product", "dark"), ("run", "dark")];
+const VIEWS: [(&str, u32); 5] = [("light", 1440), ("dark", 1440), ("light", 1280), ("light", 375), ("dark", 375)];
+
+/// The pictures that are kept, with their themes. The first is the README's.
+const BOOK: [(&str, &str); 5] =
+    [("overview", "light"), ("flows", "light"), ("approve", "light"), ("product", "dark"), ("run", "dark")];
 
 #[tokio::test]
 #[ignore = "it writes into docs/console"]
@@ -38,14 +62,26 @@ async fn pictures() {
     let (browser, folder) =
         (Browser::start("the pictures").await.unwrap(), Path::new(env!("CARGO_TARGET_TMPDIR")).join("console"));
     fs::create_dir_all(&folder).unwrap();
-    let (full, empty) = (Server::demo().await, Server::start("dev --listen 127.0.0.1:0 --console 127.0.0.1:0").await);
-    for (name, path, text) in PAGES {
-        for (server, state) in [(&full, "full"), (&empty, "empty")] {
-            browser.open(&server.url(path)).await;
-            browser.sees("body", &[if state == "full" { text } else { "Live" }]).await;
-            for (theme, width) in [("light", 1440), ("dark", 1440), ("light", 375), ("dark", 375)] {
+    let dev = "dev --listen 127.0.0.1:0 --console 127.0.0.1:0 --simulate-kratix";
+    let (full, empty) = (Server::demo().await, Server::start(dev).await);
+    let bare = Server::start(&format!("{dev} --apply tests/console/bare.yaml")).await;
+    let name_in = async |route: &str, pointer: &str| {
+        let view = full.api().get(&format!("/projects/bakery/{route}/storefront-web")).await.ok();
+        view.pointer(pointer).unwrap().as_str().unwrap().to_owned()
+    };
+    let next = name_in("orders", "/object/status/latestPreparationName").await;
+    let deployed = name_in("servings", "/object/status/history/0/preparationName").await;
+
+    for (name, path, text, form) in PAGES {
+        let path = path.replace("NEXT", &next).replace("DEPLOYED", &deployed);
+        let other = if form == Empty::Object { &bare } else { &empty };
+        let states = [(&full, "full", text), (other, "empty", "Live")];
+        for (server, state, text) in &states[..if form == Empty::Never { 1 } else { 2 }] {
+            browser.open(&server.url(&path)).await;
+            browser.sees("body", &[text]).await;
+            for (theme, width) in VIEWS {
                 browser.prefer(theme).await;
-                let picture = browser.screenshot(width, if path.contains("dialog") { 860 } else { 640 }).await;
+                let picture = browser.screenshot(width, if path.contains("dialog") { 860 } else { 540 }).await;
                 fs::write(folder.join(format!("{name}-{state}-{theme}-{width}.png")), picture).unwrap();
             }
         }

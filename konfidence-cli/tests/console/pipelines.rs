@@ -52,7 +52,7 @@ async fn a_queued_promotion_is_shown_everywhere(tour: &Tour) {
     browser.click(".graph", "", "storefront-canary").await;
     browser.sees("[data-key=next]", &next).await;
     browser.sees("[data-key=Preparations] tr", &["Queued · upstream"]).await;
-    browser.sees("[data-key=Pipeline] tr", &["storefront-qa qa storefront-qa-", "current", "Healthy since"]).await;
+    browser.sees("[data-key=Pipeline] tr", &["storefront-qa qa r", "current", "Healthy since"]).await;
     browser.sees("[data-key=Pipeline] footer", &["storefront-canary-", "storefront-staging-kiosk"]).await;
     tour.audit().await;
     let countdown = async || browser.texts("time[data-as=left]").await;
@@ -70,6 +70,7 @@ async fn a_queued_promotion_is_shown_everywhere(tour: &Tour) {
     browser.sees("tr", &["storefront-canary", "Queued · upstream"]).await;
     tour.audit().await;
     browser.click("main", "", "storefront-canary").await;
+    browser.sees("[data-key=Clusters]", &["Healthy on 1 of 1 cluster"]).await;
     browser.sees("[data-key=next]", &next).await;
     tour.audit().await;
     browser.click("[data-key=next]", "", "Withdraw").await;
@@ -105,8 +106,9 @@ async fn review_comes_before_promote(tour: &Tour) {
     browser.click(".title", "", "Review").await;
     browser.click("dialog", "", "Request changes instead").await;
     browser.sees("dialog", &["is not deployed until you approve it"]).await;
+    browser.fill("#note", "The logo is burnt").await;
     browser.confirm("Request changes").await;
-    browser.sees("[data-key=Votes] li", &["anna", "Changes requested"]).await;
+    browser.sees("[data-key=Votes] li", &["anna", "Changes requested", "The logo is burnt"]).await;
     let etag = api.get(&preparation).await.ok()["etag"].take();
     let again = api.post(&format!("{preparation}/vote"), etag.as_str().unwrap(), json!({"decision": "Reject"})).await;
     assert_eq!(again.ok()["repeated"], true);

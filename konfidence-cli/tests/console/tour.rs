@@ -18,9 +18,12 @@ impl Tour {
         self.browser.open(&self.server.url(page)).await;
     }
 
-    /// Audits the page as it is, and at the narrowest width that it has to work at.
+    /// Audits the page as it is, on a small laptop, where no graph may be cut off, and at the narrowest width.
     pub(crate) async fn audit(&self) {
         self.browser.audit(&self.axe).await;
+        self.browser.resize(1280, 700).await;
+        let cut = "[...document.querySelectorAll('.graph')].filter((it) => it.scrollWidth > it.clientWidth).map((it) => it.ariaLabel)";
+        assert_eq!(self.browser.eval(cut).await, json!([]), "{}", self.browser.location().await);
         self.browser.resize(320, 700).await;
         let width = self.browser.eval("document.documentElement.scrollWidth").await;
         assert_eq!(width, 320, "{}", self.browser.location().await);
@@ -91,9 +94,13 @@ async fn steering_a_flow(tour: &Tour) {
     browser.sees("dialog", &["becomes #6", "holds the flow", "prices 1.9.0 1.8.3"]).await;
     browser.confirm("Retry").await;
     browser.click("li.item", "#6", "Reject").await;
-    browser.fill("#note", "Still wrong").await;
+    browser.fill("#note", "Still wrong:\nrye").await;
     browser.confirm("Reject #6").await;
     browser.sees("tr", &["#6", "Rejected", "Still wrong"]).await;
+    assert_eq!(
+        browser.eval("document.querySelector('[data-key=test-to-eu-6] q').innerText").await,
+        "Still wrong:\nrye"
+    );
 
     browser.click(".title", "", "Promote another vector").await;
     browser.sees("dialog li", &["#5", "the present one"]).await;
@@ -154,6 +161,7 @@ async fn upgrading(tour: &Tour) {
     browser
         .sees("main", &["shops/oven-17", "The thermostat does not respond.", "1 failure of 2 tolerated", "Window"])
         .await;
+    browser.sees("li.item", &["Approve the group, or cancel the run."]).await;
     assert_eq!(browser.eval("document.querySelectorAll('.cells i').length").await, 60);
     assert_eq!(api.get("/upgrade/runs/ovens-winter").await.ok()["can"]["approve"]["allowed"], true);
     browser.click("li.item", "factory", "Resources").await;
