@@ -233,13 +233,15 @@ async fn an_optional_kind_may_be_installed_and_removed() {
     assert!(recoveries.has_changed().unwrap(), "waiting keys are retried");
     cluster.delete::<CustomResourceDefinition>("", Oven::crd_name()).await;
     until("it is not served", is_unserved).await;
+    rest().await;
     cluster.calls();
     sleep(Duration::from_mins(10)).await;
-    assert!(cluster.calls().len() <= 30, "it backs off");
+    let calls: std::collections::BTreeSet<_> = cluster.calls().iter().map(Call::summary).collect();
+    assert_eq!(calls, ["watch customresourcedefinitions".to_owned()].into(), "it only waits for the definition");
     assert_eq!(store.watch_error::<Oven>(), None);
     cluster.create(&Oven::crd()).await;
     sleep(Duration::from_millis(10)).await;
-    assert!(!is_unserved().await, "its definition ends the back-off");
+    assert!(!is_unserved().await, "its definition ends the wait");
 }
 
 #[tokio::test(start_paused = true)]

@@ -8,10 +8,12 @@
 //! | a list fails, the version has expired, the server cannot watch from it (500, 504), an event does not decode | a back-off, then a list |
 //! | an own write is not delivered, or the definition has its fields back (P57) | a list |
 //! | one of several namespaces is forbidden | the others work without it (P62); a list after a back-off |
-//! | an optional kind is not served | an empty cache; a list when its definition changes, or after a back-off |
+//! | an optional kind is not served | an empty cache; a list when its definition changes, and after a back-off unless there is none |
 //!
 //! This is not kube's `watcher`, which cannot watch while it lists, has no timeout for a list, and does not hand out the
 //! text of a response.
+
+mod definition;
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -20,22 +22,21 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures::stream::BoxStream;
-use futures::{StreamExt, TryStreamExt};
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use futures::TryStreamExt;
 use konfidence_sdk::store::Object;
+use kube::Client;
 use kube::api::{ListParams, Request, WatchEvent};
-use kube::runtime::watcher::{self, Event};
-use kube::{Api, Client};
-use tokio::time::{Instant, sleep, timeout};
+use kube::runtime::watcher::Event;
+use tokio::time::{Instant, sleep};
 use tracing::{debug, warn};
 
+use self::definition::Definition;
 use super::cache::Cache;
 use super::coverage::Coverage;
 use super::entry::Entry;
-use super::watch_request::{self, AT_ONCE, Events, WATCH_SECONDS};
+use super::watch_request::{self, AT_ONCE, Events};
 use super::{decode, live};
-use crate::backoff::{LONGEST, WatchBackoff, status_code};
+use crate::backoff::{WatchBackoff, status_code};
 use crate::client::within;
 
 /// Delay between a change of a definition and the next list: servers announce a kind before they serve it.
@@ -95,8 +96,7 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
         let delay = backoff.after(&error);
         if cache.optional && code == Some(404) {
             cache.mark_unserved(None);
-            let changed = definition.get_or_insert_with(|| definition_changes::<K>(&client)).next();
-            if timeout(delay, changed).await.is_ok() {
+            if definition.get_or_insert_with(|| Definition::watch::<K>(&client)).changed(delay).await {
                 sleep(REGISTRATION).await;
                 // A slower server is found by the next attempts.
                 backoff.reset();
@@ -250,21 +250,6 @@ fn check_version(version: &str) -> kube::Result<&str> {
         return Err(kube::Error::SerdeError(serde::de::Error::missing_field("resourceVersion")));
     }
     Ok(version)
-}
-
-/// Returns an endless stream with an item whenever the definition of `K` appears or changes.
-fn definition_changes<K: Object>(client: &Client) -> BoxStream<'static, ()> {
-    let name = format!("metadata.name={}.{}", K::plural(&()), K::group(&()));
-    let config = watcher::Config::default().fields(&name).timeout(WATCH_SECONDS);
-    let events = watcher::watcher(Api::<CustomResourceDefinition>::all(client.clone()), config);
-    let changes = events.filter_map(|event| async move {
-        if event.is_err() {
-            // The lists of the kind itself find it too, only later.
-            sleep(LONGEST).await;
-        }
-        matches!(event, Ok(Event::Apply(_) | Event::InitApply(_))).then_some(())
-    });
-    changes.boxed()
 }
 
 fn note<K: Object>(cache: &Cache<K>, error: &kube::Error) {
