@@ -37,7 +37,7 @@ impl<D: Domain> KindVisitor<D> for Collector {
         let mut built_in = self.built_in.iter();
         let built_in = built_in.find(|crd| crd.spec.group == K::group(&()) && crd.spec.names.kind == K::kind(&()));
         let crd = usage.definition.map(|definition| definition()).or_else(|| built_in.cloned());
-        self.wanted.extend(crd.map(|crd| Wanted { crd, optional: usage.optional }));
+        self.wanted.extend(crd.map(|crd| Wanted::new(&crd, usage.optional)));
     }
 }
 
@@ -107,8 +107,8 @@ mod tests {
 
     #[test]
     fn r74_delivery_waits_for_the_definitions_of_its_kinds() {
-        let wanted = super::definitions::<Delivery>().into_iter().map(|wanted| wanted.crd.spec.names.kind);
-        let expected = ["Stage", "StageVersion", "VectorDeployment", "VectorActivation", "DeploymentTarget"];
-        assert_eq!(wanted.collect::<Vec<_>>(), expected);
+        let wanted = super::definitions::<Delivery>().into_iter().map(|wanted| wanted.name);
+        let expected = ["stages", "stageversions", "vectordeployments", "vectoractivations", "deploymenttargets"];
+        assert_eq!(wanted.collect::<Vec<_>>(), expected.map(|plural| format!("{plural}.konfidence.cloud")));
     }
 }

@@ -64,7 +64,7 @@ impl Definitions {
         let mut tasks = JoinSet::new();
         for (index, wanted) in self.wanted.iter().enumerate() {
             let (own, report, events, leads) = (self.clone(), report.clone(), events.clone(), leads.clone());
-            let (api, name) = (Api::all(client.clone()), wanted.crd.name_any());
+            let (api, name) = (Api::all(client.clone()), wanted.name.clone());
             tasks.spawn(async move {
                 watched(api, &name, |seen| {
                     if let Some(event) = own.note(index, seen, &report)
@@ -92,9 +92,7 @@ impl Definitions {
         let (now, uid) = match seen {
             // The last state still holds: an unreachable server returns no pruned objects either.
             Err(_) if !matches!(known, Known::Nothing(_)) => return None,
-            Err(error) => {
-                (Known::Nothing(Some(format!("CRD {} cannot be watched: {error}", wanted.crd.name_any()))), None)
-            }
+            Err(error) => (Known::Nothing(Some(format!("CRD {} cannot be watched: {error}", wanted.name))), None),
             Ok(installed) => {
                 let known = wanted.problem(installed.as_ref()).map_or(Known::Complete, Known::Lacks);
                 (known, installed.and_then(|installed| installed.uid()))
@@ -104,7 +102,7 @@ impl Definitions {
             return None;
         }
         if matches!((&known, &now), (Known::Lacks(_), Known::Complete)) {
-            (self.restored)(&wanted.crd.name_any());
+            (self.restored)(&wanted.name);
         }
         known.clone_from(&now);
         let problems: Vec<_> = all
@@ -129,7 +127,7 @@ impl Definitions {
         let Known::Lacks(problem) = now else { return None };
         warn!(%problem, "nothing is decided meanwhile");
         Some(Event::warning(
-            ObjectRef { uid: uid.unwrap_or_default(), ..named(&wanted.crd) },
+            ObjectRef { uid: uid.unwrap_or_default(), ..named(&wanted.name) },
             "FieldsMissing",
             "Decide",
             format!("{problem}; nothing is decided meanwhile"),
@@ -137,12 +135,12 @@ impl Definitions {
     }
 }
 
-fn named(definition: &CustomResourceDefinition) -> ObjectRef {
+fn named(name: &str) -> ObjectRef {
     ObjectRef {
         api_version: CustomResourceDefinition::api_version(&()).into_owned(),
         kind: CustomResourceDefinition::kind(&()).into_owned(),
         namespace: String::new(),
-        name: definition.name_any(),
+        name: name.to_owned(),
         uid: String::new(),
     }
 }
@@ -200,14 +198,14 @@ mod tests {
     use super::super::installation::tests::{established, properties};
     use super::*;
 
-    fn required(crd: CustomResourceDefinition) -> Wanted {
-        Wanted { crd, optional: false }
+    fn required(crd: &CustomResourceDefinition) -> Wanted {
+        Wanted::new(crd, false)
     }
 
     /// Otherwise a stale result could be published last and stop the domain permanently.
     #[test]
     fn p57_results_are_published_under_the_lock() {
-        let definitions = Definitions::new(vec![required(Landscape::crd())], |_| ());
+        let definitions = Definitions::new(vec![required(&Landscape::crd())], |_| ());
         let reported = std::sync::atomic::AtomicBool::new(false);
         definitions.note(0, Ok(Some(established(Landscape::crd()))), &|_| {
             assert!(definitions.known.try_lock().is_err());
@@ -219,7 +217,7 @@ mod tests {
     #[test]
     fn p57_a_missing_field_stops_work_and_is_reported_once() {
         let (config, landscape) = (VectorPromotionConfig::crd(), Landscape::crd());
-        let definitions = Definitions::new(vec![required(config.clone()), required(landscape.clone())], |_| ());
+        let definitions = Definitions::new(vec![required(&config), required(&landscape)], |_| ());
         let complete = definitions.complete();
         let reported = Mutex::new(Vec::new());
         let report = |problem| reported.lock().unwrap().push(problem);

@@ -27,19 +27,33 @@ const NAMED: usize = 8;
 
 /// A definition that a domain was built with.
 pub(crate) struct Wanted {
-    pub(crate) crd: CustomResourceDefinition,
+    pub(crate) name: String,
+    /// The definition as JSON. Parsed, a schema takes many times the memory, and it is rarely needed.
+    json: Box<str>,
     /// Whether it may be absent. If it is installed, it has to be complete all the same.
-    pub(crate) optional: bool,
+    optional: bool,
 }
 
 impl Wanted {
+    pub(crate) fn new(crd: &CustomResourceDefinition, optional: bool) -> Self {
+        Self { name: crd.name_any(), json: serde_json::to_string(crd).unwrap_or_default().into(), optional }
+    }
+
     /// Describes why the domain cannot work with the `installed` definition, with the remedy.
     pub(super) fn problem(&self, installed: Option<&CustomResourceDefinition>) -> Option<String> {
-        if let Some(installed) = installed {
-            return lacks(installed, &self.crd);
+        let name = &self.name;
+        match installed {
+            Some(installed) => match serde_json::from_str(&self.json) {
+                Ok(wanted) => lacks(installed, &wanted),
+                Err(error) => Some(format!("CRD {name} of this program is invalid: {error}")),
+            },
+            None if self.optional => None,
+            None => {
+                let is_printed = crds::all().iter().any(|crd| crd.name_any() == *name);
+                let command = if is_printed { " (`konfidence crds | kubectl apply -f -`)" } else { "" };
+                Some(format!("CRD {name} is not installed: install it{command}"))
+            }
         }
-        let command = if crds::all().contains(&self.crd) { " (`konfidence crds | kubectl apply -f -`)" } else { "" };
-        (!self.optional).then(|| format!("CRD {} is not installed: install it{command}", self.crd.name_any()))
     }
 }
 
@@ -73,9 +87,9 @@ pub(crate) async fn wait_until_installed(client: &Client, wanted: &[Wanted], rep
 
 /// Returns why the cluster does not serve `wanted`, with the remedy.
 async fn missing(client: &Client, wanted: &Wanted) -> Option<String> {
-    let name = wanted.crd.name_any();
+    let name = &wanted.name;
     let api: Api<CustomResourceDefinition> = Api::all(client.clone());
-    match tokio::time::timeout(REQUEST, api.get_opt(&name)).await {
+    match tokio::time::timeout(REQUEST, api.get_opt(name)).await {
         Ok(Ok(installed)) => wanted.problem(installed.as_ref()),
         Ok(Err(error)) => Some(format!("CRD {name} cannot be read: {error}")),
         Err(_) => Some(format!("CRD {name} cannot be read: the API server does not answer")),
