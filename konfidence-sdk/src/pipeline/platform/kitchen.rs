@@ -6,7 +6,9 @@ use jiff::Timestamp;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_types::pipeline::condition_type::{READY, SIGNING_KEY_READY};
-use konfidence_types::pipeline::{self as types, Conditions, Kitchen, KitchenSpec, PipelineEvent, PlatformReason};
+use konfidence_types::pipeline::{
+    self as types, Conditions, Kitchen, KitchenSpec, PipelineEvent, PlatformReason, Product,
+};
 use kube::core::ObjectMeta;
 
 use super::{Action, Platform, create, report};
@@ -17,7 +19,7 @@ use crate::pipeline::access::Read;
 use crate::pipeline::attempt::STYLE;
 use crate::pipeline::keys::{self, KITCHEN, REREAD, SIGNING_SECRET};
 use crate::registry::{ExposeSecret, PublicKey, SigningKey};
-use crate::store::StoreError;
+use crate::store::{Query, StoreError};
 
 pub(super) struct Loaded {
     namespace: String,
@@ -32,6 +34,16 @@ enum Stored {
     Invalid(String),
     /// There is no Secret. The key is a new one, in case it may be stored.
     Missing(SigningKey),
+}
+
+/// Returns whether the key is ready and there is no Product to sign for. The Secret is then not read, so that an unused
+/// domain sends no requests.
+pub(super) async fn is_unused(ports: &Ports, read: &Read<'_>) -> Result<bool, StoreError> {
+    let is_settled = read.get(&ports.kitchen()).await?.present().is_some_and(|kitchen| {
+        let observed = kitchen.status.as_ref().and_then(|status| status.observed_generation);
+        kitchen.is(SIGNING_KEY_READY) && observed == kitchen.metadata.generation
+    });
+    Ok(is_settled && read.list(&Query::<Product>::all()).await?.items.is_empty())
 }
 
 /// Reads both objects live, the Secret first: an old status could show a trusted key in place of a lost one.

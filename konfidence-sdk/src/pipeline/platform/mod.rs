@@ -16,11 +16,13 @@ use async_trait::async_trait;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_types::pipeline::argocd::AppProject;
-use konfidence_types::pipeline::{Cluster, Environment, Kitchen, Registry};
+use konfidence_types::pipeline::{Cluster, Environment, Kitchen, Product, Registry};
 
 use super::access::Read;
 use super::attempt::{Attempt, Memory, Purpose, Start};
+use super::keys::REREAD;
 use super::{PipelineStore, Ports, indexes};
+use crate::clock::after;
 use crate::kernel::ApiVerb::{Create, Get, Patch};
 use crate::kernel::{
     Background, CacheScope, CheckResult, Decision, Domain, DomainKey, Facts, Failure, KindUse, KindVisitor, OnFailure,
@@ -145,6 +147,7 @@ enum Subject {
     OwnCluster(Key<Cluster>, Option<Arc<Cluster>>),
     Environment(Box<environment::Loaded>),
     Kitchen(Box<kitchen::Loaded>),
+    UnusedKitchen,
 }
 
 impl Domain for Platform {
@@ -162,6 +165,7 @@ impl Domain for Platform {
             Unit::Registry(key) => read.get(key).await?.present().cloned().map_or(Subject::Gone, Subject::Registry),
             Unit::Cluster(key) => probes::cluster(key, &read.get(key).await?, *key == self.own_cluster()),
             Unit::Environment(key) => environment::load(&self.ports.settings, read, key).await?,
+            Unit::Kitchen if kitchen::is_unused(&self.ports, read).await? => Subject::UnusedKitchen,
             Unit::Kitchen => Subject::Kitchen(Box::new(kitchen::load(&self.ports, read).await?)),
         };
         let purpose = probes::purpose(&subject);
@@ -177,6 +181,7 @@ impl Domain for Platform {
             Subject::OwnCluster(key, cluster) => plan.push(probes::keep_own(key, cluster.as_deref())),
             Subject::Environment(loaded) => environment::decide(loaded, facts.now, &mut plan),
             Subject::Kitchen(loaded) => kitchen::decide(loaded, facts.now, &mut plan),
+            Subject::UnusedKitchen => plan.wake_at(after(facts.now, REREAD)),
         }
         Ok(plan)
     }
@@ -228,6 +233,8 @@ impl Domain for Platform {
             .only_in(|it| &it.ports.settings.argocd_namespace);
         kinds.kind(project.optional());
         kinds.kind(Row::<Kitchen>::watched(|_, _| keys([Unit::Kitchen])).verbs([Get]).writing_status());
+        // The Kitchen looks for one every minute.
+        kinds.kind(Row::<Product>::watched(|_, _| keys([])));
         kinds.kind(Row::<Secret>::live());
         kinds.kind(created::<Secret>());
         kinds.kind(created::<Kitchen>());

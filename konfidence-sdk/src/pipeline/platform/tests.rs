@@ -1,7 +1,7 @@
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_types::pipeline::argocd::AppProject;
-use konfidence_types::pipeline::{Cluster, Conditions, Environment, Kitchen, Registry, label};
+use konfidence_types::pipeline::{Cluster, Conditions, Environment, Kitchen, Product, Registry, label};
 use kube::core::ResourceExt;
 use serde_json::{Value, json};
 
@@ -41,6 +41,19 @@ fn k112_a_lost_key_is_replaced_only_once_it_is_trusted() {
     bakery.apply::<Secret>(SECRET, secret("key.pem", "rye"));
     bakery.wait(60);
     assert_eq!(signing(&bakery), ("KeyInvalid".into(), second));
+}
+
+#[test]
+fn k111_the_key_is_read_again_only_while_there_is_a_product() {
+    let mut bakery = Bakery::new();
+    let product = json!(bakery.get::<Product>("till").spec);
+    bakery.delete::<Product>("till");
+    bakery.delete::<Secret>(SECRET);
+    bakery.wait(600);
+    assert_eq!(signing(&bakery).0, "KeyReady");
+    bakery.spec::<Product>("till", product);
+    bakery.wait(60);
+    assert_eq!(signing(&bakery).0, "KeyMissing");
 }
 
 #[test]
