@@ -21,8 +21,9 @@ use crate::registry::{Digest, Repository};
 /// Minimum time between two checks that hints ask for (A51).
 const HINTED: SignedDuration = SignedDuration::from_millis(250);
 /// The pauses before a check is repeated that has not found what a hint announced (A51). `distribution` sends its
-/// notification before it moves the tag.
-const REPEATS: [SignedDuration; 2] = [SignedDuration::from_secs(1), SignedDuration::from_secs(10)];
+/// notification before it moves the tag, which usually follows within milliseconds.
+const REPEATS: [SignedDuration; 4] =
+    [SignedDuration::from_millis(30), HINTED, SignedDuration::from_secs(1), SignedDuration::from_secs(10)];
 
 pub(super) struct Checks {
     ports: Ports,
@@ -98,7 +99,7 @@ impl Entry {
             (None, Some(failing)) => Some(failing.delay(interval)),
             (None, None) => self.question.period(interval).map(|period| self.spread(period)),
         };
-        let is_waiting = self.job.is_none() && self.unconfirmed > 0;
+        let is_waiting = self.job.is_none() && self.unconfirmed > 0 && !self.is_hinted;
         let repeat = REPEATS.get(self.attempts.wrapping_sub(1)).copied().filter(|_| is_waiting);
         let pause = self.failing.as_ref().map(Failing::pause).unwrap_or_default();
         Schedule { started: self.started, period: period.into_iter().chain(repeat.map(|it| it.max(pause))).min() }

@@ -111,12 +111,15 @@ fn a51_a_notification_may_arrive_before_its_tag_has_moved() {
     };
     notify(&mut world);
     let web = world.push("web:latest", "web 2");
+    world.clock.advance(jiff::SignedDuration::from_millis(30));
+    world.run();
+    assert_eq!(world.digest("dev", "web"), web);
     world.wait(60);
-    assert_eq!((heads(&world, "shop/web"), world.digest("dev", "web")), (2, web));
+    assert_eq!(heads(&world, "shop/web"), 2);
 
     notify(&mut world);
     world.wait(600);
-    assert_eq!(heads(&world, "shop/web"), 3, "a false notification is not followed for ever");
+    assert_eq!(heads(&world, "shop/web"), 5, "a false notification is not followed for ever");
 }
 
 #[test]
