@@ -17,11 +17,14 @@
 pub mod argocd;
 mod build;
 pub mod definitions;
+pub mod etcd;
+pub mod network;
 mod process;
 pub mod registry;
 mod role;
 mod server;
 pub mod tools;
+pub mod traefik;
 mod wanted;
 
 pub use build::{Binaries, build, has_pinned};

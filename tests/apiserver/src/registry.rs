@@ -7,6 +7,7 @@ mod tokens;
 use std::fs;
 use std::net::TcpStream;
 use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 pub use clients::Clients;
@@ -57,7 +58,7 @@ pub struct Distribution {
     ca_pem: String,
     options: Options,
     tokens: Option<tokens::Service>,
-    _process: Supervised,
+    process: Mutex<Option<Supervised>>,
     folder: TempDir,
 }
 
@@ -102,16 +103,26 @@ impl Distribution {
                 "timeout": "5s", "threshold": 1000, "backoff": "100ms",
             }]});
         }
+        write("config.yaml", &config.to_string())?;
+        let registry = Self { host, ca_pem, options, tokens, process: Mutex::default(), folder };
+        registry.restart(Duration::ZERO).map(|()| registry)
+    }
+
+    /// Kills it, starts it after `outage` with the same port and content, and waits until it listens. Outside a
+    /// [network namespace](crate::network), another program may take the port meanwhile.
+    pub fn restart(&self, outage: Duration) -> Result<(), Error> {
+        let mut process = self.process.lock().unwrap_or_else(PoisonError::into_inner);
+        *process = None;
+        std::thread::sleep(outage);
         let mut programs =
             std::env::split_paths(&tools::path()).map(|it| it.join("docker-registry")).collect::<Vec<_>>();
         programs.retain(|program| program.is_file());
         let program = programs.first().ok_or_else(|| Error::Start("docker-registry is not installed".to_owned()))?;
-        let arguments = ["serve".to_owned(), write("config.yaml", &config.to_string())?.display().to_string()];
-        let log = folder.path().join("log");
-        let process = Supervised::start(program, &arguments, &log)?;
+        let [config, log] = ["config.yaml", "log"].map(|name| self.folder.path().join(name));
+        *process = Some(Supervised::start(program, &["serve".to_owned(), config.display().to_string()], &log)?);
         for _ in 0..6000 {
-            if TcpStream::connect(&host).is_ok() {
-                return Ok(Self { host, ca_pem, options, tokens, _process: process, folder });
+            if TcpStream::connect(&self.host).is_ok() {
+                return Ok(());
             }
             std::thread::sleep(Duration::from_millis(10));
         }

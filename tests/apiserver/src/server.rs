@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::build::Binaries;
 use crate::process::{Supervised, detached, kill};
-use crate::{Error, Role, build};
+use crate::{Error, Role, build, network};
 
 /// Timeout for the start; a cold one on a busy machine has taken 20 seconds.
 const READY_WITHIN: Duration = Duration::from_mins(2);
@@ -53,7 +53,9 @@ impl Server {
             .prefix("konfidence-apiserver-")
             .tempdir()
             .map_err(Error::file("make a directory for the API server"))?;
-        let flags = flags.iter().map(ToString::to_string).collect();
+        // Without a default route, kube-apiserver finds no address by itself.
+        let address = network::is_entered().then(|| format!("--advertise-address={}", network::ADDRESS));
+        let flags = flags.iter().map(ToString::to_string).chain(address).collect();
         let layout = Layout { flags, ..Layout::write(directory.path(), disk)? };
         let mut processes = Vec::new();
         for (name, binary, arguments) in layout.commands(&binaries) {

@@ -6,15 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use e2e::until;
-use futures::{AsyncBufReadExt, StreamExt};
 use http::Request;
-use k8s_openapi::ByteString;
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::sim::{Audit, Author, Violation};
 use konfidence_sdk::store::Object;
 use konfidence_types::annotation;
 use kube::{Client, Config};
-use serde::Deserialize;
+use real_apiserver::etcd::{self, Write};
 use serde_json::{Value, json};
 
 /// The zero byte in base64: as both ends of a range, all keys.
@@ -50,32 +48,14 @@ fn number(text: &Value) -> u64 {
     text.as_str().unwrap().trim_start_matches("menu:").parse().unwrap()
 }
 
-fn object(entry: &Value) -> Value {
-    let bytes = ByteString::deserialize(&entry["value"]).unwrap_or_default();
-    let mut object: Value = serde_json::from_slice(&bytes.0).unwrap_or_default();
-    if let Some(Value::Object(metadata)) = object.get_mut("metadata") {
-        metadata.remove("managedFields");
-    }
-    object
-}
-
 impl History {
-    pub(crate) fn record(etcd: &str, audit: Audit) -> Self {
-        let etcd = konfidence_kube::client::connect(Config::new(etcd.parse().unwrap())).unwrap();
+    pub(crate) fn record(url: &str, audit: Audit) -> Self {
+        let (writes, client) = (etcd::writes(url).unwrap(), Config::new(url.parse().unwrap()));
         let (violations, promoted, upgraded, by_hand, vectors, versions) = Default::default();
         let state = State { audit, violations, revision: 1, promoted, upgraded, by_hand, vectors, versions };
         let state = Arc::new(Mutex::new(state));
-        let history = Self { etcd: etcd.clone(), state: state.clone() };
-        tokio::spawn(async move {
-            let all = json!({"create_request": {"key": ALL, "range_end": ALL, "start_revision": 1, "prev_kv": true}});
-            let mut lines = Box::pin(etcd.request_stream(post("/v3/watch", &all)).await.unwrap().lines());
-            while let Some(Ok(line)) = lines.next().await {
-                let line: Value = serde_json::from_str(&line).unwrap();
-                for event in line["result"]["events"].as_array().into_iter().flatten() {
-                    state.lock().unwrap().observe(event);
-                }
-            }
-        });
+        let history = Self { etcd: konfidence_kube::client::connect(client).unwrap(), state: state.clone() };
+        std::thread::spawn(move || writes.for_each(|write| state.lock().unwrap().observe(&write)));
         history
     }
 
@@ -103,13 +83,11 @@ impl History {
 }
 
 impl State {
-    fn observe(&mut self, event: &Value) {
-        let revision = number(&event["kv"]["mod_revision"]);
+    fn observe(&mut self, write: &Write) {
+        let (revision, old, new, last) = (write.revision, &write.old, &write.new, write.object());
         assert!(revision - self.revision <= 1, "the history has a gap before {revision}");
         self.revision = revision;
-        let (old, new) = (&object(&event["prev_kv"]), &object(&event["kv"]));
-        let last = if new.is_null() { old } else { new };
-        let changes = |pointer| old.pointer(pointer) != new.pointer(pointer);
+        let changes = |pointer| write.changes(pointer);
         let (kind, name) = (last["kind"].as_str().unwrap_or_default(), &last["metadata"]["name"]);
         // In doubt a write is a controller's, which has the most to obey.
         let author = match kind {
