@@ -11,10 +11,11 @@
 //!          rounds in turn: each measures every load on every target; the median counts
 //! ```
 //!
-//! Both servers run without controllers. The other benchmarks are [`assembly`], [`console`], [`pipeline`],
-//! [`promotion`], [`routing`] and [`upgrade`].
+//! Both servers run without controllers. The other benchmarks are [`assembly`], [`chain`], [`console`],
+//! [`pipeline`], [`promotion`], [`routing`] and [`upgrade`].
 
 mod assembly;
+mod chain;
 mod client;
 mod console;
 mod load;
@@ -67,6 +68,8 @@ enum Command {
     },
     /// The assembly of vectors in a real registry, beside a bare client
     Assembly(assembly::Options),
+    /// All domains together: their cost while unused, and the time from a push to a response through Traefik
+    Chain(chain::Options),
     /// The time and the size of the console's pages
     Console(console::Options),
     /// Flips of routes beside a bare client, and the cost of settled stages
@@ -96,6 +99,7 @@ async fn main() -> ExitCode {
         None => promotion::run(&cli.promotion).await,
         Some(Command::Apiserver { rounds }) => run(rounds).await,
         Some(Command::Assembly(options)) => Box::pin(assembly::run(&options)).await,
+        Some(Command::Chain(options)) => Box::pin(chain::run(&options)).await,
         Some(Command::Pipeline(options)) => Box::pin(pipeline::run(&options)).await,
         Some(Command::Console(options)) => Box::pin(console::run(&options)).await,
         Some(Command::Routing(options)) => Box::pin(routing::run(&options)).await,

@@ -85,6 +85,7 @@ pub(crate) fn group(kind: &str) -> String {
     match kind {
         EVENTS => "/api/v1".into(),
         ROUTES => "/apis/gateway.networking.k8s.io/v1".into(),
+        "helmreleases" => "/apis/helm.toolkit.fluxcd.io/v2".into(),
         "applications" | "appprojects" => "/apis/argoproj.io/v1alpha1".into(),
         "approvals" | "clusters" | "environments" | "kitchens" | "orders" | "preparations" | "products"
         | "registries" | "servings" => "/apis/delivery.kokumi.dev/v1alpha1".into(),
