@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use kube::config::{KubeConfigOptions, Kubeconfig};
@@ -62,13 +63,18 @@ impl Shell {
 
 /// Returns the block of `docs/install.md` that contains `text`.
 pub(crate) fn documented(text: &str) -> String {
-    let page = fs::read_to_string("../docs/install.md").unwrap();
+    documented_in("install.md", text)
+}
+
+/// Returns the first block of a page that contains `text`.
+pub(crate) fn documented_in(page: &str, text: &str) -> String {
+    let page = fs::read_to_string(format!("../docs/{page}")).unwrap();
     let block = page.split("```").skip(1).step_by(2).find(|block| block.contains(text)).unwrap();
     block.split_once('\n').unwrap().1.to_owned()
 }
 
 pub(crate) struct Cluster {
-    server: Server,
+    server: Mutex<Server>,
     pub(crate) shell: Shell,
 }
 
@@ -82,13 +88,17 @@ impl Cluster {
         (has(&["helm", "kubectl"]) && real_apiserver::is_available()).then(|| {
             let (server, shell) = (Server::start_with(Disk::Unsynced, flags).unwrap(), Shell::new());
             fs::copy(server.kubeconfig(Role::Admin), shell.0.path().join("admin")).unwrap();
-            Self { server, shell }
+            Self { server: Mutex::new(server), shell }
         })
+    }
+
+    pub(crate) fn server(&self) -> MutexGuard<'_, Server> {
+        self.server.lock().unwrap()
     }
 
     /// Returns a client that impersonates `user+group+group`.
     pub(crate) async fn client(&self, who: &str) -> Client {
-        let admin = Kubeconfig::read_from(self.server.kubeconfig(Role::Admin)).unwrap();
+        let admin = Kubeconfig::read_from(self.shell.0.path().join("admin")).unwrap();
         let mut config = Config::from_custom_kubeconfig(admin, &KubeConfigOptions::default()).await.unwrap();
         let mut names = who.split('+').map(str::to_owned);
         config.auth_info.impersonate = names.next();
@@ -105,7 +115,7 @@ impl Cluster {
     pub(crate) fn account(&self, namespace: &str, name: &str) -> PathBuf {
         let spec = self.pod_spec(namespace, name);
         let token = self.shell.run(&format!("kubectl -n {namespace} create token {}", spec["serviceAccountName"]));
-        let admin = fs::read_to_string(self.server.kubeconfig(Role::Admin)).unwrap();
+        let admin = fs::read_to_string(self.shell.0.path().join("admin")).unwrap();
         let kubeconfig = self.shell.0.path().join(format!("{namespace}.{name}"));
         fs::write(&kubeconfig, admin.replace(&Role::Admin.token(), token.trim())).unwrap();
         kubeconfig
@@ -113,35 +123,34 @@ impl Cluster {
 
     /// Starts the binary with the arguments, environment and service account of an installed Deployment.
     pub(crate) async fn pod(&self, namespace: &str, name: &str) -> Pod {
-        self.pod_with(namespace, name, &self.account(namespace, name)).await
+        self.container(namespace, name).start(&self.account(namespace, name)).await
     }
 
-    /// Starts it as [`pod`](Self::pod) does, with another kubeconfig.
-    pub(crate) async fn pod_with(&self, namespace: &str, name: &str, kubeconfig: &Path) -> Pod {
-        let text = |value: &Value| value.as_str().unwrap().to_owned();
-        let spec = self.pod_spec(namespace, name);
-        let container = spec["containers"][0].clone();
-        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_konfidence-controllers"));
-        command.env_clear().env("KUBECONFIG", kubeconfig).env("KONFIDENCE_LISTEN", "127.0.0.1:0");
-        for variable in container["env"].as_array().unwrap() {
-            let value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
-                Some("metadata.name") => name,
-                Some("metadata.namespace") => namespace,
-                _ => variable["value"].as_str().unwrap(),
-            };
-            command.env(text(&variable["name"]), value);
+    /// Returns the container of an installed Deployment. Its Secrets are mounted below `$T`.
+    pub(crate) fn container(&self, namespace: &str, name: &str) -> Container {
+        let pod = self.pod_spec(namespace, name);
+        let (spec, mut mounts) = (pod["containers"][0].clone(), Vec::new());
+        for mount in items(&spec["volumeMounts"]) {
+            let volume = items(&pod["volumes"]).find(|volume| volume["name"] == mount["name"]).unwrap();
+            let Some(secret) = volume["secret"]["secretName"].as_str() else { continue };
+            self.shell.run(&format!(
+                r#"mkdir -p $T/{secret}
+                kubectl -n {namespace} get secret {secret} -o go-template='{{{{range $k, $v := .data}}}}{{{{println $k $v}}}}{{{{end}}}}' |
+                    while read -r key value; do base64 -d <<< "$value" > "$T/{secret}/$key"; done"#
+            ));
+            mounts.push((text(&mount["mountPath"]), self.shell.0.path().join(secret).display().to_string()));
         }
-        command.args(container["args"].as_array().unwrap().iter().map(text));
-        let mut process = command.stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
-        let mut log = BufReader::new(process.stderr.take().unwrap()).lines();
-        let first = log.next_line().await.unwrap().unwrap();
-        let first: Value = serde_json::from_str(&first).unwrap_or_else(|_| panic!("{first}"));
-        tokio::spawn(async move {
-            while let Ok(Some(line)) = log.next_line().await {
-                eprintln!("{line}");
-            }
-        });
-        Pod { address: text(&first["fields"]["address"]), container, process }
+        let mounted = |value: &Value| mounts.iter().fold(text(value), |it, (path, folder)| it.replace(path, folder));
+        let variable = |variable: &Value| {
+            let value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
+                Some("metadata.name") => name.to_owned(),
+                Some("metadata.namespace") => namespace.to_owned(),
+                _ => mounted(&variable["value"]),
+            };
+            (text(&variable["name"]), value)
+        };
+        let environment = items(&spec["env"]).map(variable).collect();
+        Container { arguments: items(&spec["args"]).map(mounted).collect(), environment, spec }
     }
 
     pub(crate) async fn await_probes(&self, pod: &Pod) {
@@ -165,6 +174,40 @@ impl Cluster {
     }
 }
 
+fn text(value: &Value) -> String {
+    value.as_str().unwrap().to_owned()
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// What a kubelet would start.
+pub(crate) struct Container {
+    pub(crate) arguments: Vec<String>,
+    environment: Vec<(String, String)>,
+    spec: Value,
+}
+
+impl Container {
+    /// Starts the controllers' binary as this container.
+    pub(crate) async fn start(&self, kubeconfig: &Path) -> Pod {
+        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_konfidence-controllers"));
+        command.env_clear().env("KUBECONFIG", kubeconfig).env("KONFIDENCE_LISTEN", "127.0.0.1:0");
+        command.envs(self.environment.clone()).args(&self.arguments);
+        let mut process = command.stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+        let mut log = BufReader::new(process.stderr.take().unwrap()).lines();
+        let first = log.next_line().await.unwrap().unwrap();
+        let first: Value = serde_json::from_str(&first).unwrap_or_else(|_| panic!("{first}"));
+        tokio::spawn(async move {
+            while let Ok(Some(line)) = log.next_line().await {
+                eprintln!("{line}");
+            }
+        });
+        Pod { address: text(&first["fields"]["address"]), container: self.spec.clone(), process }
+    }
+}
+
 /// A running binary; it is killed when dropped.
 pub(crate) struct Pod {
     address: String,
@@ -177,6 +220,12 @@ impl Pod {
     #[allow(dead_code, reason = "for the test of real traffic")]
     pub(crate) async fn kill(mut self) {
         self.process.kill().await.unwrap();
+    }
+
+    /// Sends SIGTERM, and waits until it has handed over its leases and ended.
+    pub(crate) async fn terminate(mut self, shell: &Shell) {
+        shell.run(&format!("kill {}", self.process.id().unwrap()));
+        assert!(self.process.wait().await.unwrap().success());
     }
 
     /// Returns the command that reads one of its endpoints.

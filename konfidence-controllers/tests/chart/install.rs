@@ -33,7 +33,7 @@ fn the_chart_is_clean_and_refuses_wrong_values() {
 async fn a_release_upgrades_its_definitions_and_leaves_them() {
     let Some(cluster) = Cluster::start() else { return };
     let shell = &cluster.shell;
-    // Another product's definition of runs, the last release with a project, and a chart whose configs lack a field.
+    // Another product's definition of runs, and a chart whose configs lack a field.
     shell.run(&format!(
         "sed 's/ skip:/ omit:/' deploy/crds/upgraderuns.* | kubectl create -f -
         cp -rL deploy/chart $T/old
@@ -43,15 +43,9 @@ async fn a_release_upgrades_its_definitions_and_leaves_them() {
         kubectl label namespace konfidence-system pod-security.kubernetes.io/warn=restricted
         {HELM} template konfidence deploy/chart --set layout=separate,monitoring.dashboard=true |
             kubectl apply --server-side --dry-run=server --warnings-as-errors -f -
-        {HELM} install konfidence tests/released/chart.tgz
-        kubectl apply -f examples/three-stages/1-project.yaml -f examples/three-stages/3-flow.yaml"
+        helm package deploy/chart -d $T
+        {HELM} install konfidence $T/old"
     ));
-    let stored = "kubectl -n bakery get vectortemplates,landscapes,vectorpromotionconfigs -o json";
-    let before = shell.run(stored);
-    shell.run(&format!("helm package deploy/chart -d $T; {HELM} upgrade konfidence $T/konfidence-*.tgz"));
-    assert_eq!(shell.run(stored), before);
-
-    shell.run(&format!("{HELM} upgrade konfidence $T/old"));
     let pod = cluster.pod("konfidence-system", "konfidence-controllers").await;
     shell.until(&format!("! {} -v=8 2>&1", pod.get("/readyz")), "lacks spec.suspend").await;
     assert!(shell.run(&pod.get("/metrics")).contains(r#"check_failing{probe="readyz",check="promotion/crds"} 1"#));

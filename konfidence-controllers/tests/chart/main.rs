@@ -5,11 +5,11 @@
 
 mod assembly;
 mod cluster;
-mod delivery;
 mod install;
 mod kustomize;
 mod monitoring;
 mod pipeline;
+mod released;
 mod rights;
 mod values;
 mod workloads;

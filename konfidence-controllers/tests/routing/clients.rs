@@ -3,12 +3,13 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use real_apiserver::traefik::EDGE;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::world::{EDGE_PORT, until};
+use crate::world::until;
 
 /// Time between two requests of one client.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -20,7 +21,7 @@ pub(crate) async fn request(stage: &str) -> Result<usize, String> {
     let headers = format!("Host: {stage}.bakery.example\r\nx-konfidence-stage: {other}\r\nx-vector-id: forged");
     let mut response = String::new();
     let exchange = async {
-        let mut stream = TcpStream::connect(("127.0.0.1", EDGE_PORT)).await?;
+        let mut stream = TcpStream::connect(EDGE).await?;
         stream.write_all(format!("GET /shop HTTP/1.0\r\n{headers}\r\n\r\n").as_bytes()).await?;
         stream.read_to_string(&mut response).await
     };

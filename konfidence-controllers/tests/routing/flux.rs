@@ -1,6 +1,7 @@
-//! A stand-in for Flux and the kubelet: each Kustomization gets a Service and a web server, until it is deleted.
+//! A stand-in for Flux and the kubelet: each workload gets a Service and a web server, until it is deleted.
 
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -9,20 +10,33 @@ use std::time::Duration;
 use http::HeaderMap;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
+use konfidence_registry::HttpRegistry;
+use konfidence_sdk::registry::{Keyring, Logins, Reference, RegistryExt};
 use konfidence_sdk::store::Object;
-use konfidence_sdk::types::deployer::{Kustomization, OciRepository};
+use konfidence_sdk::types::deployer::{HelmRelease, Kustomization, OciRepository};
 use kube::api::{ListParams, Patch, PatchParams, PostParams};
 use kube::core::NamespaceResourceScope;
-use kube::{Api, Client, Resource, ResourceExt};
+use kube::{Api, Client, ResourceExt};
+use real_apiserver::network::ADDRESS;
 use serde_json::{Value, json};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::world::{ADDRESS, until};
+use crate::world::until;
 
 /// Every backend that was started, by its vector id. One without a guard has been told to stop.
 type Backends = Mutex<BTreeMap<String, (SocketAddr, Option<DropGuard>)>>;
+
+type Outcome<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
+
+/// What is run, and where a backend gets the version with which it answers.
+pub(crate) enum Workload {
+    /// The version is the tag of its source.
+    Kustomization,
+    /// The version is the content of the image in its values, which is pulled with these logins.
+    HelmRelease(Keyring),
+}
 
 pub(crate) struct Flux {
     pub(crate) is_paused: Arc<AtomicBool>,
@@ -36,15 +50,20 @@ fn api<K: Object<Scope = NamespaceResourceScope>>(client: &Client) -> Api<K> {
 }
 
 impl Flux {
-    pub(crate) fn start(client: Client) -> Self {
+    pub(crate) fn start(client: Client, workload: Workload) -> Self {
         let (is_paused, backends) = (Arc::<AtomicBool>::default(), Arc::<Backends>::default());
         let (shared, mut task) = ((is_paused.clone(), backends.clone()), JoinSet::new());
         task.spawn(async move {
             let (is_paused, backends) = shared;
             loop {
                 tokio::time::sleep(Duration::from_millis(200)).await;
-                if !is_paused.load(Ordering::Relaxed) {
-                    pass(&client, &backends).await;
+                let passed = match workload {
+                    _ if is_paused.load(Ordering::Relaxed) => Ok(()),
+                    Workload::Kustomization => pass::<Kustomization>(&client, &workload, &backends).await,
+                    Workload::HelmRelease(_) => pass::<HelmRelease>(&client, &workload, &backends).await,
+                };
+                if let Err(error) = passed {
+                    eprintln!("the stand-in for Flux tries again: {error}");
                 }
             }
         });
@@ -64,52 +83,77 @@ impl Flux {
     }
 }
 
-async fn pass(client: &Client, backends: &Backends) {
-    let listed = api::<Kustomization>(client).list(&ListParams::default()).await.unwrap().items;
+impl Workload {
+    /// Returns the name of the source, and the version.
+    async fn pull(&self, client: &Client, spec: &Value) -> Outcome<(String, String)> {
+        let source = spec["sourceRef"]["name"].as_str().or(spec["chartRef"]["name"].as_str()).unwrap();
+        let source = api::<OciRepository>(client).get(source).await?;
+        let Self::HelmRelease(logins) = self else {
+            return Ok((source.name_any(), source.as_ref().spec["ref"]["tag"].as_str().unwrap().to_owned()));
+        };
+        let image: Reference = format!("http://{}", spec["values"]["image"].as_str().unwrap()).parse()?;
+        let (registry, at) = (HttpRegistry::default(), logins.location(&image));
+        let (_, manifest) = registry.read_manifest(&at, &image.digest().unwrap().into()).await?;
+        Ok((source.name_any(), String::from_utf8(registry.read_blob(&at, &manifest.layers[0]).await?.into())?))
+    }
+}
+
+/// Continues where an earlier pass has failed, as one does while a server restarts.
+async fn pass<K>(client: &Client, workload: &Workload, backends: &Backends) -> Outcome
+where
+    K: Object<Scope = NamespaceResourceScope>,
+{
+    let listed = api::<K>(client).list(&ListParams::default()).await?.items;
     for (id, (_, running)) in &mut *backends.lock().unwrap() {
         running.take_if(|_| !listed.iter().any(|it| it.name_any() == *id));
     }
-    for kustomization in
-        listed.iter().filter(|it| it.as_ref().status.as_ref().is_none_or(|it| it.conditions.is_empty()))
-    {
-        let (id, spec) = (kustomization.name_any(), &kustomization.as_ref().spec);
-        let source = api::<OciRepository>(client).get(spec["sourceRef"]["name"].as_str().unwrap()).await.unwrap();
-        // A port is never used twice, so that a request for a retired vector cannot reach another.
-        let port = 9000 + u16::try_from(backends.lock().unwrap().len()).unwrap();
-        let (address, running) = serve(port, &id, source.as_ref().spec["ref"]["tag"].as_str().unwrap()).await;
-        backends.lock().unwrap().insert(id.clone(), (address, Some(running)));
+    for object in listed.iter().filter(|it| json!(it)["status"]["conditions"][0].is_null()) {
+        let (id, spec) = (object.name_any(), json!(object)["spec"].take());
+        let (source, version) = workload.pull(client, &spec).await?;
+        if !backends.lock().unwrap().contains_key(&id) {
+            // A port is never used twice, so that a request for a retired vector cannot reach another.
+            let port = 9000 + u16::try_from(backends.lock().unwrap().len()).unwrap();
+            let (address, running) = serve(port, &id, &version).await;
+            backends.lock().unwrap().insert(id.clone(), (address, Some(running)));
+        }
+        let port = backends.lock().unwrap()[&id].0.port();
 
-        let name = format!("shop{}", spec["nameSuffix"].as_str().unwrap());
-        let owners = [kustomization.owner_ref(&())];
+        let suffix = spec["nameSuffix"].as_str().or(spec["releaseName"].as_str()).unwrap();
+        let (name, owners) = (format!("shop{suffix}"), [object.owner_ref(&())]);
         let annotations = json!({"konfidence.cloud/deployment-result": "shop", "konfidence.cloud/ingress": "true"});
         let service = json!({
             "metadata": {"name": name, "labels": spec["commonMetadata"]["labels"], "annotations": annotations, "ownerReferences": owners},
             "spec": {"ports": [{"name": "http", "port": 80}]},
         });
-        create::<Service>(client, service).await;
+        create::<Service>(client, service).await?;
         let slice = json!({
             "metadata": {"name": name, "labels": {"kubernetes.io/service-name": name}, "ownerReferences": owners},
             "addressType": "IPv4",
             "endpoints": [{"addresses": [ADDRESS], "conditions": {"ready": true}}],
             "ports": [{"name": "http", "port": port}],
         });
-        create::<EndpointSlice>(client, slice).await;
-        report_ready::<OciRepository>(client, &source.name_any()).await;
-        report_ready::<Kustomization>(client, &id).await;
+        create::<EndpointSlice>(client, slice).await?;
+        report_ready::<OciRepository>(client, &source).await?;
+        report_ready::<K>(client, &id).await?;
+    }
+    Ok(())
+}
+
+async fn create<K: Object<Scope = NamespaceResourceScope>>(client: &Client, object: Value) -> Outcome {
+    match api::<K>(client).create(&PostParams::default(), &serde_json::from_value(object)?).await {
+        Err(kube::Error::Api(status)) if status.code == 409 => Ok(()),
+        created => Ok(created.map(drop)?),
     }
 }
 
-async fn create<K: Object<Scope = NamespaceResourceScope>>(client: &Client, object: Value) {
-    api::<K>(client).create(&PostParams::default(), &serde_json::from_value(object).unwrap()).await.unwrap();
-}
-
-async fn report_ready<K: Object<Scope = NamespaceResourceScope>>(client: &Client, name: &str) {
+async fn report_ready<K: Object<Scope = NamespaceResourceScope>>(client: &Client, name: &str) -> Outcome {
     let ready = json!({
         "type": "Ready", "status": "True", "reason": "Succeeded", "message": "", "observedGeneration": 1,
         "lastTransitionTime": "2026-09-01T06:00:00Z",
     });
     let status = Patch::Merge(json!({"status": {"conditions": [ready]}}));
-    api::<K>(client).patch_status(name, &PatchParams::default().validation_strict(), &status).await.unwrap();
+    api::<K>(client).patch_status(name, &PatchParams::default().validation_strict(), &status).await?;
+    Ok(())
 }
 
 /// Starts a web server that answers with its version, its vector id, and all values of the two headers.

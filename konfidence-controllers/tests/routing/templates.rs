@@ -1,10 +1,5 @@
 //! The templates of `examples/deployer`, against the definitions of Flux and Argo CD.
 
-use jiff::Timestamp;
-use konfidence_registry::HttpRegistry;
-use konfidence_sdk::registry::vector::{Component, Content, Format, Vector};
-use konfidence_sdk::registry::{Digest, Keyring, Logins, Reference, RegistryExt};
-
 use crate::world::World;
 
 pub(crate) async fn fit_the_definitions_of_their_tools(world: &World) {
@@ -38,27 +33,4 @@ pub(crate) async fn fit_the_definitions_of_their_tools(world: &World) {
         &format!("{elsewhere} | {as_controllers} create --validate=false -f -"),
         "in the namespace of a Landscape",
     );
-}
-
-/// R89, with a real registry that wants a login.
-pub(crate) async fn name_the_components_of_a_vector(world: &World) {
-    let vector = format!("{}/bakery/menu:8", world.registry.prefix());
-    let (reference, mut keyring) = (vector.parse::<Reference>().unwrap(), Keyring::default());
-    keyring.add_docker_config("", world.registry.docker_config().to_string().as_bytes()).unwrap();
-    let components = ["chart", "web"].map(|name| {
-        let mut component = Component::new(name, "1.0.0", Digest::of(name.as_bytes()));
-        component.repository = Some(format!("registry.example/bakery/{name}").parse().unwrap());
-        component
-    });
-    let artifact = Vector::new(&reference, "8", Content::new(Format::Oci, components.into(), None));
-    let artifact = artifact.encode(Timestamp::UNIX_EPOCH);
-    HttpRegistry::default().push(&keyring.location(&reference), &artifact, Some("8")).await.unwrap();
-
-    let shell = world.shell();
-    shell.run(&format!(
-        r#"kubectl -n bakery-eu patch deploymenttarget services --type merge -p '{{"spec": {{"template": "flux-components"}}}}'
-        kubectl -n bakery-eu patch stage prod --type merge -p '{{"spec": {{"vector": "{vector}"}}}}'"#
-    ));
-    let image = format!("registry.example/bakery/web@{}", Digest::of(b"web"));
-    shell.until("kubectl -n bakery-eu get helmreleases -o jsonpath={..spec.values.image}", &image).await;
 }

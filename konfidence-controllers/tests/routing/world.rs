@@ -1,51 +1,20 @@
-//! The programs of the test, set up as the admin's guide says.
+//! The programs of a test, set up as the guides say.
 
 use std::fs;
-use std::process::Stdio;
+use std::path::PathBuf;
+use std::sync::Mutex;
 use std::time::Duration;
 
-use konfidence_sdk::types::VectorTemplate;
-use konfidence_sdk::types::gateway::HttpRoute;
-use kube::api::{Patch, PatchParams};
-use kube::{Api, Client, ResourceExt};
+use kube::Client;
 use real_apiserver::registry::{Distribution, Login, Options};
-use real_apiserver::tools;
-use serde_json::json;
-use tokio::process::{Child, Command};
+use real_apiserver::traefik::{self, Traefik};
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::{Cluster, Pod, Shell, TIMEOUT};
-use crate::flux::Flux;
-use crate::tripwire::Tripwire;
+use crate::cluster::{Cluster, Container, Pod, Shell, TIMEOUT, documented_in};
 
-/// The address of the backends and of the inner Gateway. It exists only in the network namespace of the test.
-pub(crate) const ADDRESS: &str = "192.0.2.1";
-/// The port of the edge in the guide.
-pub(crate) const EDGE_PORT: u16 = 8000;
-const SYSTEM: &str = "konfidence-system";
+pub(crate) const SYSTEM: &str = "konfidence-system";
 const DEPLOYMENT: &str = "konfidence-controllers";
-
-/// What the guide leaves to the cluster: the classes, and the endpoints of the Service that selects the proxy.
-const CLUSTER: &str = "
-apiVersion: v1
-kind: Namespace
-metadata: {name: edge}
----
-{apiVersion: gateway.networking.k8s.io/v1, kind: GatewayClass, metadata: {name: edge}, spec: {controllerName: traefik.io/gateway-controller}}
----
-{apiVersion: gateway.networking.k8s.io/v1, kind: GatewayClass, metadata: {name: inner}, spec: {controllerName: traefik.io/gateway-controller}}
----
-apiVersion: discovery.k8s.io/v1
-kind: EndpointSlice
-metadata: {namespace: bakery-lab, name: konfidence-router, labels: {kubernetes.io/service-name: konfidence-router}}
-addressType: IPv4
-endpoints: [{addresses: [ADDRESS], conditions: {ready: true}}]
-ports: [{name: http, port: 8001}]
-";
-
-pub(crate) fn vector(version: usize) -> String {
-    format!("registry.example/bakery/menu:{version}")
-}
+const HOOK_TOKEN: &str = "ring-ring";
 
 /// Polls until the condition holds.
 pub(crate) async fn until(what: &str, holds: impl AsyncFn() -> bool) {
@@ -56,101 +25,73 @@ pub(crate) async fn until(what: &str, holds: impl AsyncFn() -> bool) {
     }
 }
 
-/// Returns the manifests on a page of `docs/routing` as one text.
-fn manifests_of(page: &str) -> String {
-    let page = fs::read_to_string(format!("../docs/routing/{page}")).unwrap();
-    let blocks = page.split("```").filter_map(|block| block.strip_prefix("yaml\n"));
-    blocks.filter(|block| block.starts_with("apiVersion:")).collect::<Vec<_>>().join("---\n")
-}
-
 pub(crate) struct World {
-    pub(crate) flux: Flux,
-    pub(crate) tripwire: Tripwire,
+    /// It wants a login, and notifies the controllers.
     pub(crate) registry: Distribution,
-    controllers: Option<Pod>,
-    admin: Client,
-    _traefik: Child,
-    cluster: Cluster,
+    pub(crate) admin: Client,
+    /// That with which the controllers start; at first the one of their service account.
+    pub(crate) kubeconfig: PathBuf,
+    container: Container,
+    controllers: Mutex<Option<Pod>>,
+    _traefik: Traefik,
+    pub(crate) cluster: Cluster,
 }
 
 impl World {
+    /// Starts the servers and installs the chart. The controllers do not run yet.
     pub(crate) async fn start(definitions: &str) -> Self {
-        Shell::new().run(&format!("ip link set lo up; ip address add {ADDRESS}/32 dev lo"));
-        let cluster = Cluster::start_with(&[&format!("--advertise-address={ADDRESS}")]).unwrap();
+        let cluster = Cluster::start().unwrap();
         let (shell, folder) = (&cluster.shell, cluster.shell.0.path());
         shell.run(&format!("kubectl apply --server-side -f {}", definitions.replace(':', " -f ")));
-        let mut traefik = Command::from(tools::command("traefik"));
-        traefik.env("KUBECONFIG", folder.join("admin")).stdin(Stdio::null()).kill_on_drop(true).args([
-            "--global.checknewversion=false",
-            "--global.sendanonymoususage=false",
-            "--providers.kubernetesgateway=true",
-            "--providers.providersthrottleduration=200ms",
-            "--log.level=FATAL",
-            &format!("--entrypoints.edge.address=127.0.0.1:{EDGE_PORT}"),
-            &format!("--entrypoints.inner.address={ADDRESS}:8001"),
-        ]);
-        let traefik = traefik.spawn().unwrap();
-        let registry = Distribution::start(Options { login: Login::Password, ..Options::default() }).unwrap();
+        let traefik = Traefik::start(&folder.join("admin"), Duration::from_millis(200)).unwrap();
+        let hook = Some(("http://127.0.0.1:8081".to_owned(), HOOK_TOKEN.to_owned()));
+        let registry = Distribution::start(Options { login: Login::Password, hook, ..Options::default() }).unwrap();
         fs::write(folder.join("login"), registry.docker_config().to_string()).unwrap();
-        let vectors = [
-            format!("--registry={}/{{project}}", registry.host()),
-            format!("--registry-config={}/login", folder.display()),
-        ];
-        // A killed leader's lease would hold up its successor for 15 seconds. The drain has to outlast the lag of Traefik.
-        let arguments = json!([vectors[0], vectors[1], "--drain-period=15s"]);
+        let login = documented_in("routing/deployer.md", "extraEnv:").replace("registry.example", registry.host());
+        fs::write(folder.join("login.yaml"), login).unwrap();
         shell.run(&format!(
-            "helm -n {SYSTEM} install konfidence deploy/chart --create-namespace \
-                --set domains.delivery.enabled=true,domains.deployer.enabled=true \
-                --set-json 'extraArgs={arguments}'
-            kubectl -n {SYSTEM} get deploy {DEPLOYMENT} -o json |
-                sed -E 's/--leader-elect(=true)?/--leader-elect=false/' | kubectl replace -f -"
+            "for name in {SYSTEM} kratix-platform-system kokumi argocd; do kubectl create namespace $name; done
+            kubectl -n {SYSTEM} create secret generic registry-login --from-file .dockerconfigjson=$T/login
+            kubectl -n {SYSTEM} create secret generic hook --from-literal token={HOOK_TOKEN}
+            helm -n {SYSTEM} install konfidence deploy/chart -f $T/login.yaml -f konfidence-controllers/tests/routing/values.yaml"
         ));
-        let tripwire = Tripwire::before(&cluster.account(SYSTEM, DEPLOYMENT), folder).await;
-        let controllers = cluster.pod_with(SYSTEM, DEPLOYMENT, &tripwire.kubeconfig).await;
-        cluster.await_probes(&controllers).await;
+        // A killed leader's lease would hold up its successor for 15 seconds at least.
+        let mut container = cluster.container(SYSTEM, DEPLOYMENT);
+        *container.arguments.iter_mut().find(|it| *it == "--leader-elect=true").unwrap() =
+            "--leader-elect=false".into();
+        let (kubeconfig, admin) = (cluster.account(SYSTEM, DEPLOYMENT), cluster.client("admin+system:masters").await);
+        Self { registry, admin, kubeconfig, container, controllers: Mutex::default(), _traefik: traefik, cluster }
+    }
 
+    /// Starts the controllers, and declares `examples/three-stages` with Gateways and a deployer for dev and test.
+    pub(crate) async fn declare(&self) {
+        let (shell, controllers) = (self.shell(), self.container.start(&self.kubeconfig).await);
+        self.cluster.await_probes(&controllers).await;
+        *self.controllers.lock().unwrap() = Some(controllers);
         // It fails until the Landscapes have their namespaces.
         shell.until("kubectl apply -f examples/three-stages -f examples/deployer", "").await;
-        let guide = [CLUSTER.replace("ADDRESS", ADDRESS), manifests_of("gateway.md"), manifests_of("deployer.md")];
-        fs::write(folder.join("guide.yaml"), guide.join("---\n")).unwrap();
+        fs::write(shell.0.path().join("guide.yaml"), traefik::manifests().unwrap()).unwrap();
         shell.run(
             "kubectl apply --validate=strict -f $T/guide.yaml
             kubectl -n edge get httproute bakery-dev -o json | sed 's/dev/test/' | kubectl create -f -",
         );
-        let admin = cluster.client("admin+system:masters").await;
-        let flux = Flux::start(admin.clone());
-        Self { flux, tripwire, registry, controllers: Some(controllers), admin, _traefik: traefik, cluster }
     }
 
     pub(crate) fn shell(&self) -> &Shell {
         &self.cluster.shell
     }
 
-    pub(crate) fn controllers(&self) -> &Pod {
-        self.controllers.as_ref().unwrap()
+    pub(crate) fn metrics(&self) -> String {
+        self.shell().run(&self.controllers.lock().unwrap().as_ref().unwrap().get("/metrics"))
     }
 
-    pub(crate) async fn kill_and_restart_controllers(&mut self) {
-        self.controllers.take().unwrap().kill().await;
-        self.tripwire.reset();
-        self.controllers = Some(self.cluster.pod_with(SYSTEM, DEPLOYMENT, &self.tripwire.kubeconfig).await);
+    pub(crate) async fn kill_controllers(&self) {
+        let controllers = self.controllers.lock().unwrap().take().unwrap();
+        controllers.kill().await;
     }
 
-    /// Gives the template a new vector, which promotion carries to the stage dev.
-    pub(crate) async fn publish(&self, version: usize) {
-        let status = Patch::Merge(json!({"status": {"latestVector": vector(version)}}));
-        let templates = Api::<VectorTemplate>::namespaced(self.admin.clone(), "bakery");
-        templates.patch_status("menu", &PatchParams::default(), &status).await.unwrap();
-    }
-
-    /// Waits for the last write of a flip of the stage dev.
-    pub(crate) async fn until_route_is_clean(&self, version: usize) {
-        let routes = Api::<HttpRoute>::namespaced(self.admin.clone(), "bakery-lab");
-        until("the route is clean", async || {
-            let route = routes.get("konfidence-stage-dev").await.unwrap();
-            route.annotations()["konfidence.cloud/vector"] == vector(version)
-                && route.spec.rules[0].backend_refs.len() == 1
-        })
-        .await;
+    pub(crate) async fn start_controllers(&self) {
+        let controllers = self.container.start(&self.kubeconfig).await;
+        *self.controllers.lock().unwrap() = Some(controllers);
     }
 }

@@ -142,7 +142,9 @@ fn surveys(root: &Path) -> TaskResult {
 pub(crate) fn faults(root: &Path) -> TaskResult {
     fetch()?;
     let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--test=faults", "--test=crash"]);
-    succeed(test.env("KONFIDENCE_FAULTS", "full"))
+    succeed(test.env("KONFIDENCE_FAULTS", "full"))?;
+    let mut chain = program::cargo(root, &["test", "--workspace", "--all-features", "--test=routing", "whole_chain"]);
+    succeed(chain.env("KONFIDENCE_FAULTS", "full"))
 }
 
 /// Runs the test of pipelines that builds and starts Argo CD.
