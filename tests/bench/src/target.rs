@@ -4,6 +4,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 
 use clap::ValueEnum;
+use konfidence_sdk::registry::ExposeSecret;
 use kube::client::ConfigExt;
 use real_apiserver::{Disk, Role, Server, has_pinned};
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -66,9 +67,10 @@ impl Address {
         let config = config(location).await?;
         let mut tls = config.rustls_client_config()?;
         tls.alpn_protocols = vec![b"http/1.1".to_vec()];
+        let token = config.auth_info.token.as_ref().ok_or("the kubeconfig has no token")?;
         Ok(Self {
             authority: config.cluster_url.authority().ok_or("the server has no address")?.to_string(),
-            authorization: format!("Bearer {}", Role::Admin.token()),
+            authorization: format!("Bearer {}", token.expose_secret()),
             tls: Some(Arc::new(tls)),
         })
     }

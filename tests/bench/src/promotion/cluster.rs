@@ -9,11 +9,12 @@ use std::path::PathBuf;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use futures::future::try_join_all;
 use serde_json::{Value, json};
+use tempfile::NamedTempFile;
 
 use super::api::{CONFIGS, Flow, KINDS, PROMOTIONS, STAGES, TEMPLATES, Watch, object, text};
 use super::driver::Driver;
 use super::process::{Controllers, until};
-use super::{Options, sibling};
+use super::{Options, installed, sibling};
 use crate::client::Connection;
 use crate::target::{Address, Kind, Target, config};
 use crate::{BenchResult, upgrade};
@@ -28,6 +29,8 @@ pub(crate) const BATCH: usize = 128;
 pub(crate) struct Cluster {
     pub(crate) target: Target,
     pub(crate) binary: PathBuf,
+    /// The kubeconfig of the controllers' service account, if they do not run as the admin.
+    account: Option<NamedTempFile>,
     flows_per_shop: usize,
     /// For each of [`KINDS`], the JSON and the uid of the model's object.
     model: Vec<(String, String)>,
@@ -36,7 +39,11 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts a server with projects and Landscapes, and no flow but the model.
     pub(crate) async fn start(options: &Options, shops: usize, flows_per_shop: usize) -> BenchResult<Self> {
-        Self::start_with(options.controllers.clone(), shops, flows_per_shop).await
+        let mut cluster = Self::start_with(options.controllers.clone(), shops, flows_per_shop).await?;
+        if options.installed {
+            cluster.account = Some(installed::install(cluster.target.real()?).await?);
+        }
+        Ok(cluster)
     }
 
     /// Starts it for the controllers in `binary`, or else for those beside this program.
@@ -44,7 +51,7 @@ impl Cluster {
         let target = Target::start(Kind::Real).await?.ok_or("there is no Go toolchain to build the real server")?;
         upgrade::define(&konfidence_kube::client::connect(config(&target.location()).await?)?).await?;
         let binary = binary.map_or_else(|| sibling("konfidence-controllers"), Ok)?;
-        let mut cluster = Self { target, binary, flows_per_shop, model: Vec::new() };
+        let mut cluster = Self { target, binary, account: None, flows_per_shop, model: Vec::new() };
         let controllers = Controllers::start(&cluster, &[]).await?;
 
         let mut api = Connection::open(cluster.address()).await?;
@@ -71,6 +78,11 @@ impl Cluster {
             cluster.model.push((object.to_string(), text(&object, "/metadata/uid").into()));
         }
         Ok(cluster)
+    }
+
+    /// Returns the kubeconfig of the side that is measured.
+    pub(crate) fn kubeconfig(&self) -> String {
+        self.account.as_ref().map_or_else(|| self.target.location(), |file| file.path().display().to_string())
     }
 
     pub(crate) fn address(&self) -> &Address {

@@ -15,6 +15,7 @@ pub(crate) mod cluster;
 mod decide;
 pub(crate) mod driver;
 mod history;
+mod installed;
 mod latency;
 pub(crate) mod process;
 pub(crate) mod proxy;
@@ -74,6 +75,10 @@ pub(crate) struct Options {
     #[arg(long)]
     controllers: Option<PathBuf>,
 
+    /// Run both sides under the chart's service account, with its roles and admission policies
+    #[arg(long)]
+    installed: bool,
+
     /// Directory for promotion.md and promotion.json
     #[arg(long, default_value = "target/bench")]
     output: PathBuf,
@@ -105,7 +110,7 @@ pub(crate) async fn run(options: &Options) -> BenchResult {
         };
         failures.extend(measured.err().map(|error| format!("{rows:?}: {error}")));
         let run = json!({
-            "rounds": options.rounds, "shrink": options.shrink, "seconds": begin.elapsed().as_secs(),
+            "installed": options.installed, "rounds": options.rounds, "shrink": options.shrink, "seconds": begin.elapsed().as_secs(),
             "processors": std::thread::available_parallelism()?, "failures": failures,
         });
         figures.write(&options.output, "promotion", &run)?;

@@ -73,7 +73,7 @@ impl Controllers {
     /// Starts it, and waits only until it listens.
     pub(crate) async fn spawn(cluster: &Cluster, environment: &[(&str, &str)]) -> BenchResult<Self> {
         let (log, mut command) = (NamedTempFile::new()?, Command::new(&cluster.binary));
-        command.env_clear().env("KUBECONFIG", cluster.target.location()).envs(environment.iter().copied());
+        command.env_clear().env("KUBECONFIG", cluster.kubeconfig()).envs(environment.iter().copied());
         command.arg("--listen=127.0.0.1:0").stderr(log.reopen()?).kill_on_drop(true);
         let mut child = command.spawn().map_err(|error| failed(&cluster.binary.to_string_lossy())(&error))?;
         let mut address = None;

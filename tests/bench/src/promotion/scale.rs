@@ -26,12 +26,12 @@ const CHANGED: usize = 10;
 pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchResult {
     let cluster = Cluster::start(options, options.size(100) + 1, 100).await?;
     let (mut stored, mut costs) = (0, Vec::new());
-    for (full, megabytes) in [(10, None), (1000, Some(25.0)), (10_000, Some(80.0))] {
+    for (full, megabytes) in [(10, None), (1000, Some((None, 25.0))), (10_000, Some((Some(110.0), 70.0)))] {
         let count = options.size(full).max(stored + CHANGED);
         cluster.store_flows(stored..count).await?;
-        if let Some(megabytes) = megabytes {
+        if let Some((most, megabytes)) = megabytes {
             let [must, aim] = [2.0, 1.0].map(|seconds| (full == 10_000).then_some(AtMost(seconds)));
-            let limits = [must, aim, Some(AtMost(megabytes))];
+            let limits = [must, aim, most.map(AtMost), Some(AtMost(megabytes))];
             cold_starts(&cluster, &format!("{count} flows"), count, options.rounds.get(), limits, figures).await?;
         }
         // New flows, so that their own history is as long at every size.
@@ -44,7 +44,8 @@ pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchRe
         stored = count;
     }
     cluster.store_history(0..stored).await?;
-    cold_starts(&cluster, &format!("{} promotions", stored * 10), stored, 1, [None; 3], figures).await?;
+    let limits = [None, None, Some(AtMost(280.0)), Some(AtMost(150.0))];
+    cold_starts(&cluster, &format!("{} promotions", stored * 10), stored, 1, limits, figures).await?;
 
     for (index, name) in ["requests", "cache entries read"].into_iter().enumerate() {
         for (count, cost) in &costs {
@@ -62,7 +63,7 @@ async fn cold_starts(
     name: &str,
     flows: usize,
     rounds: usize,
-    [must, aim, memory]: [Option<Limit>; 3],
+    [must, aim, memory_must, memory_aim]: [Option<Limit>; 4],
     figures: &mut Figures,
 ) -> BenchResult {
     let [_, server] = cluster.target.real()?.process_ids()?;
@@ -84,7 +85,7 @@ async fn cold_starts(
         try_join_all(KINDS.map(|kind| list(cluster.address(), kind))).await?;
         figures.add(format!("{name}: bare lists, s"), begin.elapsed().as_secs_f64());
         figures.add(format!("{name}: CPU until all are decided, s"), cpu_seconds(leader.id)?);
-        figures.add(format!("{name}: RSS, MB"), leader.megabytes("VmRSS:")?).aim(memory);
+        figures.add(format!("{name}: RSS, MB"), leader.megabytes("VmRSS:")?).must(memory_must).aim(memory_aim);
         if round == 0 {
             let standby = Controllers::start(cluster, &[]).await?;
             figures.add(format!("{name}: RSS of a standby, MB"), standby.megabytes("VmRSS:")?);

@@ -63,7 +63,7 @@ impl Contender {
                 (ours.id, Running::Ours(ours))
             }
             Side::Bare => {
-                let bare = start_bare(&[&cluster.target.location()]).await?;
+                let bare = start_bare(&[&cluster.kubeconfig()]).await?;
                 (bare.id().ok_or("the bare client has ended")?, Running::Bare(bare))
             }
         };
