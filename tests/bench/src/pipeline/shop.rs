@@ -1,8 +1,10 @@
 //! The servers, and one namespace with an Environment and a chart.
 
+use std::convert::Infallible;
 use std::env;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use konfidence_sdk::sim::argocd;
 use konfidence_types::pipeline::definitions;
@@ -10,12 +12,14 @@ use real_apiserver::registry::{self, Clients, Distribution};
 use real_apiserver::tools;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
+use tokio::time::sleep;
 
 use crate::BenchResult;
 use crate::client::Connection;
 use crate::promotion::api::{Watch, group, text};
 use crate::promotion::cluster::Cluster;
 use crate::promotion::process::{Controllers, until, until_idle};
+use crate::target::Address;
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/promotion-pipeline/chart");
 
@@ -35,7 +39,7 @@ pub(super) struct Shop {
     pub(super) registry: Distribution,
     helm: String,
     changes: AtomicUsize,
-    _argocd: JoinSet<BenchResult>,
+    _argocd: JoinSet<()>,
 }
 
 impl Shop {
@@ -54,7 +58,7 @@ impl Shop {
                 .await?;
         }
         api.post(&collection("appprojects"), &json!(argocd::default_project("argocd"))).await?;
-        let argocd = report_healthy(api, Watch::open(cluster.address(), "applications").await?);
+        let argocd = stand_in(cluster.address().clone());
         let (clients, changes) = (registry.clients(), AtomicUsize::new(0));
         let shop = Self { cluster, clients, registry, helm, changes, _argocd: JoinSet::from_iter([argocd]) };
 
@@ -140,7 +144,17 @@ pub(super) async fn until_recorded(servings: &mut Watch, order: &str, sequence: 
     Ok(serving["status"]["history"][0].take())
 }
 
-async fn report_healthy(mut api: Connection, mut applications: Watch) -> BenchResult {
+/// Stands in for Argo CD. The server ends its watch if it falls behind while Applications are stored in bulk.
+async fn stand_in(address: Address) {
+    loop {
+        let Err(error) = report_healthy(&address).await;
+        eprintln!("the stand-in for Argo CD starts again: {error}");
+        sleep(Duration::from_millis(100)).await;
+    }
+}
+
+async fn report_healthy(address: &Address) -> BenchResult<Infallible> {
+    let (mut api, mut applications) = (Connection::open(address).await?, Watch::open(address, "applications").await?);
     loop {
         let application = serde_json::from_str::<Value>(&applications.next().await?)?["object"].take();
         let (source, destination) = (&application["spec"]["source"], &application["spec"]["destination"]);
@@ -148,7 +162,12 @@ async fn report_healthy(mut api: Connection, mut applications: Watch) -> BenchRe
         let sync = json!({"status": "Synced", "revision": source["targetRevision"], "comparedTo": compared});
         if application["status"]["sync"] != sync {
             let path = format!("{}/{}", collection("applications"), text(&application, "/metadata/name"));
-            api.patch(&path, &json!({"status": {"sync": sync, "health": {"status": "Healthy"}}})).await?;
+            let patch = json!({"status": {"sync": sync, "health": {"status": "Healthy"}}});
+            // The server closes a connection that has been idle.
+            if api.patch(&path, &patch).await.is_err() {
+                api = Connection::open(address).await?;
+                api.patch(&path, &patch).await?;
+            }
         }
     }
 }
