@@ -9,8 +9,11 @@ use konfidence_sdk::store::{Key, Object};
 use super::entry::{Content, Entry};
 use super::packed::{Packed, Packer};
 
-/// Number of objects that a cache holds before it packs any, and of packed ones that it keeps parsed as well.
+/// Number of objects that a cache holds before it packs any.
 pub(super) const PARSED: usize = 1024;
+
+/// Number of packed objects that are kept parsed as well.
+const RECENT: usize = 512;
 
 enum Form<K> {
     Parsed(Content<K>),
@@ -101,7 +104,7 @@ impl<K: Object, N> Shelf<K, N> {
     fn note_recent(&self, key: &Key<K>) {
         let mut recent = self.recent.borrow_mut();
         recent.push_back(key.clone());
-        if recent.len() > PARSED
+        if recent.len() > RECENT
             && let Some((Form::Packed(_, parsed), _)) = recent.pop_front().and_then(|oldest| self.entries.get(&oldest))
         {
             parsed.take();

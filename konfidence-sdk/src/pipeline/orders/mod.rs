@@ -231,7 +231,7 @@ impl Domain for Orders {
             .indexed([indexes::ORDERS_BY_PRODUCT, indexes::ORDERS_BY_UPSTREAM])
             .reading_metadata(&["delivery.kokumi.dev/"]);
         kinds.kind(order.verbs([Get, Patch]).writing_status());
-        let preparation = Row::<Preparation>::watched(affected::by_preparation).indexed([affected::UNSIGNED]);
+        let preparation = Row::<Preparation>::watched(affected::by_preparation).indexed([affected::UNSIGNED]).packed();
         kinds.kind(preparation.verbs([Get, Create]).writing_status());
         kinds.kind(Row::<Serving>::watched(affected::by_serving).verbs([Get, Create, Delete]));
         kinds.kind(Row::<Registry>::watched(|read, it| Box::pin(affected::by_registry(read, it))).verbs([Get]));

@@ -13,8 +13,7 @@
 //! ```
 //!
 //! Vectors are kept only for sources of configs that require approval. For other sources the inbox keeps just the
-//! latest object, shared with the cache, so that the first change after a takeover does not hide the vector it
-//! replaces.
+//! latest one, so that the first change after a takeover does not hide the vector it replaces.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -51,29 +50,13 @@ struct Contents {
 
 #[derive(Debug)]
 struct History {
-    latest: Latest,
+    latest: SourceView,
     /// The version that introduced the latest vector; later versions changed other fields.
     since: Version,
     views: VecDeque<SourceView>,
     bytes: usize,
     /// Version of the newest evicted vector.
     lost: Option<u64>,
-}
-
-/// The latest object of a source, shared with the cache.
-#[derive(Debug)]
-enum Latest {
-    Template(Arc<VectorTemplate>),
-    Stage(Arc<Stage>),
-}
-
-impl Latest {
-    fn view(&self) -> SourceView {
-        match self {
-            Self::Template(template) => SourceView::of_template(template),
-            Self::Stage(stage) => SourceView::of_stage(stage),
-        }
-    }
 }
 
 /// What a config names as its source: project namespace, Landscape (of a Stage) and name.
@@ -179,12 +162,12 @@ impl Inbox {
 
     /// Records the vector of a template.
     pub fn saw_template(&self, template: &Arc<VectorTemplate>) {
-        self.contents().saw(SourceKey::Template(Key::of(&**template)), Latest::Template(Arc::clone(template)));
+        self.contents().saw(SourceKey::Template(Key::of(&**template)), SourceView::of_template(template));
     }
 
     /// Records the vector of a Stage.
     pub fn saw_stage(&self, stage: &Arc<Stage>) {
-        self.contents().saw(SourceKey::Stage(Key::of(&**stage)), Latest::Stage(Arc::clone(stage)));
+        self.contents().saw(SourceKey::Stage(Key::of(&**stage)), SourceView::of_stage(stage));
     }
 
     /// Forgets a deleted source.
@@ -257,12 +240,11 @@ impl Inbox {
 
 impl Contents {
     /// Records a state of a source, unless its vector is unchanged or its version is older than the latest.
-    fn saw(&mut self, source: SourceKey, latest: Latest) {
+    fn saw(&mut self, source: SourceKey, view: SourceView) {
         let is_read = self.readers_of(&source).next().is_some();
-        let view = latest.view();
         let Some(own) = self.sources.get_mut(&source) else {
             let since = view.version.clone();
-            let mut own = History { latest, since, views: VecDeque::new(), bytes: 0, lost: None };
+            let mut own = History { latest: view.clone(), since, views: VecDeque::new(), bytes: 0, lost: None };
             if is_read {
                 self.bytes += own.keep(view);
             }
@@ -270,11 +252,10 @@ impl Contents {
             self.make_room();
             return;
         };
-        let before = own.latest.view();
-        if before.version.uid == view.version.uid && ordinal(&view.version) < ordinal(&before.version) {
+        if own.latest.version.uid == view.version.uid && ordinal(&view.version) < ordinal(&own.latest.version) {
             return;
         }
-        own.latest = latest;
+        let before = std::mem::replace(&mut own.latest, view.clone());
         if before.vector == view.vector && before.version.uid == view.version.uid {
             return;
         }
