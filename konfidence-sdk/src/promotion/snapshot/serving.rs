@@ -32,7 +32,11 @@ impl Serving {
     /// What the Stage does instead, as the predicate of a sentence.
     pub(crate) fn of(stage: &Stage) -> Result<Self, String> {
         let Some((active, status)) = stage.status.as_ref().and_then(|it| Some((it.active.as_ref()?, it))) else {
-            return Err("has no readable record of an active vector; check that the domain delivery runs".to_owned());
+            let ready = stage.status.as_ref().and_then(|it| condition(&it.conditions, condition_type::READY));
+            return Err(match ready.filter(|it| it.status == "False") {
+                Some(down) => format!("has no active vector yet ({}: {})", down.reason, foreign(&down.message)),
+                None => "has no readable record of an active vector; check that the domain delivery runs".to_owned(),
+            });
         };
         let vector = active.vector.clone();
         // A vector that exposes nothing has no route to be served through.

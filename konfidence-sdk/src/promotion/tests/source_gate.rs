@@ -123,6 +123,16 @@ fn r70_only_a_ready_record_of_the_vector_opens_the_gate() {
 }
 
 #[test]
+fn r70_a_source_that_never_served_gives_its_own_reason() {
+    let (fixture, mut status) = (flow("0s", false), serving("menu:1", "11:00:00", "11:00:00"));
+    status["active"] = Value::Null;
+    status["conditions"][0]["status"] = json!("False");
+    fixture.edit_status::<Stage>(MANAGED, "dev", status);
+    fixture.settle(GATED);
+    assert!(waits(&fixture)[0].text.contains("has no active vector yet (Active: as it was found)"));
+}
+
+#[test]
 fn r70_the_soak_needs_a_route_that_serves() {
     for (holds, reason, expected) in [
         ("False", "GatewayNotFound", None),
