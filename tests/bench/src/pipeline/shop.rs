@@ -34,12 +34,13 @@ pub(super) fn collection(kind: &str) -> String {
 }
 
 pub(super) struct Shop {
+    /// First, so that it ends before the server.
+    _argocd: JoinSet<()>,
     pub(super) cluster: Cluster,
     pub(super) clients: Clients,
     pub(super) registry: Distribution,
     helm: String,
     changes: AtomicUsize,
-    _argocd: JoinSet<()>,
 }
 
 impl Shop {
@@ -60,7 +61,7 @@ impl Shop {
         api.post(&collection("appprojects"), &json!(argocd::default_project("argocd"))).await?;
         let argocd = stand_in(cluster.address().clone());
         let (clients, changes) = (registry.clients(), AtomicUsize::new(0));
-        let shop = Self { cluster, clients, registry, helm, changes, _argocd: JoinSet::from_iter([argocd]) };
+        let shop = Self { _argocd: JoinSet::from_iter([argocd]), cluster, clients, registry, helm, changes };
 
         shop.clients.run(&format!("helm package {CHART}"));
         shop.clients.run("helm push till-1.0.0.tgz oci://HOST/charts");

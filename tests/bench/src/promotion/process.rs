@@ -103,7 +103,9 @@ impl Controllers {
     pub(crate) async fn metric(&mut self, prefix: &str) -> BenchResult<f64> {
         let text = self.http.get("/metrics").await?;
         let lines = std::str::from_utf8(&text)?.lines().filter(|line| line.starts_with(prefix));
-        Ok(lines.filter_map(|line| line.rsplit(' ').next()).map(str::parse::<f64>).sum::<Result<_, _>>()?)
+        let values = lines.filter_map(|line| line.rsplit(' ').next()).map(str::parse::<f64>);
+        // An empty sum is -0.
+        Ok(values.sum::<Result<f64, _>>()? + 0.0)
     }
 
     /// Returns the number of entries that it has read from caches, if it logs them.
