@@ -111,6 +111,8 @@ impl Helm for HelmProgram {
 fn start(program: &Path, folder: &Path, release: &Release) -> io::Result<Child> {
     let mut command = Command::new(program);
     command.env_clear().current_dir(folder).kill_on_drop(true);
+    // Helm spends a fifth of a short run on collecting garbage. Near the second value it collects as often as it has to.
+    command.env("GOGC", "400").env("GOMEMLIMIT", "400MiB");
     // With the validation, Helm would fetch any URL that the chart's schema refers to.
     command.args(["template", "--skip-tests", "--skip-schema-validation", "--values=-"]);
     command.arg(format!("--namespace={}", release.namespace)).args(release.include_crds.then_some("--include-crds"));
