@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use konfidence_types::Condition;
 use konfidence_types::pipeline::condition_type::READY;
 use konfidence_types::pipeline::{
     AccessReason, Conditions, NameRef, Order, OrderReason, OrderStatus, PipelineEvent, Preparation, PreparationSpec,
@@ -41,6 +42,8 @@ pub(super) struct Loaded {
     /// The Preparation of a sequence that has begun.
     begun: Seen<Preparation>,
     serving: Seen<Serving>,
+    /// Whether a Ready Order waits for nothing but the first attempt to resolve a change of its Product (K19).
+    awaits_product: bool,
 }
 
 struct Wanted {
@@ -73,7 +76,18 @@ pub(super) async fn load(
         purpose.means = format!("{refs:?} {} {}", wanted.source.url, domain.registries(read, namespace, &refs).await?);
     }
     let serving = read.get(&Key::new(namespace, key.name())).await?;
-    Ok(Some((Subject::Order(Box::new(Loaded { order, wanted, sequence, begun, serving })), purpose)))
+    let awaits_product = wanted.is_err() && awaits_product(read, &order).await?;
+    let loaded = Loaded { order, wanted, sequence, begun, serving, awaits_product };
+    Ok(Some((Subject::Order(Box::new(loaded)), purpose)))
+}
+
+async fn awaits_product(read: &Read<'_>, order: &Order) -> Result<bool, StoreError> {
+    let is_ready = |it: &Condition| it.status == "True" && it.observed_generation == order.metadata.generation;
+    let key = Key::<Product>::new(order.namespace().unwrap_or_default(), &order.spec.product_ref.name);
+    let is_untried = |it: &Arc<Product>| {
+        it.condition(READY).is_some_and(|ready| ready.observed_generation != it.metadata.generation)
+    };
+    Ok(order.condition(READY).is_some_and(is_ready) && read.get(&key).await?.present().is_some_and(is_untried))
 }
 
 async fn wanted(domain: &Orders, read: &Read<'_>, order: &Arc<Order>) -> Result<Result<Wanted, Problem>, StoreError> {
@@ -195,6 +209,7 @@ pub(super) fn decide(
         finish(order, preparation, &mut draft, plan);
     }
     match &loaded.wanted {
+        Err(_) if loaded.awaits_product => {}
         Err(problem) => draft.fail(problem),
         Ok(wanted) if draft.status.render.is_some() => continue_render(facts, loaded, wanted, &mut draft, plan)?,
         Ok(wanted) if draft.status.latest_config_hash.as_ref() == Some(&wanted.hash) => {
