@@ -71,7 +71,7 @@ pub(super) async fn measure(options: &Options, installation: &Installation, figu
         let ready = deploy(&mut api, &release, 9000 + number).await?;
         let id = text(&release, "/metadata/name");
         next(&mut routes, &[id, "konfidence-router"]).await?;
-        let routed = Instant::now();
+        let flipped = Instant::now();
         timeout(TIMEOUT, first_response(&digest)).await.map_err(|_| "the new vector does not answer")??;
         let answered = Instant::now();
 
@@ -84,9 +84,9 @@ pub(super) async fn measure(options: &Options, installation: &Installation, figu
             add("the push itself", pushed - begin);
             add("Konfidence, until the HelmRelease", asked - pushed);
             add("the stand-in for Flux", ready - asked);
-            add("Konfidence, from Ready to the route", routed - ready);
-            add("Traefik", answered - routed);
-            let share = (asked - pushed + (routed - ready)).as_secs_f64() * 1e3;
+            add("Konfidence, from Ready to the route", flipped - ready);
+            add("Traefik", answered - flipped);
+            let share = (asked - pushed + (flipped - ready)).as_secs_f64() * 1e3;
             figures.add("push to response: Konfidence's share, ms", share).must(AtMost(500.0)).aim(AtMost(200.0));
         }
         until_only_one_runs(&mut api).await?;
