@@ -56,11 +56,16 @@ impl Rules {
         let Err(failures) = result else { return errors };
         for failure in &failures {
             let is_violation = failure.kind == ErrorKind::ValidationFailure;
-            if is_violation && !failure.rule.contains("oldSelf") && is_unchanged(&failure.field_path) {
+            // The `fieldPath` of a rule on the whole object keeps its dot.
+            let (checked, field) = failure
+                .field_path
+                .strip_prefix('.')
+                .map_or((&*failure.field_path, &*failure.field_path), |field| ("", field));
+            if is_violation && !failure.rule.contains("oldSelf") && is_unchanged(checked) {
                 continue;
             }
             errors.push(FieldError {
-                field: if failure.field_path.is_empty() { NO_FIELD.to_owned() } else { failure.field_path.clone() },
+                field: if field.is_empty() { NO_FIELD } else { field }.to_owned(),
                 kind: match failure.reason.as_deref() {
                     Some("FieldValueForbidden") => FieldErrorType::Forbidden,
                     Some("FieldValueRequired") => FieldErrorType::Required,
