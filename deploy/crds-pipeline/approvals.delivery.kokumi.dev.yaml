@@ -124,6 +124,8 @@ spec:
             - message: spec is immutable
               rule: self == oldSelf
           status:
+            default:
+              observedGeneration: -1
             description: Observed state of an Approval.
             nullable: true
             properties:

@@ -74,6 +74,8 @@ spec:
             - orderName
             type: object
           status:
+            default:
+              observedGeneration: -1
             description: Observed state of a Serving.
             nullable: true
             properties:

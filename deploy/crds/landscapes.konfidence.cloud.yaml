@@ -61,6 +61,13 @@ spec:
             - message: namespace is immutable, set or unset
               rule: has(self.__namespace__) == has(oldSelf.__namespace__)
           status:
+            default:
+              conditions:
+              - lastTransitionTime: "1970-01-01T00:00:00Z"
+                message: no controller has reported yet
+                reason: Pending
+                status: Unknown
+                type: Ready
             description: Observed state of a Landscape.
             nullable: true
             properties:

@@ -72,11 +72,13 @@ spec:
             - message: spec is immutable
               rule: self == oldSelf
           status:
+            default:
+              observedGeneration: -1
             description: Observed state of a StageVersion.
             nullable: true
             properties:
               conditions:
-                description: "`VectorActivated` and `Ready`, both written once the vector has become active."
+                description: "`VectorActivated` and `Ready`, both true once the vector has become active. `Stalled` if it will not."
                 items:
                   properties:
                     lastTransitionTime:
@@ -124,6 +126,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              observedGeneration:
+                description: "`metadata.generation` that the status was computed for."
+                format: int64
+                type: integer
             type: object
         required:
         - spec

@@ -99,7 +99,10 @@ async fn p64_a_project_is_served_while_later_ones_are_listed() {
         tokio::time::sleep(Duration::from_secs(1)).await;
         assert_eq!(vector(&cluster, "dev").await, published);
     }
-    let is_decided = async || cluster.get::<VectorPromotionConfig>("default", "soup").await.status.is_some();
+    let is_decided = async || {
+        let config = cluster.get::<VectorPromotionConfig>("default", "soup").await;
+        config.status.as_ref().is_some_and(|status| !status.conditions.is_empty())
+    };
     assert!(!running.health.is_ready().0 && !is_decided().await);
     tokio::time::sleep(Duration::from_secs(90)).await;
     let lease = cluster.get::<Lease>(PROJECT, "konfidence-promotion").await;

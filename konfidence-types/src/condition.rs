@@ -14,6 +14,10 @@ pub mod condition_type {
     pub const NAMESPACE_READY: &str = "NamespaceReady";
     /// Stage: whether its users are served, by the vector that was activated last, not the one that is wanted.
     pub const SERVING: &str = "Serving";
+    /// Several kinds, only `True`: work is pending that `Ready` does not show. Helm and Flux wait.
+    pub const RECONCILING: &str = "Reconciling";
+    /// Several kinds, only `True`: a user has to correct something. Helm and Flux report a failure.
+    pub const STALLED: &str = "Stalled";
 }
 
 /// Returns the condition of a type. Conditions are a list-map by type, so there is at most one.
@@ -27,3 +31,37 @@ pub mod condition_type {
 pub fn condition<'a>(conditions: &'a [Condition], type_: &str) -> Option<&'a Condition> {
     conditions.iter().find(|condition| condition.type_ == type_)
 }
+
+/// The conditions of an object of delivery or of a pipeline.
+pub trait Conditions {
+    /// Returns all conditions.
+    fn conditions(&self) -> &[Condition];
+
+    /// Returns the condition of a type.
+    fn condition(&self, type_: &str) -> Option<&Condition> {
+        condition(self.conditions(), type_)
+    }
+
+    /// Returns whether the condition of a type is `True`.
+    fn is(&self, type_: &str) -> bool {
+        self.condition(type_).is_some_and(|condition| condition.status == "True")
+    }
+
+    /// Returns whether `Ready` is `True`.
+    fn is_ready(&self) -> bool {
+        self.is(condition_type::READY)
+    }
+}
+
+/// Implements [`Conditions`] for kinds that have `status.conditions`.
+macro_rules! conditions {
+    ($($kind:ty),+) => {$(
+        impl $crate::Conditions for $kind {
+            fn conditions(&self) -> &[$crate::Condition] {
+                self.status.as_ref().map_or(&[], |status| &status.conditions)
+            }
+        }
+    )+};
+}
+
+pub(crate) use conditions;

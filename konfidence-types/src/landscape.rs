@@ -56,7 +56,7 @@ pub struct LandscapeSpec {
 /// Observed state of a Landscape.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
-#[schemars(transform = schema::absent_not_null)]
+#[schemars(transform = schema::absent_not_null, transform = schema::pending_at_first)]
 pub struct LandscapeStatus {
     /// Conditions `Ready` and `NamespaceReady`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -63,7 +63,7 @@ pub mod label;
 pub mod pipeline;
 pub mod upgrade;
 
-pub use condition::{Condition, Time, condition, condition_type};
+pub use condition::{Condition, Conditions, Time, condition, condition_type};
 pub use deprecated::*;
 pub use go_duration::{GoDuration, ParseGoDurationError};
 pub use landscape::{LANDSCAPE_FINALIZER, Landscape, LandscapeSpec, LandscapeStatus, MAX_LANDSCAPE_NAME};

@@ -88,6 +88,8 @@ vocabulary! {
         InvalidNamespace,
         /// `False`: an object that the decision needs cannot be read, and its content is not guessed.
         ObjectUnreadable,
+        /// `Ready=Unknown`: no controller has reported yet. This is the default of the definition.
+        Pending,
     }
 }
 
@@ -98,7 +100,7 @@ vocabulary! {
         Active,
         /// `False`: the namespace is not that of a Landscape.
         InvalidNamespace,
-        /// `False`: `spec.vector` is empty.
+        /// `spec.vector` is empty. `True` until a vector has been active, and `False` afterwards.
         VectorEmpty,
         /// `False`: an object of that name already exists, with another owner.
         NameOccupied,

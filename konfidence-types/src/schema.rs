@@ -105,11 +105,30 @@ pub(crate) fn any_json(_: &mut SchemaGenerator) -> Schema {
 /// `helm --wait` and Flux take an object without a status for ready, and wait while that field is not its generation.
 pub(crate) fn unobserved_at_first(schema: &mut Schema) {
     schema.insert("default".into(), serde_json::json!({"observedGeneration": -1}));
+    add_observed_generation(schema, "-1 until the controller has written the status, and absent afterwards.");
+}
+
+/// Adds `observedGeneration` to the status of a Stage. It has no default, because only delivery writes that status.
+pub(crate) fn observed_by_delivery(schema: &mut Schema) {
+    add_observed_generation(schema, "`metadata.generation` that `Ready` was computed for.");
+}
+
+fn add_observed_generation(schema: &mut Schema, description: &str) {
     if let Some(properties) = schema.get_mut("properties").and_then(Value::as_object_mut) {
-        properties.entry("observedGeneration").or_insert(serde_json::json!({
-            "description": "-1 until the controller has written the status, and absent afterwards.",
-            "type": "integer",
-            "format": "int64",
-        }));
+        let field = serde_json::json!({"description": description, "type": "integer", "format": "int64"});
+        properties.entry("observedGeneration").or_insert(field);
     }
+}
+
+/// Gives a status the default `Ready=Unknown`, with the effect of [`unobserved_at_first`]. A controller of any release
+/// replaces that condition, but only one that knows `observedGeneration` would replace a -1.
+pub(crate) fn pending_at_first(schema: &mut Schema) {
+    let ready = serde_json::json!({
+        "type": crate::condition_type::READY,
+        "status": "Unknown",
+        "reason": crate::LandscapeReason::Pending.as_str(),
+        "message": "no controller has reported yet",
+        "lastTransitionTime": "1970-01-01T00:00:00Z",
+    });
+    schema.insert("default".into(), serde_json::json!({"conditions": [ready]}));
 }

@@ -51,7 +51,7 @@ pub struct StageSpec {
 /// Observed state of a Stage.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
-#[schemars(transform = schema::absent_not_null)]
+#[schemars(transform = schema::absent_not_null, transform = schema::observed_by_delivery)]
 pub struct StageStatus {
     /// `Ready` (of the desired vector) and `Serving` (of the vector that users get).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

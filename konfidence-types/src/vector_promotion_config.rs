@@ -100,6 +100,7 @@ fn default_keep_last_promotions() -> i64 {
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::absent_not_null)]
+#[schemars(transform = schema::unobserved_at_first)]
 pub struct VectorPromotionConfigStatus {
     /// `Ready`: the references resolve.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -111,6 +111,8 @@ spec:
             - type
             type: object
           status:
+            default:
+              observedGeneration: -1
             description: Observed state of a DeploymentTarget.
             nullable: true
             properties:
@@ -163,6 +165,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              observedGeneration:
+                description: "`metadata.generation` that the status was computed for."
+                format: int64
+                type: integer
             type: object
         required:
         - spec

@@ -376,7 +376,8 @@ spec:
         x-kubernetes-validations:
         - message: the name of an Order has at most 63 characters
           rule: self.metadata.name.size() <= 63
-        - message: an Order cannot run after itself
+        - fieldPath: .spec.promotion.after
+          message: "an Order cannot run after itself: remove that entry"
           rule: "!has(self.spec.promotion) || !has(self.spec.promotion.after) || self.spec.promotion.after.all(it, it.order != self.metadata.name)"
     selectableFields:
     - jsonPath: .spec.productRef.name

@@ -237,6 +237,8 @@ spec:
             - message: spec is immutable
               rule: self == oldSelf
           status:
+            default:
+              observedGeneration: -1
             description: Observed state of a Preparation.
             nullable: true
             properties:

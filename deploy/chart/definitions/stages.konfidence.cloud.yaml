@@ -217,6 +217,10 @@ spec:
                 - kind
                 - name
                 type: object
+              observedGeneration:
+                description: "`metadata.generation` that `Ready` was computed for."
+                format: int64
+                type: integer
               refused:
                 description: The activation that was refused last; removed by the next one that succeeds.
                 properties:

@@ -72,11 +72,13 @@ spec:
             - message: spec is immutable
               rule: self == oldSelf
           status:
+            default:
+              observedGeneration: -1
             description: Observed state of a VectorActivation.
             nullable: true
             properties:
               conditions:
-                description: "`RouteProgrammed`, and last the phase: `InProgress`, `Succeeded`, `Failed` or `Skipped`."
+                description: "`RouteProgrammed`, `Reconciling` or `Stalled`, and last the phase: `InProgress`, `Succeeded`, `Failed` or `Skipped`."
                 items:
                   properties:
                     lastTransitionTime:
@@ -124,6 +126,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              observedGeneration:
+                description: "`metadata.generation` that the status was computed for."
+                format: int64
+                type: integer
               plan:
                 description: The route that the activation switches to. It never changes.
                 properties:

@@ -135,6 +135,8 @@ spec:
                 self.source.kind != 'Stage' || !has(self.source.landscape) ||
                 self.source.landscape != self.target.landscape || self.source.name != self.target.name
           status:
+            default:
+              observedGeneration: -1
             description: Observed state of a config and its promotions.
             nullable: true
             properties:

@@ -3,7 +3,11 @@
 {{- $install := toString .Values.crds.install }}
 {{- if or (eq $install "true") (and (eq $install "auto") (not .Values.namespaces)) }}
 {{- $groups := list }}
-{{- range $release.domains }}{{ $groups = append $groups .group }}{{ end }}
+{{- $reported := list }}
+{{- range $domain := $release.domains }}
+{{- $groups = append $groups .group }}
+{{- range .reportsOn }}{{ $reported = append $reported (printf "%s.%s.yaml" . $domain.group) }}{{ end }}
+{{- end }}
 {{- $unwanted := list }}
 {{- range $path, $_ := .Files.Glob "domains/*/domain.yaml" }}
 {{- if not (hasKey $release.domains (dir $path | base)) }}
@@ -19,6 +23,9 @@
 {{- $definition := merge ($.Files.Get $path | fromYaml) (dict "metadata" (dict "annotations" $keep)) }}
 {{- with include "konfidence.userLabels" (list $.Values.commonLabels) | fromYaml }}
 {{- $definition = merge $definition (dict "metadata" (dict "labels" .)) }}
+{{- end }}
+{{- if has (base $path) $reported }}
+{{- $_ := set (first $definition.spec.versions).schema.openAPIV3Schema.properties.status "default" (dict "observedGeneration" -1) }}
 {{- end }}
 {{ toYaml $definition }}
 {{- end }}

@@ -1,8 +1,8 @@
 //! Explanation of a Stage's delivery: what is wanted, what is served, what is waited for, and what stays (R72).
 
-use konfidence_types::condition_type::{READY, SERVING};
+use konfidence_types::condition_type::{READY, SERVING, STALLED};
 use konfidence_types::delivery::{ActivationReason, DeliveredStage, DeploymentTarget, TargetReason, VectorDeployment};
-use konfidence_types::{Condition, ServingReason, StageReason, condition};
+use konfidence_types::{Conditions, ServingReason, StageReason};
 use kube::core::ResourceExt;
 
 use super::decide::{Kept, Rules, judge_target};
@@ -25,7 +25,7 @@ impl Explain for Delivery {
                 let Ok(rules) = Rules::apply(facts, view) else { return root(Note) };
                 let wait = wait(&rules);
                 let state = wait.as_ref().map_or(if plan.steps.is_empty() { Done } else { Active }, |wait| wait.state);
-                let stored = view.status().into_iter().flat_map(|status| &status.conditions);
+                let stored = view.stage.conditions().iter().filter(|it| it.type_ != STALLED);
                 let remembered = stored.filter(|it| it.reason.parse().is_ok_and(|it| REMEMBERED.contains(&it)));
                 // Why a version stays follows from the record, which a halted Stage cannot be trusted to have.
                 let others = if rules.halted.is_none() { rules.other_versions() } else { Vec::new() };
@@ -34,23 +34,20 @@ impl Explain for Delivery {
                     .with([wanted(&view.stage).detail("route", planned_route(&rules))])
                     .with(rules.halted.is_none().then(|| serving(&rules)))
                     .with(wait)
-                    .with(remembered.map(last_reported))
+                    .with(remembered.map(Fact::reported))
                     .with(next(plan))
                     .with(others.into_iter().map(|(version, why)| kept(ObjectRef::of(version), why)))
             }
             Subject::Withheld(stage, refusal) => {
-                let stored =
-                    [READY, SERVING].into_iter().filter_map(|it| condition(&stage.status.as_ref()?.conditions, it));
-                let withheld =
-                    Fact::new("withheld", Note, format!("a fuller explanation needs more rights: {refusal}"));
+                let stored = [READY, SERVING].into_iter().filter_map(|it| stage.condition(it));
                 root(Note)
                     .object(ObjectRef::of(&**stage))
                     .with([wanted(stage)])
-                    .with(stored.map(last_reported))
-                    .with([withheld])
+                    .with(stored.map(Fact::reported))
+                    .with([Fact::withheld(refusal)])
             }
             Subject::Results(deployment, _) => {
-                root(Note).with(reported(deployment, READY).map(last_reported)).with(next(plan))
+                root(Note).with(reported(deployment, READY).map(Fact::reported)).with(next(plan))
             }
             Subject::Targets(targets) => root(Note).with(targets.items.iter().map(|it| target(it, targets))),
             Subject::Nothing => Fact::new("delivery", Note, format!("nothing is delivered for {}", facts.key)),
@@ -127,18 +124,10 @@ fn state_of(reason: ActivationReason) -> FactState {
     }
 }
 
-fn last_reported(condition: &Condition) -> Fact {
-    let Condition { type_, status, reason, message, .. } = condition;
-    Fact::new("reported", Note, format!("the controller last reported {type_}={status} ({reason}): {message}"))
-}
-
 fn next(plan: &Plan<Delivery>) -> Option<Fact> {
     let writes = plan.steps.iter().filter(|step| matches!(step.task, Task::Write(_)));
-    let steps: Vec<_> = writes.map(|step| step.action.to_string()).collect();
-    if steps.is_empty() {
-        return plan.wake_up.map(|at| Fact::new("next", Waiting, format!("next: look again at {at:.0}")).until(at));
-    }
-    Some(Fact::new("next", Active, format!("next: {}", steps.join(", "))).detail("steps", steps))
+    let later = || plan.wake_up.map(|at| Fact::new("next", Waiting, format!("next: look again at {at:.0}")).until(at));
+    Fact::next_steps(writes.map(|step| &step.action)).or_else(later)
 }
 
 fn kept(version: ObjectRef, why: Kept) -> Fact {

@@ -9,7 +9,7 @@ use konfidence_types::delivery::{
     VectorMigration,
 };
 use konfidence_types::gateway::{Gateway, HttpRoute};
-use konfidence_types::{Condition, condition, condition_type, label};
+use konfidence_types::{Condition, Conditions, condition_type, label};
 use kube::core::ResourceExt;
 
 use super::{MANAGER, Settings, vector_id};
@@ -124,7 +124,8 @@ impl<'a> Generation<'a> {
 
 /// Returns a condition of a VectorDeployment, unless it describes another generation (R6).
 pub(super) fn reported<'a>(deployment: &'a VectorDeployment, type_: &str) -> Option<&'a Condition> {
-    condition(&deployment.status.as_ref()?.conditions, type_)
+    deployment
+        .condition(type_)
         .filter(|it| it.observed_generation.is_none() || it.observed_generation == deployment.metadata.generation)
 }
 
@@ -162,7 +163,7 @@ impl StageView {
 
     /// Returns a stored condition of the Stage.
     pub(super) fn condition(&self, type_: &str) -> Option<&Condition> {
-        condition(&self.status()?.conditions, type_)
+        self.stage.condition(type_)
     }
 
     /// Returns the active record, if there is one that parses.

@@ -7,10 +7,10 @@ use jiff::SignedDuration;
 use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
 use konfidence_types::deployer::DeployerReason::{
-    Deploying, InvalidTemplate, NameOccupied, VectorDeployed, VectorUnreadable, WriteRefused,
+    Deploying, InvalidTemplate, NameOccupied, TemplateNotFound, VectorDeployed, VectorUnreadable, WriteRefused,
 };
 use konfidence_types::deployer::{DeployerEvent, Workload};
-use konfidence_types::{Condition, condition, label};
+use konfidence_types::{Condition, Conditions, label};
 
 use super::load::{Reading, Slot, Subject, Verdict, View};
 use super::placeholders::Placeholders;
@@ -27,7 +27,7 @@ const LOOK_AGAIN: SignedDuration = SignedDuration::from_secs(15);
 pub(super) fn decide(facts: &Facts<'_, Deployer>) -> Plan<Deployer> {
     match &facts.snapshot.0 {
         Subject::Templated(view) => judge(facts, view).0,
-        Subject::Nothing | Subject::Withheld(..) => Plan { gone: true, ..Plan::default() },
+        Subject::Nothing | Subject::Foreign(_) | Subject::Withheld(..) => Plan { gone: true, ..Plan::default() },
     }
 }
 
@@ -41,8 +41,7 @@ pub(super) fn judge(facts: &Facts<'_, Deployer>, view: &View) -> (Plan<Deployer>
     };
 
     let (reason, message) = &verdict;
-    let stored = deployment.status.as_ref().map_or(&[][..], |status| &status.conditions);
-    let mut notes = Notes::new(STYLE, deployment, stored, facts.now);
+    let mut notes = Notes::of(STYLE, deployment, facts.now);
     match reason {
         _ if notes.has_reason(VECTOR_DEPLOYED, *reason) => {}
         VectorDeployed => notes.normal(DeployerEvent::VectorDeployed, message),
@@ -50,7 +49,11 @@ pub(super) fn judge(facts: &Facts<'_, Deployer>, view: &View) -> (Plan<Deployer>
         _ => notes.warn(DeployerEvent::VectorNotDeployed, format!("{reason}: {message}")),
     }
     notes.set(VECTOR_DEPLOYED, *reason == VectorDeployed, *reason, message);
-    if notes.conditions != stored {
+    let may_pass = matches!(reason, VectorDeployed | Deploying | TemplateNotFound | VectorUnreadable);
+    notes.stall(VECTOR_DEPLOYED, !may_pass);
+    // Delivery writes `Ready` only once the vector is deployed.
+    notes.reconcile(VECTOR_DEPLOYED, *reason != VectorDeployed);
+    if notes.conditions != deployment.conditions() {
         let report = steps::report(deployment, notes);
         match delaying(facts, &report) {
             Some(refused) => plan.wake_at(refused.until),
@@ -65,7 +68,7 @@ pub(super) fn judge(facts: &Facts<'_, Deployer>, view: &View) -> (Plan<Deployer>
 }
 
 pub(super) fn reported(deployment: &VectorDeployment) -> Option<&Condition> {
-    condition(&deployment.status.as_ref()?.conditions, VECTOR_DEPLOYED)
+    deployment.condition(VECTOR_DEPLOYED)
 }
 
 /// Returns the verdict on the objects, and the steps towards the missing ones.

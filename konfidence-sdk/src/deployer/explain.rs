@@ -1,6 +1,6 @@
 //! Explanation of a VectorDeployment: its template, each of its objects, and the next step.
 
-use konfidence_types::condition;
+use konfidence_types::Conditions;
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::{DeploymentReason, VectorDeployment};
 use konfidence_types::deployer::DeployerReason::{self, Deploying, VectorDeployed, WriteRefused};
@@ -9,7 +9,7 @@ use super::decide::{judge, obstacle, readiness, reported};
 use super::load::{Slot, Subject, View};
 use super::workload::Readiness;
 use super::{Action, Deployer};
-use crate::kernel::FactState::{self, Active, Blocked, Done, Failed, Note, Waiting};
+use crate::kernel::FactState::{self, Blocked, Done, Failed, Note, Waiting};
 use crate::kernel::{Explain, Fact, Facts, Plan};
 use crate::store::ObjectRef;
 
@@ -27,23 +27,33 @@ impl Explain for Deployer {
                 // Only the controller remembers a refusal, and only it has read the vector.
                 let is_refused = reported(&view.deployment).is_some_and(|it| it.reason == WriteRefused.as_str());
                 let is_known = !is_refused && view.vector.is_none();
-                let verdict =
-                    last_reported(&view.deployment).filter(|_| !is_known).unwrap_or(verdict.reason(reason.as_str()));
+                let verdict = reported(&view.deployment)
+                    .filter(|_| !is_known)
+                    .map(Fact::reported)
+                    .unwrap_or(verdict.reason(reason.as_str()));
                 root(verdict.state, &view.deployment)
                     .with([template.object(ObjectRef::named(&view.template)), verdict])
                     .with(view.objects.iter().flatten().map(|slot| object(slot, view)))
                     .with(results(&view.deployment))
                     .with(next(plan))
             }
-            Subject::Withheld(deployment, refusal) => root(Note, deployment)
-                .with(last_reported(deployment))
-                .with([Fact::new("withheld", Note, format!("a fuller explanation needs more rights: {refusal}"))]),
-            Subject::Nothing => {
-                let why = "another deployer reports on it, unless a DeploymentTarget names one in spec.template";
-                Fact::new("deployment", Note, format!("no template deploys VectorDeployment {}: {why}", facts.key))
+            Subject::Withheld(deployment, refusal) => {
+                root(Note, deployment).with(reported(deployment).map(Fact::reported)).with([Fact::withheld(refusal)])
             }
+            Subject::Foreign(deployment) => {
+                let reported = deployment.conditions().iter().map(Fact::reported);
+                let silent =
+                    Fact::new("wait", Waiting, "no deployer has answered; check that one runs for this landscape");
+                without_template(facts).with(reported).with(deployment.conditions().is_empty().then_some(silent))
+            }
+            Subject::Nothing => without_template(facts),
         }
     }
+}
+
+fn without_template(facts: &Facts<'_, Deployer>) -> Fact {
+    let why = "another deployer reports on it, unless a DeploymentTarget names one in spec.template";
+    Fact::new("deployment", Note, format!("no template deploys VectorDeployment {}: {why}", facts.key))
 }
 
 fn state_of(reason: DeployerReason) -> FactState {
@@ -67,22 +77,14 @@ fn object(slot: &Slot, view: &View) -> Fact {
         .detail("manifest", serde_json::to_value(&slot.wanted).ok())
 }
 
-fn last_reported(deployment: &VectorDeployment) -> Option<Fact> {
-    let it = reported(deployment)?;
-    let text = format!("the controller last reported {}={} ({}): {}", it.type_, it.status, it.reason, it.message);
-    Some(Fact::new("reported", Note, text))
-}
-
 /// Returns what delivery has found wrong with the Services of a deployed vector (R9, R10).
 fn results(deployment: &VectorDeployment) -> Option<Fact> {
-    let ready = condition(&deployment.status.as_ref()?.conditions, READY)?;
+    let ready = deployment.condition(READY)?;
     let is_own = !ready.message.is_empty() && ready.reason != DeploymentReason::VectorNotDeployed.as_str();
     let state = if ready.status == "True" { Note } else { Blocked };
     is_own.then(|| Fact::new("results", state, format!("{}: {}", ready.reason, ready.message)))
 }
 
 fn next(plan: &Plan<Deployer>) -> Option<Fact> {
-    let actions = plan.actions().into_iter().filter(|action| *action != Action::ConfirmDeployment);
-    let steps: Vec<_> = actions.map(|action| action.to_string()).collect();
-    (!steps.is_empty()).then(|| Fact::new("next", Active, format!("next: {}", steps.join(", "))).detail("steps", steps))
+    Fact::next_steps(plan.actions().into_iter().filter(|action| *action != Action::ConfirmDeployment))
 }

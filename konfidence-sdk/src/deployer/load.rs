@@ -36,6 +36,8 @@ impl Snapshot {
 pub(super) enum Subject {
     /// The VectorDeployment is gone, or no template applies to it.
     Nothing,
+    /// No template deploys it, so another deployer has to.
+    Foreign(Arc<VectorDeployment>),
     /// The user who asks for an explanation may not read all of it; the text is the server's refusal.
     Withheld(Arc<VectorDeployment>, String),
     Templated(Box<View>),
@@ -92,7 +94,7 @@ pub(super) async fn load(
         return Ok(Snapshot(Subject::Nothing));
     };
     let targets = read.list(&Query::within(key.namespace())).await?;
-    let Some(name) = chosen_template(&targets) else { return Ok(Snapshot(Subject::Nothing)) };
+    let Some(name) = chosen_template(&targets) else { return Ok(Snapshot(Subject::Foreign(deployment))) };
     let template = Key::new(&settings.namespace, name);
     Ok(Snapshot(match view(read, template, deployment.clone(), memory).await {
         Ok(view) => Subject::Templated(Box::new(view)),

@@ -52,7 +52,7 @@ pub(super) fn write_id(write: &Write) -> WriteId {
 
 pub(super) fn report(deployment: &VectorDeployment, notes: Notes) -> Step {
     let write = Write::edit_status(deployment, |it| it.status.get_or_insert_default().conditions = notes.conditions);
-    notes.events.into_iter().fold(Step::write(Action::Report, write).on_failure(informing()), Step::event)
+    Step::write(Action::Report, write).on_failure(informing()).with_events(notes.events)
 }
 
 pub(super) fn create(deployment: &VectorDeployment, slot: &Slot, object: Workload) -> Step {

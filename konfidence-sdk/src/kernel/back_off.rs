@@ -24,6 +24,9 @@ impl BackOff {
     /// One minute, then two, four and so on, up to one hour: for failures that last until an operator acts.
     pub const PATIENT: Self = Self::new(SignedDuration::from_mins(1), SignedDuration::from_hours(1));
 
+    /// One second, then two, four and so on, up to two minutes: for failures that often end by themselves.
+    pub const PROMPT: Self = Self::new(SignedDuration::from_secs(1), SignedDuration::from_mins(2));
+
     /// Returns the back-off that waits `first` after one failure, and never longer than `max`.
     pub const fn new(first: SignedDuration, max: SignedDuration) -> Self {
         Self { first, max }

@@ -48,6 +48,7 @@ mod read;
 mod reading;
 mod reconcile;
 mod refused;
+mod reported;
 mod runner;
 pub mod schedule;
 mod step;

@@ -3,7 +3,8 @@
 use std::fmt::Display;
 
 use jiff::Timestamp;
-use konfidence_types::Condition;
+use konfidence_types::condition_type::{RECONCILING, STALLED};
+use konfidence_types::{Condition, Conditions};
 
 use crate::clock::trusted;
 use crate::condition::{self, Moves, cut};
@@ -91,6 +92,11 @@ impl Notes {
         Self::about(style, ObjectRef::of(object), object.meta().generation, conditions, now)
     }
 
+    /// Starts from the conditions that `object` has.
+    pub fn of(style: NoteStyle, object: &(impl Object + Conditions), now: Timestamp) -> Self {
+        Self::new(style, object, object.conditions(), now)
+    }
+
     /// Starts from the stored `conditions` of an object that need not parse.
     pub fn about(
         style: NoteStyle,
@@ -134,6 +140,27 @@ impl Notes {
     pub fn remove(&mut self, type_: impl Into<&'static str>) {
         let type_ = type_.into();
         self.conditions.retain(|condition| condition.type_ != type_);
+    }
+
+    /// Sets `Stalled` with the reason and the message of the condition `cause`, or removes it.
+    ///
+    /// Helm and Flux stop waiting and fail on `Stalled`. So it is for what a user has to correct, and not for an object
+    /// that is missing or a server that does not answer: the rest of a release may not have been applied yet.
+    pub fn stall(&mut self, cause: impl Into<&'static str>, is_stalled: bool) {
+        self.repeat(STALLED, cause.into(), is_stalled);
+    }
+
+    /// Sets `Reconciling` with the reason and the message of the condition `cause`, or removes it. Helm and Flux wait for
+    /// it as they do for a `Ready` that is not true. A stalled object never has it, so call [`stall`](Self::stall) first.
+    pub fn reconcile(&mut self, cause: impl Into<&'static str>, is_pending: bool) {
+        self.repeat(RECONCILING, cause.into(), is_pending && self.get(STALLED).is_none());
+    }
+
+    fn repeat(&mut self, summary: &'static str, cause: &'static str, applies: bool) {
+        match self.get(cause).filter(|_| applies).cloned() {
+            Some(cause) => _ = self.set(summary, true, cause.reason, cause.message),
+            None => self.remove(summary),
+        }
     }
 
     /// Adds an event about expected progress.

@@ -109,6 +109,12 @@ impl<D: Domain> Step<D> {
         self
     }
 
+    /// Emits all of `events` once the step is done.
+    pub fn with_events(mut self, events: impl IntoIterator<Item = Event>) -> Self {
+        self.events.extend(events);
+        self
+    }
+
     /// Emits `event` at the end of the pass, unless a later step on the same object retracts it.
     pub fn held_event(mut self, event: Event) -> Self {
         self.held.push(event);

@@ -272,6 +272,7 @@ fn status_step(
     let mut notes = Notes::new(STYLE, &*snapshot.landscape, before, now);
     notes.set(condition_type::READY, is_ready, reason, message);
     notes.set(condition_type::NAMESPACE_READY, is_ready, of_namespace, message);
+    notes.stall(condition_type::READY, needs_attention(reason));
     let after = notes.conditions;
 
     let mut status = Map::new();

@@ -20,6 +20,7 @@ pub(super) fn report(key: &Key<Landscape>, landscape: &Value, cause: &Unreadable
     for type_ in [condition_type::READY, condition_type::NAMESPACE_READY] {
         notes.set(type_, false, LandscapeReason::ObjectUnreadable, &message);
     }
+    notes.stall(condition_type::READY, true);
     let after = notes.conditions;
     let status = || json!({ "status": { "conditions": after } });
     (after != before).then(|| {

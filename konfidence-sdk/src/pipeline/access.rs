@@ -11,7 +11,7 @@ use kube::core::ResourceExt;
 
 use super::{PipelineStore, Ports};
 use crate::kernel::{Reader, Seen};
-use crate::registry::{Failure, HostPolicy, Keyring, Location, Logins, RegistryError, Repository};
+use crate::registry::{Failure, HostPolicy, Keyring, Location, Logins, RegistryError, Repository, value_of};
 use crate::store::{Key, StoreError};
 
 /// Name of the default Registry in the pipeline namespace.
@@ -66,12 +66,6 @@ pub(super) fn repository(location: &str) -> Result<Repository, String> {
 
 pub(super) fn without_scheme(url: &str) -> &str {
     url.strip_prefix("oci://").unwrap_or(url).trim_end_matches('/')
-}
-
-/// Returns a value of a Secret.
-pub(super) fn value_of<'a>(secret: &'a Secret, key: &str) -> Option<&'a [u8]> {
-    let stored = secret.data.as_ref().and_then(|data| data.get(key)).map(|value| value.0.as_slice());
-    stored.or_else(|| Some(secret.string_data.as_ref()?.get(key)?.as_bytes()))
 }
 
 /// One Registry, as a namespace may use it.

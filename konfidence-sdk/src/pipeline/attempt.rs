@@ -6,17 +6,17 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
+use konfidence_types::pipeline::AccessReason;
+use konfidence_types::pipeline::condition_type::READY;
 
 use super::access::Denied;
 use crate::condition::Moves;
-use crate::kernel::{BackOff, Background, DomainKey, Job, JobState, NoteStyle};
+use crate::kernel::{BackOff, Background, DomainKey, Job, JobState, NoteStyle, Notes};
 use crate::registry::Failure;
 
 /// The style of the conditions and events that report attempts. Their messages quote charts and servers.
 pub(super) const STYLE: NoteStyle = NoteStyle::new("Prepare", Moves::OnStatus).one_line(2048);
-
-const BACK_OFF: BackOff = BackOff::new(SignedDuration::from_secs(1), SignedDuration::from_mins(2));
 
 /// Why an attempt failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,11 +24,27 @@ pub(crate) struct Problem {
     /// `None`: the general reason of the condition that reports it.
     pub(super) reason: Option<&'static str>,
     pub(super) message: String,
+    /// Whether something is only missing or does not answer. Otherwise a user has to act, and the object is `Stalled`.
+    pub(super) may_pass: bool,
 }
 
 impl Problem {
     pub(super) fn new(reason: impl Into<&'static str>, message: impl Into<String>) -> Self {
-        Self { reason: Some(reason.into()), message: message.into() }
+        let reason = reason.into();
+        let may_pass = matches!(reason.parse(), Ok(AccessReason::RegistryNotFound | AccessReason::SecretNotFound));
+        Self { reason: Some(reason), message: message.into(), may_pass }
+    }
+
+    /// Describes a problem with the general reason that may pass by itself.
+    pub(super) fn passing(message: impl Into<String>) -> Self {
+        Self { reason: None, message: message.into(), may_pass: true }
+    }
+
+    /// Sets `Ready=False` and `Stalled`, and returns whether the reason or the message is new.
+    pub(super) fn report(&self, notes: &mut Notes, general: impl Into<&'static str>) -> bool {
+        let is_new = notes.set(READY, false, self.reason_or(general), &self.message);
+        notes.stall(READY, !self.may_pass);
+        is_new
     }
 
     pub(super) fn reason_or(&self, general: impl Into<&'static str>) -> &'static str {
@@ -38,7 +54,7 @@ impl Problem {
 
 impl From<String> for Problem {
     fn from(message: String) -> Self {
-        Self { reason: None, message }
+        Self { reason: None, message, may_pass: false }
     }
 }
 
@@ -50,8 +66,20 @@ impl From<Denied> for Problem {
 
 impl From<Failure> for Problem {
     fn from(failure: Failure) -> Self {
-        Denied::of(&failure).map_or_else(|| failure.to_string().into(), Self::from)
+        let may_pass = failure.error.is_transient() || failure.is_not_found();
+        Denied::of(&failure).map_or_else(|| Self { may_pass, ..failure.to_string().into() }, Self::from)
     }
+}
+
+/// Sets `Ready` to true, or to unknown, and removes what a [`Problem`] has reported.
+pub(super) fn report_progress(
+    notes: &mut Notes,
+    status: impl Into<Option<bool>>,
+    reason: impl Into<String>,
+    message: impl fmt::Display,
+) {
+    notes.set(READY, status, reason, message);
+    notes.stall(READY, false);
 }
 
 /// What an attempt is about.
@@ -129,7 +157,7 @@ impl<T: Clone + Send + 'static> Memory<T> {
         let result = match job.state() {
             JobState::Running => None,
             JobState::Done(result) => Some(result),
-            JobState::Lost => Some(Err("the controller was interrupted, and tries again".to_owned().into())),
+            JobState::Lost => Some(Err(Problem::passing("the controller was interrupted, and tries again"))),
         };
         Some(Attempt { result, ..attempt.clone() })
     }
@@ -162,6 +190,6 @@ impl<T> Attempt<T> {
 
     /// Returns when a failed attempt is repeated.
     pub(super) fn retry_at(&self, purpose: &Purpose, now: Timestamp) -> Timestamp {
-        if self.purpose == *purpose { BACK_OFF.until(self.failures(), self.ended(now)) } else { now }
+        if self.purpose == *purpose { BackOff::PROMPT.until(self.failures(), self.ended(now)) } else { now }
     }
 }

@@ -91,3 +91,8 @@ fn matches(glob: &str, name: &str) -> bool {
         || glob == "*"
         || glob.contains(['*', '?']) && regex::Regex::new(&format!("^{pattern}$")).is_ok_and(|it| it.is_match(name))
 }
+
+/// Returns whether something is wrong, and not only missing.
+pub(super) fn is_stalled(reason: BackendReason) -> bool {
+    matches!(reason, BackendReason::InvalidSelector | BackendReason::ProjectNotPermitted)
+}

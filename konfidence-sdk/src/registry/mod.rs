@@ -53,6 +53,8 @@ pub use double::FakeCryptography;
 pub use error::{Action, Failure, Outage, RegistryError};
 pub use ext::{MAX_BLOB_BYTES, MAX_MANIFEST_BYTES, RegistryExt, verified};
 pub use hosts::{HostPattern, HostPolicy};
+#[cfg(feature = "pipeline")]
+pub(crate) use keyring::value_of;
 pub use keyring::{Keyring, RsaKey, SecretError};
 pub use manifest::{Artifact, Descriptor, Manifest, RawManifest};
 pub use memory::MemoryRegistry;

@@ -55,9 +55,13 @@ impl VectorActivationSpec {
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::absent_not_null)]
+#[schemars(transform = schema::unobserved_at_first)]
 #[non_exhaustive]
 pub struct VectorActivationStatus {
-    /// `RouteProgrammed`, and last the phase: `InProgress`, `Succeeded`, `Failed` or `Skipped`.
+    /// `metadata.generation` that the status was computed for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+    /// `RouteProgrammed`, `Reconciling` or `Stalled`, and last the phase: `InProgress`, `Succeeded`, `Failed` or `Skipped`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,

@@ -20,6 +20,7 @@ mod stage_version;
 mod target;
 
 use crate::catalogue::Kind;
+use crate::condition::conditions;
 use crate::gateway::{Gateway, GatewayClass, HttpRoute};
 
 pub use activation::{ActivationPlan, VectorActivation, VectorActivationSpec, VectorActivationStatus, WarmRoute};
@@ -39,6 +40,8 @@ pub use target::{
     ASSISTED_TYPE, Connection, ConnectionRef, DEFAULT_GATEWAY, DeploymentTarget, DeploymentTargetSpec,
     DeploymentTargetStatus, LOCAL_CONNECTION, TargetGatewayRef, TargetIngress,
 };
+
+conditions!(DeliveredStage, StageVersion, VectorDeployment, VectorActivation, DeploymentTarget);
 
 /// Returns the entries of the [catalogue](crate::catalogue) that delivery adds.
 pub(crate) fn kinds() -> Vec<Kind> {

@@ -93,6 +93,9 @@ pub struct DeliveredStageSpec {
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
 pub struct DeliveredStageStatus {
+    /// `metadata.generation` that `Ready` was computed for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
     /// `Ready` and `Serving`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,

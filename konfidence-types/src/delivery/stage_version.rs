@@ -57,10 +57,15 @@ pub struct StageRef {
 
 /// Observed state of a StageVersion.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::absent_not_null)]
+#[schemars(transform = schema::unobserved_at_first)]
 #[non_exhaustive]
 pub struct StageVersionStatus {
-    /// `VectorActivated` and `Ready`, both written once the vector has become active.
+    /// `metadata.generation` that the status was computed for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+    /// `VectorActivated` and `Ready`, both true once the vector has become active. `Stalled` if it will not.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,

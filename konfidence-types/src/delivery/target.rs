@@ -148,9 +148,14 @@ pub struct TargetGatewayRef {
 
 /// Observed state of a DeploymentTarget.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::absent_not_null)]
+#[schemars(transform = schema::unobserved_at_first)]
 #[non_exhaustive]
 pub struct DeploymentTargetStatus {
+    /// `metadata.generation` that the status was computed for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
     /// `Ready`: whether the target is accepted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]

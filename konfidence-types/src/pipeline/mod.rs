@@ -26,8 +26,9 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-use crate::Condition;
+pub use crate::Conditions;
 use crate::catalogue::Kind;
+use crate::condition::conditions;
 
 pub use approval::*;
 pub use environment::*;
@@ -89,37 +90,6 @@ impl NameRef {
     pub fn new(name: impl Into<String>) -> Self {
         Self { name: name.into() }
     }
-}
-
-/// The conditions of any of the nine kinds.
-pub trait Conditions {
-    /// Returns all conditions.
-    fn conditions(&self) -> &[Condition];
-
-    /// Returns the condition of a type.
-    fn condition(&self, type_: &str) -> Option<&Condition> {
-        crate::condition(self.conditions(), type_)
-    }
-
-    /// Returns whether the condition of a type is `True`.
-    fn is(&self, type_: &str) -> bool {
-        self.condition(type_).is_some_and(|condition| condition.status == "True")
-    }
-
-    /// Returns whether `Ready` is `True`.
-    fn is_ready(&self) -> bool {
-        self.is(condition_type::READY)
-    }
-}
-
-macro_rules! conditions {
-    ($($kind:ty),+) => {$(
-        impl Conditions for $kind {
-            fn conditions(&self) -> &[Condition] {
-                self.status.as_ref().map_or(&[], |status| &status.conditions)
-            }
-        }
-    )+};
 }
 
 conditions!(Product, Order, Preparation, Serving, Approval, Environment, Cluster, Registry, Kitchen);

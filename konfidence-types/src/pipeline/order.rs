@@ -25,11 +25,12 @@ use crate::{Condition, schema};
         "self.metadata.name.size() <= 63",
         "the name of an Order has at most 63 characters",
     ),
-    validation = (
+    validation = Rule::new(
         "!has(self.spec.promotion) || !has(self.spec.promotion.after) || \
-        self.spec.promotion.after.all(it, it.order != self.metadata.name)",
-        "an Order cannot run after itself",
-    ),
+        self.spec.promotion.after.all(it, it.order != self.metadata.name)"
+    )
+    .message("an Order cannot run after itself: remove that entry")
+    .field_path(".spec.promotion.after"),
     printcolumn(name = "Product", type_ = "string", json_path = ".spec.productRef.name"),
     printcolumn(name = "Environment", type_ = "string", json_path = ".spec.environmentRef.name"),
     printcolumn(name = "Latest Preparation", type_ = "string", json_path = ".status.latestPreparationName"),

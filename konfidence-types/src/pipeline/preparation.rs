@@ -138,6 +138,7 @@ impl Image {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::absent_not_null)]
+#[schemars(transform = schema::unobserved_at_first)]
 #[non_exhaustive]
 pub struct PreparationStatus {
     /// `metadata.generation` that the status was computed for.

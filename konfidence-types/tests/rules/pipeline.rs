@@ -65,7 +65,11 @@ fn k83_an_order_keeps_its_product_and_environment() {
 
 #[test]
 fn names_and_upstream_stages_are_bounded() {
-    assert_refused(&order(), &set(order(), "/spec/promotion/after/0/order", "till-eu"), "after itself");
+    assert_refused(
+        &order(),
+        &set(order(), "/spec/promotion/after/0/order", "till-eu"),
+        "spec.promotion.after: an Order cannot run after itself",
+    );
     assert_refused(&order(), &set(order(), "/spec/promotion/after/0/soakSeconds", -1), "soakSeconds");
     assert_refused(&order(), &named(order(), &letters(64)), "at most 63");
     let serving = object("Serving", "till-eu", json!({"orderName": "till-eu"}));

@@ -22,6 +22,12 @@ fn is_failure(reason: Reason) -> bool {
     reason > Reason::Suspended && reason != Reason::WaitingForBase
 }
 
+/// Returns whether a user has to act. What is missing or does not answer may appear without that.
+fn is_stalled(reason: Reason) -> bool {
+    use Reason::{BaseNotFound, RateLimited, RegistryUnavailable, SecretNotFound, TagNotFound, WaitingForBase};
+    !matches!(reason, BaseNotFound | WaitingForBase | SecretNotFound | TagNotFound | RateLimited | RegistryUnavailable)
+}
+
 impl Decider<'_> {
     fn notes(&self) -> Notes {
         let conditions = self.template.status.as_ref().map_or(&[][..], |status| &status.conditions);
@@ -36,6 +42,7 @@ impl Decider<'_> {
         {
             notes.warn("AssemblyFailed", &fault.message);
         }
+        notes.stall(condition_type::READY, is_stalled(fault.reason));
         self.write_status(Action::Report(fault.reason), notes, |_| {});
     }
 
@@ -114,7 +121,7 @@ impl Decider<'_> {
             self.plan.wake_at(until);
         } else {
             let write = Write::edit_status::<Template>(self.template, |template| template.status = Some(status));
-            self.plan.push(notes.events.into_iter().fold(Step::write(action, write), Step::event));
+            self.plan.push(Step::write(action, write).with_events(notes.events));
         }
     }
 }
@@ -122,6 +129,7 @@ impl Decider<'_> {
 fn succeed(notes: &mut Notes, reason: Reason, message: &str) {
     let before = notes.get(condition_type::READY).and_then(|ready| ready.reason.parse().ok());
     notes.set(condition_type::READY, true, reason, message);
+    notes.stall(condition_type::READY, false);
     if before.is_some_and(is_failure) {
         notes.normal("AssemblyRecovered", message);
     }

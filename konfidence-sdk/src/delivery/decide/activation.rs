@@ -142,6 +142,7 @@ impl<'a> Rules<'a> {
         let mut notes = self.stage_notes();
         notes.set(konfidence_types::condition_type::READY, true, StageReason::Active, super::report::active(&record));
         self.note_serving(&mut notes, Some(&record));
+        self.note_stall(&mut notes);
         let write = Write::edit_status(&*self.view.stage, |stage| {
             let status = stage.status.get_or_insert_default();
             if same.is_none() {
@@ -149,11 +150,12 @@ impl<'a> Rules<'a> {
                 status.vector_history.truncate(HISTORY);
             }
             status.latest_vector_deployment_ref = self.latest_deployment();
+            status.observed_generation = stage.metadata.generation;
             (status.active, status.refused, status.conditions) = (Some(record.into()), None, notes.conditions);
         });
         let created = activation.creation_timestamp().map_or(self.draft.now(), |time| time.0.min(self.draft.now()));
         let action = Action::Commit { took: self.draft.now().duration_since(created) };
-        self.draft.propose([], notes.events.into_iter().fold(steps::write(action, write), Step::event))
+        self.draft.propose([], steps::write(action, write).with_events(notes.events))
     }
 
     /// R47: this write comes first, because it makes the commit of a process with an older view conflict.
@@ -211,7 +213,7 @@ impl<'a> Rules<'a> {
         write_status(Action::Finish(phase), activation, notes, plan, None)
     }
 
-    /// Returns `RouteProgrammed`, and last the one phase. `programmed` is the reason of the former if it is true.
+    /// Returns the conditions, the last of which is the phase. `programmed` is the reason of a true `RouteProgrammed`.
     fn phase_notes(
         &self,
         activation: &VectorActivation,
@@ -220,11 +222,12 @@ impl<'a> Rules<'a> {
         programmed: Option<ActivationReason>,
         message: &str,
     ) -> Notes {
-        let stored = activation.status.as_ref().map_or(&[][..], |status| &status.conditions);
-        let mut notes = Notes::new(STYLE, activation, stored, self.draft.now());
+        let mut notes = Notes::of(STYLE, activation, self.draft.now());
         ActivationPhase::ALL.iter().filter(|other| **other != phase).for_each(|other| notes.remove(*other));
         notes.set(condition_type::ROUTE_PROGRAMMED, programmed.is_some(), programmed.unwrap_or(reason), "");
         notes.set(phase, true, reason, message);
+        notes.stall(phase, phase == Failed);
+        notes.reconcile(phase, phase == InProgress);
         notes.conditions.sort_by_key(|condition| condition.type_ == phase.as_str());
         notes
     }
@@ -239,9 +242,9 @@ fn write_status(
 ) -> Step {
     let write = Write::edit_status(activation, |activation| {
         let status = activation.status.get_or_insert_default();
-        status.conditions = notes.conditions;
+        (status.conditions, status.observed_generation) = (notes.conditions, activation.metadata.generation);
         status.plan = plan.map(|plan| plan.clone().into()).or(status.plan.take());
         status.warm = warm.or(status.warm.take());
     });
-    notes.events.into_iter().fold(steps::write(action, write), Step::event)
+    steps::write(action, write).with_events(notes.events)
 }

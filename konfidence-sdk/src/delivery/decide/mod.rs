@@ -11,7 +11,7 @@
 //! | `route` | the write that makes the stored route the wanted one (R17, R52, R75, R77) |
 //! | `activation` | the commit or the refusal (R47, R49) |
 //! | `retire` | the deletion of StageVersions (R56 to R58) |
-//! | `activation`, `report` | conditions |
+//! | `activation`, `report`, `versions` | conditions |
 //!
 //! Conditions come last, so they never hold up a repair, and states that last for one write are not reported at all.
 //! `results` and `targets` decide for the other two units.
@@ -29,6 +29,7 @@ mod results;
 mod retire;
 mod route;
 mod targets;
+mod versions;
 
 use konfidence_types::StageReason;
 use konfidence_types::delivery::{ActivationReason, ActiveVector};

@@ -1,7 +1,7 @@
-//! The conditions of a Stage (section 11 of the specification) and of its active StageVersion.
+//! The conditions of a Stage (section 11 of the specification).
 
-use konfidence_types::condition_type::{READY, SERVING};
-use konfidence_types::delivery::condition_type::{VECTOR_ACTIVATED, VECTOR_DEPLOYED};
+use konfidence_types::condition_type::{READY, SERVING, STALLED};
+use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
 use konfidence_types::delivery::{
     ActivationPhase, ActivationReason, ActiveVector, DeliveryEvent, DeploymentReason, VectorDeployment,
 };
@@ -10,6 +10,7 @@ use konfidence_types::{GROUP, ServingReason, StageReason, VectorDeploymentRef};
 use kube::core::Resource;
 
 use super::activation::is_unwatched;
+use super::draft;
 use super::gateway::not_found;
 use super::preflight::unexposed;
 use super::{Reference, Rules, Wait};
@@ -17,7 +18,7 @@ use crate::condition::foreign;
 use crate::delivery::Action;
 use crate::delivery::route::{self, Verdict};
 use crate::delivery::snapshot::{Generation, Standing, reported};
-use crate::delivery::steps::{self, STYLE, Step, Write};
+use crate::delivery::steps::{self, STYLE, Write};
 use crate::kernel::Notes;
 
 /// The reason and the message of `Serving`.
@@ -29,21 +30,6 @@ pub(super) fn active(record: &ActiveVector) -> String {
 }
 
 impl Rules<'_> {
-    pub(super) fn report_version(&mut self) -> bool {
-        let active = self.record.and_then(|it| self.view.children(it.stage_generation, &it.vector).version.own());
-        let Some(version) = active else { return false };
-        let stored = version.status.as_ref().map_or(&[][..], |status| &status.conditions);
-        let mut notes = Notes::new(STYLE, version, stored, self.draft.now());
-        if notes.get(VECTOR_ACTIVATED).is_some() {
-            return false;
-        }
-        for type_ in [VECTOR_ACTIVATED, READY] {
-            notes.set(type_, true, type_, "");
-        }
-        let write = Write::edit_status(version, |it| it.status.get_or_insert_default().conditions = notes.conditions);
-        self.draft.propose([], steps::write(Action::ReportVersion, write))
-    }
-
     pub(super) fn report_stage(&mut self) {
         let (mut notes, stored) = (self.stage_notes(), self.view.condition(READY));
         let (reason, mut message) = self.ready();
@@ -57,7 +43,9 @@ impl Rules<'_> {
         if self.migration.is_some() {
             self.draft.look_again(stored, reason.as_str());
         }
-        notes.set(READY, reason == StageReason::Active, reason, message);
+        // A new Stage has all that its spec asks for. Otherwise no release that contains one would ever be ready.
+        let is_new = reason == StageReason::VectorEmpty && self.record.is_none();
+        notes.set(READY, reason == StageReason::Active || is_new, reason, message);
 
         let mut latest = self.view.status().and_then(|status| status.latest_vector_deployment_ref.clone());
         if self.halted.is_none() {
@@ -65,17 +53,20 @@ impl Rules<'_> {
             self.note_serving(&mut notes, self.record);
             self.watch_obstacles();
         }
-        let is_shown = self
-            .view
-            .status()
-            .is_some_and(|it| it.conditions == notes.conditions && it.latest_vector_deployment_ref == latest);
+        self.note_stall(&mut notes);
+        let generation = self.view.stage.metadata.generation;
+        let is_shown = self.view.status().is_some_and(|it| {
+            it.conditions == notes.conditions
+                && it.latest_vector_deployment_ref == latest
+                && it.observed_generation == generation
+        });
         if !is_shown {
             let write = Write::edit_status(&*self.view.stage, |stage| {
                 let status = stage.status.get_or_insert_default();
                 (status.conditions, status.latest_vector_deployment_ref) = (notes.conditions, latest);
+                status.observed_generation = generation;
             });
-            self.draft
-                .propose([], notes.events.into_iter().fold(steps::write(Action::ReportStage, write), Step::event));
+            self.draft.propose([], steps::write(Action::ReportStage, write).with_events(notes.events));
         }
     }
 
@@ -94,8 +85,26 @@ impl Rules<'_> {
     }
 
     pub(super) fn stage_notes(&self) -> Notes {
-        let stored = self.view.status().map_or(&[][..], |status| &status.conditions);
-        Notes::new(STYLE, &*self.view.stage, stored, self.draft.now())
+        Notes::of(STYLE, &*self.view.stage, self.draft.now())
+    }
+
+    /// Sets or removes `Stalled`, by the `Ready` and `Serving` of `notes`.
+    pub(super) fn note_stall(&self, notes: &mut Notes) {
+        let Some(ready) = notes.get(READY) else { return };
+        let is_stalled = match ready.reason.parse() {
+            Ok(StageReason::Active) => {
+                let is_down = notes.get(SERVING).is_some_and(|serving| serving.status == "False");
+                return notes.stall(SERVING, is_down && !notes.has_reason(SERVING, ServingReason::NoExposedResults));
+            }
+            // A rollout or a migration may take any time, so only the deployer can call it stalled.
+            Ok(StageReason::Deploying | StageReason::MigrationRequired | StageReason::ActiveVectorNotReady) => {
+                let deployment = self.current.as_ref().and_then(|current| current.deployment.own());
+                deployment.and_then(|it| reported(it, STALLED)).is_some_and(|it| it.status == "True")
+            }
+            Ok(StageReason::Activating | StageReason::NameOccupied) => ready.message.ends_with(draft::STALLED),
+            _ => ready.status != "True",
+        };
+        notes.stall(READY, is_stalled);
     }
 
     pub(super) fn latest_deployment(&self) -> Option<VectorDeploymentRef> {

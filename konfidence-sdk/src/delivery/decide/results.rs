@@ -14,7 +14,7 @@ use kube::core::ResourceExt;
 
 use super::draft::Draft;
 use crate::delivery::snapshot::reported;
-use crate::delivery::steps::{self, STYLE, Step, Write};
+use crate::delivery::steps::{self, STYLE, Write};
 use crate::delivery::{Action, Check, Delivery};
 use crate::kernel::{Decision, Facts, Notes};
 use crate::store::Listed;
@@ -29,7 +29,7 @@ pub(super) fn decide(
 ) -> Decision<Delivery> {
     let mut draft = Draft::new(facts);
     let Some(status) = &deployment.status else { return Ok(draft.plan) };
-    let mut notes = Notes::new(STYLE, deployment, &status.conditions, facts.now);
+    let mut notes = Notes::of(STYLE, deployment, facts.now);
     let mut results = None;
     if reported(deployment, VECTOR_DEPLOYED).is_none_or(|deployed| deployed.status != "True") {
         // Until there are results, the deployer is the only writer of this status.
@@ -63,7 +63,7 @@ pub(super) fn decide(
             status.conditions = notes.conditions;
             status.deployment_results = results.or(status.deployment_results.take());
         });
-        draft.propose([], notes.events.into_iter().fold(steps::write(Action::ReportResults, write), Step::event));
+        draft.propose([], steps::write(Action::ReportResults, write).with_events(notes.events));
     }
     Ok(draft.plan)
 }

@@ -15,13 +15,14 @@ use crate::store::Listed;
 pub(super) fn decide(facts: &Facts<'_, Delivery>, targets: &Listed<DeploymentTarget>) -> Plan<Delivery> {
     let mut draft = Draft::new(facts);
     for target in present(targets) {
-        let stored = target.status.as_ref().map_or(&[][..], |status| &status.conditions);
-        let mut notes = Notes::new(STYLE, &**target, stored, facts.now);
+        let mut notes = Notes::of(STYLE, &**target, facts.now);
         let (reason, message) = judge(target, targets);
         notes.set(READY, reason == TargetReason::Accepted, reason, message);
-        if notes.conditions != stored {
-            let write =
-                Write::edit_status(&**target, |it| it.status.get_or_insert_default().conditions = notes.conditions);
+        notes.stall(READY, reason != TargetReason::Accepted);
+        let mut status = target.status.clone().unwrap_or_default();
+        (status.conditions, status.observed_generation) = (notes.conditions, target.metadata.generation);
+        if target.status.as_ref() != Some(&status) {
+            let write = Write::edit_status(&**target, |it| it.status = Some(status));
             draft.propose([], steps::write(Action::ReportTarget, write));
         }
     }

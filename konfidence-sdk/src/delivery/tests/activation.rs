@@ -115,7 +115,10 @@ fn r47_r54_a_rejected_route_returns_after_thirty_seconds() {
     world.writes();
     world.after(1);
     let failed = Action::Finish(konfidence_types::delivery::ActivationPhase::Failed);
-    assert_eq!(world.writes(), [Action::Refuse, failed, Action::Route(Return), Action::ReportStage]);
+    assert_eq!(
+        world.writes(),
+        [Action::Refuse, failed, Action::Route(Return), Action::ReportVersion, Action::ReportStage]
+    );
     assert_eq!((world.backends(), world.stage("Ready")), (json!([[old, 1]]), "False/ActivationFailed".into()));
     assert!(
         world

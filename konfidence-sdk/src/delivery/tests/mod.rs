@@ -9,4 +9,5 @@ mod gateways;
 mod repair;
 mod results;
 mod retirement;
+mod stalls;
 mod world;

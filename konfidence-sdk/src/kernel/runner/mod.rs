@@ -19,16 +19,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 use self::feed::Feed;
 use super::back_off::BackOff;
 use super::background::Jobs;
 use super::domain::Domain;
 use super::reconcile::{Interrupted, Reconciler};
-
-/// Delay after the failures of a key.
-const BACK_OFF: BackOff = BackOff::new(SignedDuration::from_secs(1), SignedDuration::from_mins(2));
 
 /// Proof that `T` can watch every kind of a domain's store. [`domain_store!`](super::domain_store) implements it.
 pub trait WatchOver<T> {
@@ -88,7 +85,7 @@ impl<'a, D: Domain> Runner<'a, D> {
             let failures = self.failures.remove(&key).unwrap_or(0).saturating_add(1);
             if !result.as_ref().is_ok_and(|outcome| !outcome.retry) {
                 self.failures.insert(key.clone(), failures);
-                self.enqueue(key.clone(), BACK_OFF.until(failures, self.reconciler.clock().now()));
+                self.enqueue(key.clone(), BackOff::PROMPT.until(failures, self.reconciler.clock().now()));
             }
             if let Some(wake_up) = result?.wake_up {
                 self.enqueue(key, wake_up);

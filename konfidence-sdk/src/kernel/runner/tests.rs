@@ -3,6 +3,7 @@
 use std::sync::Mutex;
 
 use futures::FutureExt;
+use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 

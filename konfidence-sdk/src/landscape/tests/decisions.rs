@@ -55,7 +55,14 @@ fn r60_exactly_the_illegal_targets_are_refused() {
             assert_eq!(step_names(&steps), ["finalizer", "create", "status"], "{wanted}");
         } else {
             assert_eq!(step_names(&steps), ["status"], "{wanted}");
-            assert_eq!(written(&steps), ["Ready=False/InvalidNamespace", "NamespaceReady=False/InvalidNamespace"]);
+            assert_eq!(
+                written(&steps),
+                [
+                    "Ready=False/InvalidNamespace",
+                    "NamespaceReady=False/InvalidNamespace",
+                    "Stalled=True/InvalidNamespace"
+                ]
+            );
         }
     }
 }
@@ -80,7 +87,14 @@ fn r62_a_namespace_that_lacks_a_label_of_the_proof_is_untouched() {
     for label in ["managed-by", "landscape"] {
         let steps = snapshot().with_namespace(without_label(label)).steps(0);
         assert_eq!(step_names(&steps), ["status"], "{label}");
-        assert_eq!(written(&steps), ["Ready=False/NamespaceConflict", "NamespaceReady=False/NamespaceConflict"]);
+        assert_eq!(
+            written(&steps),
+            [
+                "Ready=False/NamespaceConflict",
+                "NamespaceReady=False/NamespaceConflict",
+                "Stalled=True/NamespaceConflict"
+            ]
+        );
         assert_eq!(body(&steps[0], "/status/namespace"), Value::Null, "recorded only once R62 holds");
         assert!(steps[0].events[0].note.contains(label), "{}", steps[0].events[0].note);
         assert_eq!(step_names(&snapshot().deleting().with_namespace(without_label(label)).steps(0)), ["release"]);

@@ -344,7 +344,8 @@ async fn an_unreadable_landscape_gets_its_conditions_once() {
         it.raw.pointer("/status/conditions").cloned().unwrap()
     };
     let conditions: Vec<Condition> = from(raw().await);
-    let [ready, namespace] = &*conditions else { panic!("{conditions:?}") };
+    let [ready, namespace, stalled] = &*conditions else { panic!("{conditions:?}") };
+    assert_eq!((&*stalled.type_, &stalled.message), ("Stalled", &ready.message));
     for condition in [ready, namespace] {
         assert_eq!((&*condition.status, &*condition.reason), ("False", "ObjectUnreadable"));
         assert!(condition.message.contains("Landscape bakery/eu"), "{}", condition.message);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use konfidence_types::Condition;
-use konfidence_types::pipeline::condition_type::READY;
+use konfidence_types::condition_type::{READY, STALLED};
 use konfidence_types::pipeline::{
     AccessReason, Conditions, NameRef, Order, OrderReason, OrderStatus, PipelineEvent, Preparation, PreparationSpec,
     Product, ResolvedSource, RunningRender, Serving, ServingSpec, annotation, label,
@@ -16,7 +16,7 @@ use crate::kernel::{
     Facts, LiveChecks, Notes, OnFailure, Plan, Seen, Step, Then, Write, controller_reference, is_controlled_by,
 };
 use crate::pipeline::access::{Read, repository, without_scheme};
-use crate::pipeline::attempt::{Problem, Purpose, STYLE, Start};
+use crate::pipeline::attempt::{Problem, Purpose, STYLE, Start, report_progress};
 use crate::pipeline::render::{Intent, Render, Rendered, overrides};
 use crate::registry::Digest;
 use crate::store::{Key, StoreError, Version};
@@ -97,15 +97,14 @@ async fn wanted(domain: &Orders, read: &Read<'_>, order: &Arc<Order>) -> Result<
     }
     let seen = read.get(&Key::<Product>::new(&*namespace, &**name)).await?;
     let Some(product) = seen.present() else {
-        return Ok(Err(Problem::new(
-            OrderReason::ProductNotFound,
-            format!("Product {name} does not exist: create it"),
-        )));
+        let problem = Problem::new(OrderReason::ProductNotFound, format!("Product {name} does not exist: create it"));
+        return Ok(Err(Problem { may_pass: true, ..problem }));
     };
     let Some((source, revision)) = product::current(product) else {
         let failed = product.condition(READY).filter(|it| it.observed_generation == product.metadata.generation);
         let why = failed.map_or("its latest change is being resolved", |ready| &ready.message);
-        return Ok(Err(Problem::new(OrderReason::ProductNotReady, format!("Product {name} is not Ready: {why}"))));
+        let problem = Problem::new(OrderReason::ProductNotReady, format!("Product {name} is not Ready: {why}"));
+        return Ok(Err(Problem { may_pass: failed.is_none() || !product.is(STALLED), ..problem }));
     };
     if let Err(message) = overrides::check(&product.spec, order) {
         return Ok(Err(message.into()));
@@ -177,7 +176,7 @@ struct Draft {
 impl Draft {
     fn fail(&mut self, problem: &Problem) {
         let reason = problem.reason_or(OrderReason::ProcessingFailed);
-        if !self.notes.set(READY, false, reason, &problem.message) {
+        if !problem.report(&mut self.notes, reason) {
             return;
         }
         match reason.parse() {
@@ -192,7 +191,12 @@ impl Draft {
 
     fn processing(&mut self, name: &str, wanted: &Wanted) {
         self.status.render = Some(RunningRender::new(&wanted.hash));
-        self.notes.set(READY, None, OrderReason::Processing, format!("Preparation {name} is being rendered"));
+        report_progress(
+            &mut self.notes,
+            None,
+            OrderReason::Processing,
+            format!("Preparation {name} is being rendered"),
+        );
     }
 }
 
@@ -203,7 +207,7 @@ pub(super) fn decide(
 ) -> Result<(), LiveChecks<Check>> {
     let (order, name) = (&*loaded.order, preparation_name(&loaded.order, loaded.sequence));
     let status = order.status.clone().unwrap_or_default();
-    let notes = Notes::new(STYLE, order, &status.conditions, facts.now);
+    let notes = Notes::of(STYLE, order, facts.now);
     let (mut draft, mut started) = (Draft { status, notes, action: Action::Report }, None);
     if let Some(preparation) = loaded.begun.found().filter(|it| is_controlled_by(&***it, order)) {
         finish(order, preparation, &mut draft, plan);
@@ -214,11 +218,16 @@ pub(super) fn decide(
         Ok(wanted) if draft.status.render.is_some() => continue_render(facts, loaded, wanted, &mut draft, plan)?,
         Ok(wanted) if draft.status.latest_config_hash.as_ref() == Some(&wanted.hash) => {
             let latest = draft.status.latest_preparation_name.as_deref().unwrap_or_default();
-            draft.notes.set(READY, true, OrderReason::Ready, format!("Preparation {latest} has the current intent"));
+            report_progress(
+                &mut draft.notes,
+                true,
+                OrderReason::Ready,
+                format!("Preparation {latest} has the current intent"),
+            );
         }
         // The next decision begins the next sequence.
         Ok(_) if draft.action == Action::Finish => {
-            draft.notes.set(READY, None, OrderReason::Processing, "the intent has changed again");
+            report_progress(&mut draft.notes, None, OrderReason::Processing, "the intent has changed again");
         }
         Ok(wanted) => {
             started = super::start(facts)?;
@@ -233,7 +242,7 @@ pub(super) fn decide(
     (status.conditions, status.observed_generation) = (notes.conditions, order.metadata.generation);
     if order.status.as_ref() != Some(&status) {
         let write = Step::write(action, Write::edit_status(order, |it| it.status = Some(status)));
-        plan.push(notes.events.into_iter().fold(write, Step::event));
+        plan.push(write.with_events(notes.events));
     }
     plan.steps.extend(started);
     keep_serving(facts, loaded, plan)
@@ -308,10 +317,7 @@ fn create(loaded: &Loaded, wanted: &Wanted, rendered: &Rendered, notes: &Notes) 
     }
     let preparation = Preparation { metadata: owned(order, name), spec, status: None };
     let step = Step::write(Action::CreatePreparation, Write::create(&preparation));
-    notes
-        .events
-        .into_iter()
-        .fold(step.on_failure(OnFailure { refused: Then::DecideAgain, ..OnFailure::STRICT }), Step::event)
+    step.on_failure(OnFailure { refused: Then::DecideAgain, ..OnFailure::STRICT }).with_events(notes.events)
 }
 
 /// Step 4.

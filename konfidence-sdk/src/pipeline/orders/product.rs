@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use konfidence_types::pipeline::condition_type::READY;
 use konfidence_types::pipeline::{Conditions, Product, ProductReason, ResolvedSource};
 use kube::core::ResourceExt;
 
 use super::{Action, Check, Orders, Outcome, Subject, Unit, names, pursue};
 use crate::kernel::{Facts, LiveChecks, Notes, Plan, Step, Write};
 use crate::pipeline::access::{Read, repository};
-use crate::pipeline::attempt::{Problem, Purpose, STYLE, Start};
+use crate::pipeline::attempt::{Problem, Purpose, STYLE, Start, report_progress};
 use crate::pipeline::render::product_revision;
 use crate::registry::{self, Digest, Location, Registry, RegistryExt, is_tag};
 use crate::store::{Key, StoreError};
@@ -66,7 +65,11 @@ async fn resolve((registry, at, version): (Arc<dyn Registry>, Location, String))
         return Err(format!("source.version {version:?} is neither a tag nor a digest: name one version").into());
     };
     found.map(Outcome::Digest).map_err(|failure| {
-        if failure.is_not_found() { format!("{failure}: push it, or correct source").into() } else { failure.into() }
+        if failure.is_not_found() {
+            Problem::passing(format!("{failure}: push it, or correct source"))
+        } else {
+            failure.into()
+        }
     })
 }
 
@@ -84,14 +87,19 @@ pub(super) fn decide(
         },
     };
     let mut status = product.status.clone().unwrap_or_default();
-    let mut notes = Notes::new(STYLE, product, &status.conditions, facts.now);
+    let mut notes = Notes::of(STYLE, product, facts.now);
     match source {
         Ok(source) => {
-            notes.set(READY, true, ProductReason::Resolved, format!("version {} is {}", source.version, source.digest));
+            report_progress(
+                &mut notes,
+                true,
+                ProductReason::Resolved,
+                format!("version {} is {}", source.version, source.digest),
+            );
             status.revision = Some(product_revision(&product.spec, &source.digest));
             status.source = Some(source);
         }
-        Err(problem) => _ = notes.set(READY, false, problem.reason_or(ProductReason::Failed), &problem.message),
+        Err(problem) => _ = problem.report(&mut notes, ProductReason::Failed),
     }
     (status.conditions, status.observed_generation) = (notes.conditions, product.metadata.generation);
     if product.status.as_ref() != Some(&status) {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_types::pipeline::condition_type::{APPROVED, READY};
+use konfidence_types::pipeline::condition_type::APPROVED;
 use konfidence_types::pipeline::{ApprovedReason, Attestation, Conditions, Preparation, PreparationReason};
 use kube::core::ResourceExt;
 
@@ -11,7 +11,7 @@ use super::{Action, Check, Orders, Outcome, Subject, Unit, pursue};
 use crate::kernel::{Facts, LiveChecks, Notes, Plan, Step, Write};
 use crate::pipeline::Ports;
 use crate::pipeline::access::Read;
-use crate::pipeline::attempt::{Problem, Purpose, STYLE, Start};
+use crate::pipeline::attempt::{Problem, Purpose, STYLE, Start, report_progress};
 use crate::pipeline::keys::Keys;
 use crate::registry::cosign::{self, Statement};
 use crate::registry::{Digest, Location, RegistryExt};
@@ -49,7 +49,8 @@ pub(super) async fn start(
             let reach = ports.reach(read, &namespace, &refs(preparation), &preparation.spec.artifact.oci_ref).await?;
             reach.map(|reach| (ports.clone(), keys, reach.at, preparation.clone())).map_err(Problem::from)
         }
-        Err(message) => Err(message.into()),
+        // A new installation has its key a moment later. A lost key is reported by the Kitchen.
+        Err(message) => Err(Problem::passing(message)),
     };
     Ok(Start::new(unit, purpose, input, sign))
 }
@@ -75,14 +76,16 @@ pub(super) fn decide(
     plan: &mut Plan<Orders>,
 ) -> Result<(), LiveChecks<Check>> {
     let mut status = preparation.status.clone().unwrap_or_default();
-    let mut notes = Notes::new(STYLE, preparation, &status.conditions, facts.now);
+    let mut notes = Notes::of(STYLE, preparation, facts.now);
     match pursue(facts, plan)? {
         Some(Ok(Outcome::Digest(digest))) => {
             let repository = preparation.spec.artifact.oci_ref.split('@').next().unwrap_or_default();
             status.attestations = vec![Attestation::signature(format!("{repository}@{digest}"), digest.to_string())];
-            notes.set(READY, true, PreparationReason::Ready, "the artifact is signed");
+            report_progress(&mut notes, true, PreparationReason::Ready, "the artifact is signed");
         }
-        Some(Err(problem)) => _ = notes.set(READY, false, PreparationReason::AwaitingSignature, &problem.message),
+        Some(Err(problem)) => {
+            Problem { reason: None, ..problem.clone() }.report(&mut notes, PreparationReason::AwaitingSignature);
+        }
         _ => return Ok(()),
     }
     // This saves the Serving's reconciler a write of every such Preparation.

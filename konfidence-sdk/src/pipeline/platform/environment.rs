@@ -11,7 +11,7 @@ use super::{Platform, Subject, Unit, report};
 use crate::kernel::{Changed, Keys, Notes, Plan};
 use crate::pipeline::access::Read;
 use crate::pipeline::attempt::STYLE;
-use crate::pipeline::backend::{self, Barred};
+use crate::pipeline::backend::{self, Barred, is_stalled};
 use crate::pipeline::{Settings, indexes};
 use crate::store::{Key, Query, StoreError};
 
@@ -31,11 +31,12 @@ pub(super) async fn load(settings: &Settings, read: &Read<'_>, key: &Key<Environ
 }
 
 pub(super) fn decide(Loaded { environment, selected, admitted }: &Loaded, now: Timestamp, plan: &mut Plan<Platform>) {
-    let mut notes = Notes::new(STYLE, &**environment, environment.conditions(), now);
+    let mut notes = Notes::of(STYLE, &**environment, now);
     match admitted {
         Ok(()) => notes.set(READY, true, PlatformReason::Ready, "Orders may deploy here"),
         Err(barred) => notes.set(READY, false, barred.reason, &barred.message),
     };
+    notes.stall(READY, admitted.as_ref().is_err_and(|barred| is_stalled(barred.reason)));
     plan.retry = admitted.as_ref().is_err_and(|barred| barred.reason == BackendReason::ArgoCDNotInstalled);
     report(plan, &**environment, |it| {
         let status = it.status.get_or_insert_default();

@@ -96,10 +96,10 @@ pub(super) fn decide(loaded: &Loaded, now: Timestamp, plan: &mut Plan<Platform>)
             (PlatformReason::KeyReady, format!("the key of Secret {SIGNING_SECRET} signs"))
         }
     };
-    let (mut notes, is_ready) =
-        (Notes::new(STYLE, &**kitchen, kitchen.conditions(), now), reason == PlatformReason::KeyReady);
+    let (mut notes, is_ready) = (Notes::of(STYLE, &**kitchen, now), reason == PlatformReason::KeyReady);
     notes.set(READY, is_ready, if is_ready { PlatformReason::Ready } else { PlatformReason::Failed }, &message);
     notes.set(SIGNING_KEY_READY, is_ready, reason, &message);
+    notes.stall(SIGNING_KEY_READY, !is_ready);
     report(plan, &**kitchen, |it| {
         let status = it.status.get_or_insert_default();
         (status.conditions, status.observed_generation, status.signing) =
@@ -121,5 +121,5 @@ fn store(loaded: &Loaded, kitchen: &Arc<Kitchen>, key: &SigningKey, now: Timesta
         format!("generated the key {}: back up Secret {SIGNING_SECRET}", key.public.id()),
     );
     let step = create(Action::CreateKey, &Secret { metadata, data: Some(data.into()), ..Secret::default() });
-    notes.events.into_iter().fold(step, Step::event)
+    step.with_events(notes.events)
 }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_types::pipeline::condition_type::READY;
 use konfidence_types::pipeline::{
     AccessReason, Cluster, ClusterSpec, Conditions, IN_CLUSTER_SERVER, PlatformReason, Registry, SecretKeyRef, label,
 };
@@ -13,9 +12,9 @@ use kube::core::{ObjectMeta, ResourceExt};
 use super::{Action, ClusterProbe, Platform, ProbeError, Secrets, Snapshot, Subject, Unit, create, report};
 use crate::clock::after;
 use crate::kernel::{Facts, LiveChecks, Notes, Plan, Seen, Step, Write};
-use crate::pipeline::access::{Read, value_of};
-use crate::pipeline::attempt::{Attempt, Problem, Purpose, STYLE, Start};
-use crate::registry::{self, Location, RegistryError};
+use crate::pipeline::access::Read;
+use crate::pipeline::attempt::{Attempt, Problem, Purpose, STYLE, Start, report_progress};
+use crate::registry::{self, Location, RegistryError, value_of};
 use crate::store::{Key, StoreError};
 
 const REGISTRY_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
@@ -110,7 +109,9 @@ async fn ask_readyz((probe, secret, kubeconfig): (Arc<dyn ClusterProbe>, String,
             PlatformReason::Unauthorized,
             format!("the server refuses the credentials: renew Secret {secret}"),
         ),
-        ProbeError::Unreachable(why) => format!("the server of Secret {secret} cannot be used: {why}").into(),
+        ProbeError::Unreachable(why) => {
+            Problem::passing(format!("the server of Secret {secret} cannot be used: {why}"))
+        }
     })
 }
 
@@ -144,12 +145,12 @@ pub(super) fn decide_registry(
     registry: &Registry,
     plan: &mut Plan<Platform>,
 ) -> Result<(), LiveChecks<Secrets>> {
-    let mut notes = Notes::new(STYLE, registry, registry.conditions(), facts.now);
+    let mut notes = Notes::of(STYLE, registry, facts.now);
     match latest(facts, REGISTRY_INTERVAL, registry.is_ready(), plan)?.and_then(|attempt| attempt.result.as_ref()) {
-        Some(Ok(host)) => notes.set(READY, true, PlatformReason::Connected, format!("{host} answers")),
-        Some(Err(problem)) => notes.set(READY, false, problem.reason_or(PlatformReason::Unreachable), &problem.message),
+        Some(Ok(host)) => report_progress(&mut notes, true, PlatformReason::Connected, format!("{host} answers")),
+        Some(Err(problem)) => _ = problem.report(&mut notes, PlatformReason::Unreachable),
         None => return Ok(()),
-    };
+    }
     report(plan, registry, |it| {
         let status = it.status.get_or_insert_default();
         (status.conditions, status.observed_generation) = (notes.conditions, it.metadata.generation);
@@ -163,10 +164,10 @@ pub(super) fn decide_cluster(
     plan: &mut Plan<Platform>,
 ) -> Result<(), LiveChecks<Secrets>> {
     let mut status = cluster.status.clone().unwrap_or_default();
-    let mut notes = Notes::new(STYLE, cluster, &status.conditions, facts.now);
+    let mut notes = Notes::of(STYLE, cluster, facts.now);
     if cluster.spec.kubeconfig.is_none() {
         status.server = Some(IN_CLUSTER_SERVER.to_owned());
-        notes.set(READY, true, PlatformReason::Ready, "the controller runs in this cluster");
+        report_progress(&mut notes, true, PlatformReason::Ready, "the controller runs in this cluster");
     } else {
         let is_ready = cluster.is_ready() && status.observed_generation == cluster.metadata.generation;
         let Some(attempt) = latest(facts, CLUSTER_INTERVAL, is_ready, plan)? else { return Ok(()) };
@@ -175,10 +176,10 @@ pub(super) fn decide_cluster(
         match &attempt.result {
             Some(Ok(server)) => {
                 status.server = Some(server.clone());
-                notes.set(READY, true, PlatformReason::Ready, "the server answers /readyz");
+                report_progress(&mut notes, true, PlatformReason::Ready, "the server answers /readyz");
             }
             Some(Err(problem)) if !is_ready || is_of_secret(problem) || attempt.failures() >= CLUSTER_FAILURES => {
-                notes.set(READY, false, problem.reason_or(PlatformReason::Unreachable), &problem.message);
+                problem.report(&mut notes, PlatformReason::Unreachable);
             }
             _ => return Ok(()),
         }

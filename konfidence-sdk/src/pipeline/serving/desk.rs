@@ -20,8 +20,6 @@ use crate::pipeline::keys::Keys;
 use crate::pipeline::records::{Found, Place, Request, Work};
 use crate::registry::Location;
 
-/// Delay before a request whose answer holds a gate is sent again (K49).
-const BACK_OFF: BackOff = BackOff::new(SignedDuration::from_secs(1), SignedDuration::from_mins(2));
 /// Time after which the status shows that an answer is outstanding.
 const PATIENCE: SignedDuration = SignedDuration::from_secs(2);
 /// Maximum age of an answer that a promotion begins with, even if the candidate has not waited since.
@@ -177,7 +175,7 @@ impl<'a> Desk<'a> {
 
     /// Plans the next attempt if its back-off is over.
     fn repeat(&self, request: &Request, progress: &Progress) -> Result<(), Gate> {
-        let due = BACK_OFF.until(progress.attempts, progress.asked);
+        let due = BackOff::PROMPT.until(progress.attempts, progress.asked);
         match progress.is_running {
             true => Ok(()),
             false if self.now >= due => self.send(request, progress.attempts.saturating_add(1)),

@@ -74,7 +74,7 @@ impl Deciding<'_> {
                 .unwrap_or_default()
                 .to_owned(),
         };
-        let merge = json!({"status": {"conditions": with(&stored, ready)}});
+        let merge = json!({"status": {"conditions": with_ready(&stored, ready)}});
         let write = Write::status(&self.snapshot.key, version, merge);
         self.push(step(Action::ReportReady, config.object.clone(), write));
     }
@@ -128,8 +128,9 @@ impl Deciding<'_> {
         let none = VectorPromotionConfigStatus::default();
         let status = config.status.as_ref().unwrap_or(&none);
         let mut changes = Map::new();
-        if condition(&status.conditions, condition_type::READY) != Some(&ready) {
-            changes.insert("conditions".into(), json!(with(&status.conditions, ready)));
+        let conditions = with_ready(&status.conditions, ready);
+        if conditions != status.conditions {
+            changes.insert("conditions".into(), json!(conditions));
         }
         if status.observed_generation != config.metadata.generation {
             changes.insert("observedGeneration".into(), json!(config.metadata.generation));
@@ -241,4 +242,19 @@ fn config_status(config: &VectorPromotionConfig, changes: &Map<String, Value>) -
         let merge = json!({ "status": changes });
         Write::status(&Key::of(config), Version::of(config), merge)
     })
+}
+
+/// Returns `stored` with `ready`, and with `Stalled` if that is false for more than a missing object (P2).
+fn with_ready(stored: &[Condition], ready: Condition) -> Vec<Condition> {
+    use ReadyReason::{FieldDropped, InvalidGate, ObjectUnreadable, PromotionRing, WriteRefused};
+    let is_stalled = matches!(
+        ready.reason.parse(),
+        Ok(FieldDropped | InvalidGate | ObjectUnreadable | PromotionRing | WriteRefused)
+    );
+    let stalled =
+        is_stalled.then(|| Condition { type_: condition_type::STALLED.into(), status: "True".into(), ..ready.clone() });
+    let mut conditions = with(stored, ready);
+    conditions.retain(|condition| condition.type_ != condition_type::STALLED);
+    conditions.extend(stalled);
+    conditions
 }

@@ -209,7 +209,8 @@ fn name_of(secret: &Secret) -> &str {
     secret.metadata.name.as_deref().unwrap_or_default()
 }
 
-fn value_of<'a>(secret: &'a Secret, key: &str) -> Option<&'a [u8]> {
+/// Returns a value of a Secret. Only one that has not been stored yet has `stringData`.
+pub(crate) fn value_of<'a>(secret: &'a Secret, key: &str) -> Option<&'a [u8]> {
     let stored = secret.data.as_ref().and_then(|data| data.get(key)).map(|value| value.0.as_slice());
     stored.or_else(|| Some(secret.string_data.as_ref()?.get(key)?.as_bytes()))
 }

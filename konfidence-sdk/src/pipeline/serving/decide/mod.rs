@@ -113,7 +113,7 @@ struct Draft<'a> {
 impl<'a> Draft<'a> {
     fn new(facts: &'a Input<'a>, key: &'a Key<Serving>, serving: &'a Serving, order: &'a Order) -> Self {
         let (status, now) = (serving.status.clone().unwrap_or_default(), time(facts));
-        let notes = Notes::new(STYLE, serving, &status.conditions, now);
+        let notes = Notes::of(STYLE, serving, now);
         let (objects, transitions, wake_up) = (&facts.snapshot.objects, Vec::new(), Vec::new());
         Self {
             facts,
@@ -160,7 +160,7 @@ impl<'a> Draft<'a> {
         } else {
             let write = Write::edit_status(self.serving, |serving| serving.status = Some(self.status));
             let step = Step::write(ServingAction::Report(self.transitions), write);
-            plan.push(self.notes.events.into_iter().fold(step, Step::event));
+            plan.push(step.with_events(self.notes.events));
         }
         Ok(plan)
     }

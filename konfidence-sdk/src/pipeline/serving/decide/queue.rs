@@ -174,7 +174,7 @@ impl Draft<'_> {
     /// Returns whether the stored status may stay for a moment. A target that is no longer wanted must not be sealed.
     fn may_defer(&self, candidate: &Preparation) -> bool {
         let target = &self.status.target_preparation_name;
-        self.serving.status.is_some()
+        !self.serving.conditions().is_empty()
             && (*target == self.status.deployed_preparation_name || *target == candidate.metadata.name)
     }
 

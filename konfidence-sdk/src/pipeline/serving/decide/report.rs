@@ -1,6 +1,6 @@
 //! The parts of a Serving's status that describe what runs: `Ready`, `Recorded` and the Clusters (K51, K60).
 
-use konfidence_types::pipeline::condition_type::{READY, RECORDED};
+use konfidence_types::pipeline::condition_type::{QUEUED, READY, RECORDED};
 use konfidence_types::pipeline::{
     AccessReason, BackendReason, ClusterCounts, EndReason, EvidenceReason, RecordedReason, ServingReason, TargetReason,
     TargetStatus,
@@ -9,6 +9,7 @@ use konfidence_types::pipeline::{
 use super::queue::Outcome;
 use super::{Draft, STYLE, describe_entry};
 use crate::kernel::Notes;
+use crate::pipeline::backend;
 use crate::pipeline::serving::targets::Target;
 use crate::text::first_of;
 
@@ -26,6 +27,7 @@ impl Draft<'_> {
     pub(super) fn report(&mut self, targets: &[Target], queue: Outcome) {
         self.ready(targets);
         self.recorded(queue);
+        self.summarize();
         self.count(targets);
         self.status.deployed_preparation_name = self.status.deployed().map(|entry| entry.preparation_name.clone());
         if queue != Outcome::Deferred {
@@ -61,6 +63,13 @@ impl Draft<'_> {
             (Some(true), ServingReason::Deployed, "is deployed and healthy")
         };
         self.notes.set(READY, status, reason, format!("{} {text}{}", describe_entry(deployed), troubles(targets)));
+    }
+
+    /// Sets `Stalled` by what runs, and `Reconciling` by what comes next.
+    fn summarize(&mut self) {
+        let is_barred = self.backend().is_err_and(|barred| backend::is_stalled(barred.reason));
+        self.notes.stall(READY, is_barred || self.notes.has_reason(READY, ServingReason::DeploymentFailed));
+        self.notes.reconcile(QUEUED, self.notes.get(QUEUED).is_some_and(|queued| queued.status == "True"));
     }
 
     fn recorded(&mut self, queue: Outcome) {

@@ -24,7 +24,8 @@ pub(super) fn decide(facts: &Input<'_>) -> Decision<Servings> {
     let Tally { state, verdicts } = tally(preparation, &objects.approvals);
     let desk = Desk::new(&facts.snapshot.answers, facts.now);
     // The Order's reconciler writes the first status. A write before it would only make that one conflict.
-    let counted = preparation.filter(|it| it.status.is_some()).map(|it| count(facts, it, state, &desk)).transpose()?;
+    let counted =
+        preparation.filter(|it| !it.conditions().is_empty()).map(|it| count(facts, it, state, &desk)).transpose()?;
     let history = objects.serving.as_ref().map_or(&[][..], |serving| serving.history());
     let mut plan = desk.into_plan(facts.key, false, |digest| records::named(digest, preparation, history))?;
     plan.steps.extend(counted.flatten());
@@ -57,7 +58,7 @@ fn count(
         return Ok(None);
     }
     let (now, mut action) = (time(facts), ServingAction::CountVotes);
-    let mut notes = Notes::new(STYLE, preparation, preparation.conditions(), now);
+    let mut notes = Notes::of(STYLE, preparation, now);
     let approved = verdict(preparation.spec.promotion.approvals.as_ref(), state.as_ref());
     notes.set(APPROVED, approved.status(), approved.reason, &approved.message);
     if let Some(state) = state.as_mut().filter(|_| approved.is_open()) {
@@ -102,7 +103,7 @@ fn count(
         let status = preparation.status.get_or_insert_default();
         (status.approval, status.conditions) = (state, notes.conditions);
     });
-    Ok(Some(notes.events.into_iter().fold(Step::write(action, write), Step::event)))
+    Ok(Some(Step::write(action, write).with_events(notes.events)))
 }
 
 /// Returns the write of an Approval's status, if it differs.
@@ -116,8 +117,14 @@ fn answer(facts: &Input<'_>, approval: &Approval, verdict: CountedReason) -> Opt
         CountedReason::ApprovalNotRequired => "the Preparation requires no approvals",
         _ => "no Preparation has this name and uid",
     };
-    let mut notes = Notes::new(STYLE, approval, approval.conditions(), facts.now);
-    notes.set(COUNTED, verdict == CountedReason::Counted, verdict, message).then(|| {
+    let mut notes = Notes::of(STYLE, approval, facts.now);
+    let is_new = notes.set(COUNTED, verdict == CountedReason::Counted, verdict, message);
+    let is_invalid = matches!(
+        verdict,
+        CountedReason::NotEligible | CountedReason::DigestMismatch | CountedReason::PreparationNotFound
+    );
+    notes.stall(COUNTED, is_invalid);
+    is_new.then(|| {
         let write = Write::edit_status(approval, |approval| {
             let status = approval.status.get_or_insert_default();
             (status.observed_generation, status.conditions) = (approval.metadata.generation, notes.conditions);

@@ -1,0 +1,48 @@
+//! The conditions of StageVersions: the active one is ready, and one that will not become active is stalled.
+
+use konfidence_types::condition_type::{READY, STALLED};
+use konfidence_types::delivery::condition_type::VECTOR_ACTIVATED;
+use konfidence_types::delivery::{ActivationPhase, ActivationReason, StageVersion};
+use konfidence_types::{Conditions, StageReason};
+
+use super::{Kept, Rules};
+use crate::delivery::Action;
+use crate::delivery::steps::{self, STYLE, Write};
+use crate::kernel::Notes;
+
+impl Rules<'_> {
+    /// Plans the write of one StageVersion's conditions, and returns whether one is due.
+    pub(super) fn report_version(&mut self) -> bool {
+        let active = self.record.and_then(|it| self.view.children(it.stage_generation, &it.vector).version.own());
+        if let Some(version) = active.filter(|version| !version.is(VECTOR_ACTIVATED)) {
+            return self.write_version(version, None);
+        }
+        let failed = self.current.as_ref().and_then(|current| {
+            let (_, failure) = current.activation.own()?.phase().filter(|(it, _)| *it == ActivationPhase::Failed)?;
+            Some((current.version.own()?, (StageReason::ActivationFailed.as_str(), failure.message.as_str())))
+        });
+        let superseded = (ActivationReason::Superseded.as_str(), "the Stage asks for another vector");
+        // On an outdated Stage, the version of a newer generation would look the same.
+        let kept = self.other_versions().into_iter().filter(|(version, kept)| {
+            *kept == Kept::ForInspection && version.spec.stage_generation < self.view.generation()
+        });
+        let mut unused = failed.into_iter().chain(kept.map(|(version, _)| (version, superseded)));
+        let unreported = unused.find(|(version, _)| !version.is(VECTOR_ACTIVATED) && !version.is(STALLED));
+        unreported.is_some_and(|(version, cause)| self.write_version(version, Some(cause)))
+    }
+
+    /// `failure` is the reason and the message of a version that will not become active.
+    fn write_version(&mut self, version: &StageVersion, failure: Option<(&str, &str)>) -> bool {
+        let mut notes = Notes::of(STYLE, version, self.draft.now());
+        for type_ in [VECTOR_ACTIVATED, READY] {
+            let (reason, message) = failure.unwrap_or((type_, ""));
+            notes.set(type_, failure.is_none(), reason, message);
+        }
+        notes.stall(READY, failure.is_some());
+        let write = Write::edit_status(version, |it| {
+            let status = it.status.get_or_insert_default();
+            (status.conditions, status.observed_generation) = (notes.conditions, it.metadata.generation);
+        });
+        self.draft.propose([], steps::write(Action::ReportVersion, write))
+    }
+}
