@@ -12,7 +12,10 @@ use konfidence_sdk::kernel::{
     self, Classified, Domain, Explain, Fact, FactState, Permission, Seen, StoreOver, check_reading,
 };
 use konfidence_sdk::store::{Key, Object, ObjectStore, StoreError};
+use konfidence_sdk::types::Conditions;
 use konfidence_sdk::types::catalogue::{self, Kind};
+
+use super::Entry;
 
 /// The explanation of an object. `None`: it does not exist.
 pub(super) type Explained = Result<Option<Fact>, Box<dyn Classified>>;
@@ -68,6 +71,13 @@ impl Parts {
                 }
                 Ok(Some(kernel::explain(&*domain, &*D::Store::over(store), &*clock, &key).await?))
             }
+        });
+    }
+
+    /// Adds the explanation of objects of `K` by their conditions, which `domain` writes. `predicate` describes the spec.
+    pub(super) fn explain_conditions<K: Object + Conditions>(&mut self, domain: Entry, predicate: fn(&K) -> String) {
+        self.explain::<K, _>(move |store, _, key| async move {
+            Ok(store.get(&key).await?.map(|it| Fact::of_conditions(&*it, predicate(&it), domain.name)))
         });
     }
 

@@ -5,12 +5,18 @@ mod metrics;
 use std::sync::Arc;
 
 use konfidence_kube::process::Controller;
+use konfidence_kube::store::KubeStore;
+use konfidence_sdk::clock::Clock;
 use konfidence_sdk::delivery::{Delivery, Settings, Unit};
-use konfidence_sdk::store::{Key, ObjectStore};
-use konfidence_sdk::types::delivery::{DeliveredStage, DeploymentTarget};
-use konfidence_sdk::types::{GoDuration, condition, condition_type};
+use konfidence_sdk::kernel::{Fact, FactState};
+use konfidence_sdk::store::{Key, Object, ObjectStore};
+use konfidence_sdk::types::delivery::{
+    DeliveredStage, DeploymentTarget, StageVersion, StageVersionSpec, VectorActivation,
+};
+use konfidence_sdk::types::{Conditions, GoDuration, condition_type};
 
 use self::metrics::DeliveryMetrics;
+use super::parts::Explained;
 use super::{Assemble, Context, Entry, Parts};
 
 pub(super) const ENTRY: Entry =
@@ -51,15 +57,19 @@ impl Assemble for Flags {
             .on_change(move |change| of_activations.count_activations(change));
         parts.run(controller);
 
-        parts.explain::<DeliveredStage, _>(move |store, clock, key| async move {
-            // Only delivery writes this condition. Where it does not run, its next steps would never be taken.
-            let stage = store.get(&key).await?;
-            if stage.as_ref().and_then(|it| condition(&it.status.as_ref()?.conditions, condition_type::READY)).is_none()
-            {
-                return Ok(None);
-            }
-            let unit = Unit::Stage(Key::new(key.namespace(), key.name()));
-            Ok(Some(Delivery::over(store, settings).with_clock(clock).explain(&unit).await?))
+        parts.explain::<DeliveredStage, _>(move |store, clock, key| explain_stage(store, clock, settings, key));
+        parts.explain_conditions(ENTRY, |it: &StageVersion| {
+            let StageVersionSpec { stage_generation, stage_ref, vector, .. } = &it.spec;
+            format!("is generation {stage_generation} of Stage {}, with vector {vector}", stage_ref.name)
+        });
+        parts.explain(move |store, clock, key| {
+            explain_owner(store, clock, settings, key, |it: &StageVersion| &it.spec.stage_ref.name)
+        });
+        parts.explain_conditions(ENTRY, |it: &VectorActivation| {
+            format!("switches Stage {} to vector {}", it.spec.stage, it.spec.vector)
+        });
+        parts.explain(move |store, clock, key| {
+            explain_owner(store, clock, settings, key, |it: &VectorActivation| &it.spec.stage)
         });
         parts.explain::<DeploymentTarget, _>(move |store, clock, key| async move {
             if store.get(&key).await?.is_none() {
@@ -69,6 +79,33 @@ impl Assemble for Flags {
             Ok(Some(Delivery::over(store, settings).with_clock(clock).explain(&unit).await?))
         });
     }
+}
+
+async fn explain_stage(
+    store: KubeStore,
+    clock: Arc<dyn Clock>,
+    settings: Settings,
+    key: Key<DeliveredStage>,
+) -> Explained {
+    // Only delivery writes this condition. Where it does not run, its next steps would never be taken.
+    if store.get(&key).await?.is_none_or(|stage| stage.condition(condition_type::READY).is_none()) {
+        return Ok(None);
+    }
+    let unit = Unit::Stage(Key::new(key.namespace(), key.name()));
+    Ok(Some(Delivery::over(store, settings).with_clock(clock).explain(&unit).await?))
+}
+
+/// Returns a root with the explanation of the Stage that the object `key` belongs to.
+async fn explain_owner<K: Object>(
+    store: KubeStore,
+    clock: Arc<dyn Clock>,
+    settings: Settings,
+    key: Key<K>,
+    stage_of: fn(&K) -> &String,
+) -> Explained {
+    let Some(child) = store.get(&key).await? else { return Ok(None) };
+    let stage = explain_stage(store, clock, settings, Key::new(key.namespace(), stage_of(&child))).await?;
+    Ok(Some(Fact::new("owner", FactState::Note, "").with(stage)))
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! The domain `pipeline`: three reconcilers that share a registry client and the Kitchen's keys.
 
+mod explain;
 mod helm;
 mod metrics;
 mod probe;
@@ -8,16 +9,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use konfidence_kube::process::Controller;
-use konfidence_kube::store::KubeStore;
-use konfidence_sdk::clock::Clock;
-use konfidence_sdk::kernel::Reader;
-use konfidence_sdk::pipeline::{Orders, Pipelines, Platform, Ports, Servings, Settings};
-use konfidence_sdk::store::{Key, ObjectStore};
-use konfidence_sdk::types::pipeline::{Order, Preparation, Serving};
+use konfidence_sdk::pipeline::{Orders, Platform, Ports, Servings, Settings};
 
 use self::helm::HelmProgram;
 use self::metrics::PipelineMetrics;
-use super::parts::Explained;
 use super::{Assemble, Context, Entry, Parts};
 use crate::arguments::{namespace_name, path};
 
@@ -76,29 +71,6 @@ impl Assemble for Flags {
         parts.run(servings.on_change(move |change| metrics.count_stages(change)));
         parts.run(Platform::new(shared, Arc::new(probe::Readyz)));
 
-        parts.explain::<Order, _>(async |store, clock, key| {
-            explain(&store, &*clock, key.namespace(), key.name(), None).await
-        });
-        parts.explain::<Serving, _>(async |store, clock, key| {
-            explain(&store, &*clock, key.namespace(), key.name(), None).await
-        });
-        parts.explain::<Preparation, _>(async |store, clock, key| match store.get(&key).await? {
-            Some(it) => explain(&store, &*clock, key.namespace(), &it.spec.order_name, Some(key.name())).await,
-            None => Ok(None),
-        });
+        explain::add(parts);
     }
-}
-
-async fn explain(
-    store: &KubeStore,
-    clock: &dyn Clock,
-    namespace: &str,
-    order: &str,
-    preparation: Option<&str>,
-) -> Explained {
-    if store.get(&Key::<Order>::new(namespace, order)).await?.is_none() {
-        return Ok(None);
-    }
-    let pipelines = Pipelines::load(&Reader::cached(store), namespace).await?;
-    Ok(Some(pipelines.explain(order, preparation, clock.now())?))
 }
