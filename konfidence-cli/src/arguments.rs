@@ -5,7 +5,7 @@
 
 use std::ffi::{OsStr, OsString};
 
-use clap::{Args, Command, CommandFactory};
+use clap::{Arg, Args, Command, CommandFactory};
 
 use crate::Cli;
 use crate::cluster::ClusterArgs;
@@ -35,10 +35,12 @@ pub(crate) fn in_order(words: impl IntoIterator<Item = OsString>) -> Vec<OsStrin
 }
 
 /// If `word` is an option of `command` that takes a value, returns the number of words that it has with its value.
-fn option_length(command: &Command, word: &OsStr) -> Option<usize> {
+pub(crate) fn option_length(command: &Command, word: &OsStr) -> Option<usize> {
     let word = word.to_string_lossy();
-    command.get_arguments().filter(|option| option.get_action().takes_values()).find_map(|option| {
-        let after_long = option.get_long().and_then(|long| word.strip_prefix("--")?.strip_prefix(long));
+    let takes_next_word = |option: &&Arg| option.get_action().takes_values() && !option.is_require_equals_set();
+    command.get_arguments().filter(takes_next_word).find_map(|option| {
+        let mut longs = option.get_long_and_visible_aliases().into_iter().flatten();
+        let after_long = longs.find_map(|long| word.strip_prefix("--")?.strip_prefix(long));
         let after_short = option.get_short().and_then(|short| word.strip_prefix('-')?.strip_prefix(short));
         let value = after_long.filter(|rest| rest.is_empty() || rest.starts_with('=')).or(after_short)?;
         Some(if value.is_empty() { 2 } else { 1 })

@@ -37,7 +37,7 @@ fn config_or_template(text: &str) -> Result<(Kind, String), String> {
     match text.split_once('/').map_or(Ok(Kind::Configs), |(kind, _)| Kind::parse(kind)) {
         Ok(Kind::Configs) => Ok((Kind::Configs, name::config(text)?)),
         Ok(Kind::Templates) => Ok((Kind::Templates, name::template(text)?)),
-        _ => Err("NAME or config/NAME is expected, or template/NAME".into()),
+        _ => Err("NAME or config/NAME is expected, or template/NAME, plan/NAME or run/NAME".into()),
     }
 }
 

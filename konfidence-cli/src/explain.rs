@@ -12,10 +12,10 @@ use crate::kind::Kind;
 use crate::name;
 use crate::upgrade::SettingsArgs;
 
-/// Show what a config, a promotion, a landscape, or an upgrade plan or run waits for, and what happens next
+/// Show the state of an object of any kind, what it waits for, and what happens next
 #[derive(Args)]
 pub(crate) struct Explain {
-    /// KIND/NAME, where a stage or a template stands for the configs that use it; a NAME alone is the config of that name, else the promotion
+    /// KIND/NAME, with the kinds of `get`; a NAME alone is the config of that name, else the promotion
     #[arg(value_parser = name::text)]
     subject: String,
 

@@ -23,6 +23,8 @@ impl Kind {
     pub(crate) const Templates: Self = Self("VectorTemplate");
     pub(crate) const Plans: Self = Self("UpgradePlan");
     pub(crate) const Runs: Self = Self("UpgradeRun");
+    pub(crate) const Products: Self = Self("Product");
+    pub(crate) const Preparations: Self = Self("Preparation");
     pub(crate) const Orders: Self = Self("Order");
 }
 

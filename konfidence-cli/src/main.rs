@@ -19,6 +19,7 @@ mod format;
 mod get;
 mod kind;
 mod kubeconfig;
+mod logins;
 mod manifest;
 mod name;
 mod outcome;
@@ -30,6 +31,7 @@ mod simulate;
 mod status;
 mod upgrade;
 mod vector;
+mod verbs;
 mod version;
 mod wait;
 
@@ -64,10 +66,10 @@ Exit codes:
   0    done
   1    any other error
   2    the command line is wrong
-  3    refused: by the rules of promotion or upgrade, or by the server
+  3    refused: by the rules, by the server, or by a check of signatures
   4    the object does not exist
   5    timed out waiting
-  6    the promotion or upgrade run that was waited for ended without success
+  6    the promotion, deployment or upgrade run that was waited for ended without success
   141  the output was closed
 
 The options that choose the cluster, the namespace and the user, such as -n and --context, may also come before the command.
@@ -97,8 +99,12 @@ enum Command {
     /// Let a config follow its source again, after a manual promotion
     Release(configs::ConfigArgs),
     /// Stop the promotions of a config, or the assembly of a template; what is in progress finishes
+    ///
+    /// With plan/NAME or run/NAME this is `konfidence upgrade suspend`.
     Suspend(configs::SuspensionArgs),
     /// Continue a suspended config or template
+    ///
+    /// With plan/NAME or run/NAME this is `konfidence upgrade resume`.
     Resume(configs::SuspensionArgs),
     Vector(vector::Vector),
     Upgrade(upgrade::Upgrade),
@@ -156,7 +162,7 @@ where
 
 fn main() -> ExitCode {
     // Exits with code 2 if the command line is wrong, and with 0 after help and version.
-    let words = arguments::in_order(std::env::args_os());
+    let words = verbs::routed(arguments::in_order(std::env::args_os()));
     let cli = Cli::try_parse_from(words).unwrap_or_else(|error| usage::escaped(error).exit());
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(LOGGED));
     let ansi = is_colored(std::io::stderr().is_terminal(), std::env::var_os("NO_COLOR"));
@@ -233,6 +239,28 @@ mod tests {
             }
         }
         assert!(tried > 100, "only {tried}");
+    }
+
+    /// The conventions of `docs/cli.md`, so that a new command follows them too.
+    #[test]
+    fn the_same_idea_has_the_same_options_in_every_command() {
+        for (path, command) in commands(&Cli::command()) {
+            let option = |name: &str| {
+                let is_named = |it: &&clap::Arg| it.get_long_and_visible_aliases().is_some_and(|it| it.contains(&name));
+                command.get_arguments().find(is_named)
+            };
+            if option("server").is_some() && path != ["version"] {
+                let output = option("output").filter(|it| it.get_short() == Some('o'));
+                let formats = output.map(clap::Arg::get_possible_values).unwrap_or_default();
+                assert!(["json", "yaml"].iter().all(|it| formats.iter().any(|has| has.get_name() == *it)), "{path:?}");
+            }
+            if ["approve", "promote", "retry", "start", "assemble"].contains(&command.get_name()) {
+                assert!(option("wait").is_some() && option("timeout").is_some(), "{path:?}");
+            }
+            let note = [option("comment"), option("reason")].map(|it| it.map(clap::Arg::get_short));
+            assert!([[None; 2], [Some(Some('m')); 2]].contains(&note), "{path:?}");
+            assert!(command.get_name() != "reject" || option("reason").is_some(), "{path:?}");
+        }
     }
 
     /// Returns the error of a command line, as a terminal without colors shows it.

@@ -61,6 +61,16 @@ pub(crate) fn order(text: &str) -> Result<String, String> {
     of_kind(text, Kind::Orders, "order/NAME")
 }
 
+/// Accepts the name of a Product, alone or with its kind.
+pub(crate) fn product(text: &str) -> Result<String, String> {
+    of_kind(text, Kind::Products, "product/NAME")
+}
+
+/// Accepts the name of a Preparation, alone or with its kind.
+pub(crate) fn preparation(text: &str) -> Result<String, String> {
+    of_kind(text, Kind::Preparations, "preparation/NAME")
+}
+
 fn of_kind(text: &str, wanted: Kind, form: &str) -> Result<String, String> {
     match text.split_once('/') {
         None => object(text),

@@ -15,6 +15,8 @@ use crate::name;
 use crate::outcome::{OutcomeArgs, ResultArgs};
 
 /// Approve a promotion, as the user that the server takes you for
+///
+/// With run/NAME this is `konfidence upgrade approve`, and with preparation/NAME `konfidence pipeline approve`.
 #[derive(Args)]
 pub(crate) struct Approve {
     /// The promotion
@@ -50,6 +52,8 @@ pub(crate) async fn approve(
 }
 
 /// Reject a promotion that has not started, as the user that the server takes you for
+///
+/// With preparation/NAME this is `konfidence pipeline reject`.
 #[derive(Args)]
 pub(crate) struct Reject {
     /// The promotion
@@ -57,7 +61,7 @@ pub(crate) struct Reject {
     name: String,
 
     /// Why, readable by everyone
-    #[arg(long, value_name = "TEXT", value_parser = name::text)]
+    #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
     reason: String,
 
     #[command(flatten)]
@@ -109,6 +113,8 @@ impl Retry {
 ///
 /// Where the vector is not the source's present one, the config is held: no promotion is created until the source has
 /// a new vector, or a user runs `konfidence release`.
+///
+/// With order/NAME this is `konfidence pipeline promote`.
 #[derive(Args)]
 pub(crate) struct Promote {
     /// The config

@@ -24,12 +24,16 @@ const PAUSE: BackOff = BackOff::new(SignedDuration::from_millis(250), SignedDura
 /// Number of consecutive errors at which the outage is reported: about four seconds after the first.
 const REPORTED_AT: u32 = 5;
 
-/// Argument that requests a wait, with its timeout.
+/// Arguments that request a wait, with its timeout.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct WaitArgs {
-    /// Wait until the promotion has ended, at most this long (a Go duration such as 90s or 5m)
+    /// Wait for the result, at most this long (a Go duration such as 90s or 5m)
     #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true, default_missing_value = DEFAULT_TIMEOUT)]
     wait: Option<GoDuration>,
+
+    /// The limit of --wait, as kubectl and helm take it
+    #[arg(long, value_name = "DURATION", requires = "wait")]
+    timeout: Option<GoDuration>,
 }
 
 /// Result of a wait.
@@ -41,9 +45,14 @@ pub(crate) struct Waited {
 }
 
 impl WaitArgs {
+    /// Returns the timeout, if a wait was requested.
+    pub(crate) fn limit(&self) -> Option<GoDuration> {
+        self.timeout.or(self.wait)
+    }
+
     /// Waits, if that was requested, until the promotion has ended or is deleted: one that was cleaned up had ended.
     pub(crate) async fn run(&self, cluster: &Cluster, name: &str) -> Option<Waited> {
-        let (limit, namespace) = (self.wait?, &cluster.namespace);
+        let (limit, namespace) = (self.limit()?, &cluster.namespace);
         let (mut watch, mut promotion) = (Watch::default(), None);
         let watched = watch.until(cluster, cluster.api(), name, |seen| {
             Ok(seen.is_none_or(|seen| Phase::of_promotion(promotion.insert(seen)).is_terminal()))
@@ -190,7 +199,7 @@ mod tests {
 
     async fn wait(responses: Vec<(u16, Value)>) -> Waited {
         let limit = Some("1m".parse().expect("a duration"));
-        WaitArgs { wait: limit }.run(&cluster(responses), "dev-to-test-1").await.expect("it waits")
+        WaitArgs { wait: limit, timeout: None }.run(&cluster(responses), "dev-to-test-1").await.expect("it waits")
     }
 
     #[tokio::test(start_paused = true)]

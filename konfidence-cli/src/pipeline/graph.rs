@@ -20,7 +20,7 @@ const ARROW: &str = " ─▶ ";
 #[derive(Args)]
 pub(super) struct GraphArgs {
     /// Name of the Product [default: all of the namespace]
-    #[arg(value_parser = name::object)]
+    #[arg(value_parser = name::product)]
     product: Option<String>,
 
     #[command(flatten)]
@@ -72,7 +72,8 @@ fn draw(graph: &Graph, width: usize) -> String {
     }
     for (number, band) in bands.iter().enumerate() {
         text.push('\n');
-        for row in 0..band.iter().map(Vec::len).max().unwrap_or(0) {
+        // With a cycle, the columns have no titles.
+        for row in usize::from(graph.cycle.is_some())..band.iter().map(Vec::len).max().unwrap_or(0) {
             let mut line = String::new();
             for (place, lines) in band.iter().enumerate() {
                 let has_next = place + 1 < band.len() || number + 1 < bands.len();
@@ -85,6 +86,9 @@ fn draw(graph: &Graph, width: usize) -> String {
     }
     text.push_str("\n\n● runs the current revision   ○ does not");
     for stage in stages(graph) {
+        for trouble in &stage.troubles {
+            _ = write!(text, "\n{}: {}", OneLine(&stage.order), OneLine(trouble));
+        }
         if let Some(next) = stage.next.as_ref().filter(|next| !next.message.is_empty()) {
             _ = write!(text, "\n{}: {}", OneLine(&stage.order), OneLine(&next.message));
         }
@@ -128,10 +132,53 @@ fn facts_of(graph: &Graph, stage: &GraphStage) -> Vec<String> {
     match (&stage.preparation, &stage.revision) {
         (Some(preparation), Some(revision)) => {
             facts.push(format!("{}, revision {}", number(preparation), short(revision)));
-            facts.push(stage.healthy_time.map_or("not healthy".into(), |time| format!("healthy {time}")));
+            let unhealthy = if stage.is_degraded { "degraded" } else { "not healthy" };
+            facts.push(stage.healthy_time.map_or(unhealthy.into(), |time| format!("healthy {time}")));
         }
         _ => facts.push("nothing deployed".into()),
     }
     facts.extend(stage.next.as_ref().map(|next| format!("{}: {}", number(&next.preparation), next.line)));
     facts
+}
+
+#[cfg(test)]
+mod tests {
+    use konfidence_sdk::pipeline::Pipelines;
+    use serde::de::DeserializeOwned;
+    use serde_json::Value;
+
+    use super::*;
+
+    fn object<K: DeserializeOwned>(name: &str, spec: &Value) -> std::sync::Arc<K> {
+        serde_json::from_value::<K>(json!({"metadata": {"name": name}, "spec": spec})).unwrap().into()
+    }
+
+    #[test]
+    fn a_cycle_has_no_titles_and_a_failure_has_a_footnote() {
+        let mut pipelines = Pipelines::default();
+        pipelines.products.push(object("till", &json!({"source": {"url": "oci://a/till", "version": "1"}})));
+        for (name, after) in [("hen", "egg"), ("egg", "hen")] {
+            let promotion = json!({"after": [{"order": after}]});
+            let spec =
+                json!({"productRef": {"name": "till"}, "environmentRef": {"name": name}, "promotion": promotion});
+            pipelines.orders.push(object(name, &spec));
+        }
+        let mut graph = pipelines.graph("till").unwrap();
+        let egg = &mut graph.columns[0].environments[0].stages[0];
+        (egg.preparation, egg.revision) = (Some("egg-r2-1a2b3c4d".into()), Some("sha256:0f".into()));
+        (egg.is_degraded, egg.troubles) = (true, vec!["it is\nrotten".into()]);
+        let drawn = "\
+Product till, no revision yet
+the Environments run after each other in a cycle: egg → hen → egg
+
+───────────────── ─▶ ──────────────────
+○ egg                ○ hen
+  after hen            after egg
+  r2, revision 0f      nothing deployed
+  degraded
+
+● runs the current revision   ○ does not
+egg: it is\\nrotten";
+        assert_eq!(draw(&graph, WIDTH), drawn);
+    }
 }

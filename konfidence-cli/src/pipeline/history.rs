@@ -7,11 +7,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::{Args, ValueHint};
-use konfidence_registry::{DockerLogin, HttpRegistry, RustCrypto};
+use konfidence_registry::{HttpRegistry, RustCrypto};
 use konfidence_sdk::pipeline::{
     self, DEFAULT_REGISTRY, Deployment, History, KITCHEN, RecordCheck, RecordKind, RecordState, Settings, Verifier,
 };
-use konfidence_sdk::registry::{Cryptography, Location, Logins, PublicKey, Repository};
+use konfidence_sdk::registry::{Cryptography, HostPattern, Location, Logins, PublicKey, Repository};
 use konfidence_sdk::store::{Key, ObjectStore, Query};
 use konfidence_sdk::text::OneLine;
 use konfidence_types::Time;
@@ -21,11 +21,12 @@ use super::{Common, short};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::{columns, complain};
+use crate::logins::{UserLogins, read_pem};
 use crate::name;
 
 /// List the deployments of a stage, newest first, and verify their signed records
 ///
-/// The registry is read with the logins of `docker login`. The exit code is 1 if a record is missing or invalid.
+/// The registry is read with the logins of `docker login`. The exit code is 3 if a record is missing or invalid.
 #[derive(Args)]
 pub(super) struct HistoryArgs {
     /// Name of the Order
@@ -41,12 +42,16 @@ pub(super) struct HistoryArgs {
     chain: bool,
 
     /// Verify with the public keys in this PEM file; may be repeated [default: those of the Kitchen]
-    #[arg(long, value_name = "FILE", value_parser = name::path, value_hint = ValueHint::FilePath)]
+    #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::FilePath)]
     key: Vec<PathBuf>,
 
-    /// Reach the registry without TLS [default: as its Registry says]
-    #[arg(long)]
-    plain_http: bool,
+    /// Trust the certificates in this PEM file besides the system's; may be repeated
+    #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::FilePath)]
+    ca_file: Vec<PathBuf>,
+
+    /// The hosts to reach without TLS, besides those whose Registry says so
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
+    plain_http: Vec<HostPattern>,
 
     /// Namespace of the Kitchen and the default Registry
     #[arg(long, value_name = "NAME", value_parser = name::namespace, default_value_t = Settings::default().namespace)]
@@ -63,11 +68,12 @@ impl HistoryArgs {
         let checks_records = self.verify || !self.chain && !self.key.is_empty();
         if checks_records || self.chain {
             let (keys, registries) = (self.keys(&cluster).await?, self.registries(&cluster).await);
-            let (client, logins) = (HttpRegistry::default(), DockerLogin::default());
+            let (client, logins) = (HttpRegistry::default(), UserLogins::trusting(&self.ca_file)?);
             let locate = |repository: &Repository| {
                 let serving =
                     registries.iter().find(|it| repository.is_below(it.spec.url.trim_start_matches("oci://")));
-                let is_http = self.plain_http || serving.is_some_and(|it| it.spec.scheme == Scheme::Http);
+                let is_listed = self.plain_http.iter().any(|hosts| hosts.matches(repository.host()));
+                let is_http = is_listed || serving.is_some_and(|it| it.spec.scheme == Scheme::Http);
                 Location::new(repository.clone(), logins.access(repository, is_http))
             };
             let verifier = Verifier::new(&client, &RustCrypto, &keys, &locate);
@@ -84,7 +90,7 @@ impl HistoryArgs {
         if faults.is_empty() {
             return Ok(());
         }
-        Err(Failure::Other(
+        Err(Failure::Refused(
             "not all records verify: check that the keys are those that signed, earlier ones included; otherwise the \
              history or the registry was changed by hand"
                 .into(),
@@ -95,8 +101,7 @@ impl HistoryArgs {
         let mut keys = Vec::new();
         for path in &self.key {
             let unusable = |why: &dyn std::fmt::Display| Failure::Other(format!("--key {}: {why}", path.display()));
-            let pem = std::fs::read(path).map_err(|error| unusable(&error))?;
-            let found = RustCrypto.public_keys(&pem).map_err(|error| unusable(&error))?;
+            let found = RustCrypto.public_keys(read_pem(path)?.as_bytes()).map_err(|error| unusable(&error))?;
             if found.is_empty() {
                 return Err(unusable(&"it holds no public key in PEM"));
             }
@@ -105,7 +110,7 @@ impl HistoryArgs {
         if keys.is_empty() {
             let key = Key::<Kitchen>::new(&*self.pipeline_namespace, KITCHEN);
             let unusable = |why: &dyn std::fmt::Display| {
-                Failure::Other(format!("no keys from Kitchen {key}: {why}; name a public key with --key FILE"))
+                Failure::Other(format!("no keys from Kitchen {key}: {why}; name a public key with --key PATH"))
             };
             let kitchen = cluster.store.get(&key).await.map_err(|error| unusable(&error))?;
             let kitchen = kitchen.ok_or_else(|| unusable(&"it does not exist"))?;

@@ -1,12 +1,14 @@
 //! `konfidence pipeline`: the commands for promotion pipelines (K94).
 //!
-//! [`graph`], [`open`] and [`history`] only read; [`operations`] has the commands that write, and `explain`.
+//! [`graph`], [`open`] and [`history`] only read; [`operations`] has `explain` and the requests, [`vote`] the votes.
 
 pub(crate) mod dev;
 mod graph;
 mod history;
 mod open;
 mod operations;
+mod vote;
+mod wait;
 
 use clap::{Args, Subcommand};
 use konfidence_sdk::kernel::Reader;
@@ -32,12 +34,12 @@ enum Command {
     Open(Common),
     /// Show what a stage runs, and the state of each gate for its next Preparation
     Explain(operations::PreparationArgs),
-    /// Request a Preparation for a Manual stage; it is deployed once its gates are open
-    ///
-    /// An earlier Preparation of the stage rolls it back, without waiting for upstream stages.
-    Promote(operations::PreparationArgs),
+    Promote(operations::Promote),
     Withdraw(operations::Withdraw),
-    Vote(operations::Vote),
+    Approve(vote::Approve),
+    /// Hold a Preparation until you vote again, in your own name
+    Reject(vote::Ballot),
+    Vote(vote::Vote),
     History(history::HistoryArgs),
 }
 
@@ -48,8 +50,10 @@ impl Pipeline {
             Command::Graph(command) => command.run().await,
             Command::Open(common) => open::run(&common).await,
             Command::Explain(command) => command.explain().await,
-            Command::Promote(command) => command.promote().await,
+            Command::Promote(command) => command.run().await,
             Command::Withdraw(command) => command.run().await,
+            Command::Approve(command) => command.run().await,
+            Command::Reject(command) => command.reject().await,
             Command::Vote(command) => command.run().await,
             Command::History(command) => command.run().await,
         }

@@ -7,6 +7,7 @@ mod operations;
 mod preview;
 mod start;
 mod status;
+mod wait;
 
 use clap::{Args, Subcommand};
 use konfidence_sdk::kernel::Reconciler;

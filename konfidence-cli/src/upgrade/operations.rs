@@ -4,6 +4,7 @@ use clap::Args;
 use konfidence_sdk::store::Key;
 use konfidence_types::upgrade::ResourceRef;
 
+use super::wait::RunOutcomeArgs;
 use super::{Found, SettingsArgs, Subject, status};
 use crate::failure::Failure;
 use crate::name;
@@ -61,16 +62,16 @@ pub(super) struct Approve {
     group: Option<String>,
 
     /// A note for the record, readable by everyone
-    #[arg(long, value_name = "TEXT", value_parser = name::text)]
+    #[arg(short = 'm', long, visible_alias = "reason", value_name = "TEXT", value_parser = name::text)]
     comment: Option<String>,
 
     #[command(flatten)]
-    result: ResultArgs,
+    outcome: RunOutcomeArgs,
 }
 
 impl Approve {
     pub(super) async fn run(self, settings: &SettingsArgs) -> Result<(), Failure> {
-        let cluster = self.result.cluster.connect().await?;
+        let cluster = self.outcome.result.cluster.connect().await?;
         let (upgrades, key, caller) = (settings.upgrades(&cluster), Key::cluster(self.run), cluster.caller().await?);
         let group = match self.group {
             Some(group) => group,
@@ -80,7 +81,8 @@ impl Approve {
         let approval = done.object.spec.approvals.iter().find(|approval| approval.group == group);
         let approver = approval.map_or(&caller, |approval| &approval.approver);
         let change = if done.changed { "approved" } else { "was approved already" };
-        self.result.report(&*done.object, format!("group \"{group}\" of run {key} {change} by {approver}"))
+        let message = format!("group \"{group}\" of run {key} {change} by {approver}");
+        self.outcome.report(&cluster, (*done.object).clone(), status::Until::End, message).await
     }
 }
 

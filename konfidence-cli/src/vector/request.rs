@@ -8,7 +8,7 @@ use clap::Args;
 use k8s_openapi::api::events::v1::Event;
 use konfidence_sdk::assembly::{self, Refusal, Requested};
 use konfidence_sdk::store::Key;
-use konfidence_types::{GoDuration, VectorTemplate, condition, condition_type};
+use konfidence_types::{VectorTemplate, condition, condition_type};
 use kube::ResourceExt;
 use kube::api::ListParams;
 
@@ -17,7 +17,7 @@ use crate::failure::Failure;
 use crate::format::{complain, say};
 use crate::name;
 use crate::outcome::ResultArgs;
-use crate::wait::{Watch, within};
+use crate::wait::{WaitArgs, Watch, within};
 
 /// Interval at which the events about a long copy are read.
 const PROGRESS: Duration = Duration::from_secs(2);
@@ -54,9 +54,8 @@ pub(super) struct Assemble {
     #[arg(value_parser = name::template)]
     template: String,
 
-    /// Wait until the vector is published, at most this long (a Go duration such as 90s or 5m)
-    #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true, default_missing_value = "10m")]
-    wait: Option<GoDuration>,
+    #[command(flatten)]
+    wait: WaitArgs,
 
     #[command(flatten)]
     result: ResultArgs,
@@ -67,7 +66,7 @@ impl Assemble {
         let (cluster, key) = connect(&self.result, &self.template).await?;
         let requested = assembly::assemble(&cluster.store, &key, cluster.clock.now()).await?;
         let message = format!("template {key} assembles a new vector");
-        if self.wait.is_none() {
+        if self.wait.limit().is_none() {
             if let Some(problem) = problem(&requested.template) {
                 complain(format!("warning: the request waits until the template is ready: {problem}"));
             }
@@ -82,7 +81,7 @@ impl Assemble {
                 never = show_progress(&cluster, &requested.template) => match never {},
             }
         };
-        let template = within(&cluster, self.wait, waited).await.map_err(|limit| {
+        let template = within(&cluster, self.wait.limit(), waited).await.map_err(|limit| {
             let explain = format!("konfidence explain template/{} -n {}", key.name(), key.namespace());
             let message = format!("template {key} has no new vector after {limit}, and the request stays open");
             Failure::TimedOut(format!("{message}: `{explain}` shows why"))

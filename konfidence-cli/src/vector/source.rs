@@ -1,12 +1,12 @@
 //! The ways to name a vector (A85), and reading it from its registry.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
-use konfidence_registry::{DockerLogin, HttpRegistry, Settings};
+use konfidence_registry::{HttpRegistry, Settings};
 use konfidence_sdk::registry::vector::{self, StoredVector};
 use konfidence_sdk::registry::{
-    self, Access, HostPattern, HostPolicy, Keyring, Logins, Outage, Reference, RegistryError, Repository,
+    self, Access, HostPattern, HostPolicy, Logins, Outage, Reference, RegistryError, Repository,
 };
 use konfidence_sdk::store::Object;
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorTemplate};
@@ -16,10 +16,8 @@ use kube::core::NamespaceResourceScope;
 use crate::cluster::{Cluster, ClusterArgs, names_no_object};
 use crate::failure::Failure;
 use crate::kind::Kind;
+use crate::logins::UserLogins;
 use crate::name;
-
-/// Maximum size of a file with keys or certificates.
-const MAX_PEM_BYTES: u64 = 1 << 20;
 
 /// Help text of an argument that names a vector.
 pub(super) const FORMS: &str = "A reference with a version, template/NAME, stage/LANDSCAPE/NAME or promotion/NAME";
@@ -85,32 +83,23 @@ pub(super) struct ReadArgs {
 /// Reads vectors with the user's Docker login.
 pub(super) struct Reader {
     pub(super) registry: HttpRegistry,
-    logins: DockerLogin,
-    roots: Keyring,
+    logins: UserLogins,
     hosts: HostPolicy,
     cluster: ClusterArgs,
 }
 
 impl Logins for Reader {
     fn access(&self, repository: &Repository, is_http: bool) -> Access {
-        let mut access = self.roots.access(repository, is_http);
-        access.credential = self.logins.access(repository, is_http).credential;
-        access
+        self.logins.access(repository, is_http)
     }
 }
 
 impl ReadArgs {
     pub(super) fn reader(self) -> Result<Reader, Failure> {
-        let mut roots = Keyring::default();
-        for path in &self.ca_file {
-            let broken = |_| Failure::Other(format!("{} is not a list of certificates in PEM", path.display()));
-            roots.add_roots("", read_pem(path)?.as_bytes()).map_err(broken)?;
-        }
         let hosts = self.plain_http.into_iter().fold(HostPolicy::default(), HostPolicy::with_plain_http);
         Ok(Reader {
             registry: HttpRegistry::default(),
-            logins: DockerLogin::default(),
-            roots,
+            logins: UserLogins::trusting(&self.ca_file)?,
             hosts,
             cluster: self.cluster,
         })
@@ -183,17 +172,6 @@ async fn get<K: Object + kube::Resource<DynamicType = (), Scope = NamespaceResou
         }
         other => cluster.failure(other),
     })
-}
-
-/// Reads a file with keys or certificates.
-pub(super) fn read_pem(path: &Path) -> Result<String, Failure> {
-    use std::io::Read;
-    let mut bytes = Vec::new();
-    let read = std::fs::File::open(path).and_then(|file| file.take(MAX_PEM_BYTES + 1).read_to_end(&mut bytes));
-    match read.map_err(|error| Failure::Other(format!("cannot read {}: {error}", path.display())))? {
-        size if size as u64 > MAX_PEM_BYTES => Err(Failure::Other(format!("{} is larger than 1 MiB", path.display()))),
-        _ => Ok(String::from_utf8_lossy(&bytes).into_owned()),
-    }
 }
 
 impl From<registry::Failure> for Failure {

@@ -12,9 +12,10 @@ use konfidence_sdk::registry::{Cryptography, Logins, Reference, RegistryError, R
 use konfidence_types::Signature;
 use serde_json::{Value, json};
 
-use super::source::{FORMS, ReadArgs, Reader, Source, read_pem};
+use super::source::{FORMS, ReadArgs, Reader, Source};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, columns, say, say_lines};
+use crate::logins::read_pem;
 use crate::name;
 
 /// Number of components that are checked at a time.

@@ -5,6 +5,7 @@
 use real_apiserver::registry::Options;
 use serde_json::{Value, json};
 
+use crate::support::run;
 use crate::world::{World, dev, has_programs, text};
 
 const LAYER: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
@@ -50,6 +51,9 @@ fn wrong_stages(world: &World) {
         &order("stray", "oven", "dev", "mode: Automatic, after: [{order: till-dev}]"),
         &order("shortcut", "till", "prod", "mode: Automatic, after: [{order: till-dev}]"),
     ]);
+    let patch = r#"kubectl patch order hen --type merge -p '{"spec": {"promotion": {"after": [{"order": "hen"}]}}}'"#;
+    let refused = run(&mut world.command(patch)).stderr;
+    assert!(refused.contains("is invalid: spec.promotion.after: "), "{refused}");
     world.until_reason("orders/hen", "Ready=InvalidPipeline", "hen after egg after hen");
     world.until_reason("orders/stray", "Ready=InvalidPipeline", "belongs to Product till");
     world.until_reason("servings/shortcut", "UpstreamDeployed=PipelineRequired", "staging");

@@ -92,5 +92,8 @@ fn cosign_verifies_the_records_of_kokumis_pipeline() {
     stages.dedup();
     assert_eq!(stages, ["shop/podinfo-prod", "shop/podinfo-staging", "shop/podinfo-dev"]);
     let foreign = run(&mut world.command("konfidence pipeline history podinfo-prod --key new.pub"));
-    assert!(foreign.code == Some(1) && foreign.stdout.contains("Invalid"), "{}{}", foreign.stdout, foreign.stderr);
+    assert!(foreign.code == Some(3) && foreign.stdout.contains("Invalid"), "{}{}", foreign.stdout, foreign.stderr);
+    for part in ["the Promotion record of podinfo-prod-r1-", "the Deployment record of", "check that the keys"] {
+        assert!(foreign.stderr.contains(part), "{}", foreign.stderr);
+    }
 }

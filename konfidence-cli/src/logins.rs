@@ -1,0 +1,48 @@
+//! The user's access to registries: the logins of `docker login`, and the certificates of `--ca-file`.
+
+use std::path::{Path, PathBuf};
+
+use konfidence_registry::DockerLogin;
+use konfidence_sdk::registry::{Access, Keyring, Logins, Repository};
+
+use crate::failure::Failure;
+
+/// Maximum size of a file with keys or certificates.
+const MAX_PEM_BYTES: u64 = 1 << 20;
+
+/// The logins and certificates with which a command reads registries.
+pub(crate) struct UserLogins {
+    logins: DockerLogin,
+    roots: Keyring,
+}
+
+impl UserLogins {
+    /// Trusts the certificates in `files` besides the system's.
+    pub(crate) fn trusting(files: &[PathBuf]) -> Result<Self, Failure> {
+        let mut roots = Keyring::default();
+        for path in files {
+            let broken = |_| Failure::Other(format!("{} is not a list of certificates in PEM", path.display()));
+            roots.add_roots("", read_pem(path)?.as_bytes()).map_err(broken)?;
+        }
+        Ok(Self { logins: DockerLogin::default(), roots })
+    }
+}
+
+impl Logins for UserLogins {
+    fn access(&self, repository: &Repository, is_http: bool) -> Access {
+        let mut access = self.roots.access(repository, is_http);
+        access.credential = self.logins.access(repository, is_http).credential;
+        access
+    }
+}
+
+/// Reads a file with keys or certificates.
+pub(crate) fn read_pem(path: &Path) -> Result<String, Failure> {
+    use std::io::Read;
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(MAX_PEM_BYTES + 1).read_to_end(&mut bytes));
+    match read.map_err(|error| Failure::Other(format!("cannot read {}: {error}", path.display())))? {
+        size if size as u64 > MAX_PEM_BYTES => Err(Failure::Other(format!("{} is larger than 1 MiB", path.display()))),
+        _ => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+    }
+}
