@@ -1,6 +1,7 @@
 {{- $release := include "konfidence.release" . | fromJson }}
 {{- $tables := list (set (.Files.Get "process/monitoring.yaml" | fromYaml) "name" "process") }}
 {{- range $name, $domain := $release.domains }}{{ $tables = append $tables (set $domain "name" $name) }}{{ end }}
+{{- if (.Values.api).enabled }}{{ $tables = append $tables (.Files.Get "process/api-monitoring.yaml" | fromYaml) }}{{ end }}
 {{- $scope := printf "namespace=%q" .Release.Namespace }}
 {{- $metadata := include "konfidence.metadata" (list $ .Release.Name .Release.Namespace) | fromYaml }}
 {{- $labels := include "konfidence.texts" (list $metadata.metadata.labels .Values.monitoring.labels) }}

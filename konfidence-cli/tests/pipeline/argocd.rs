@@ -37,6 +37,45 @@ fn k80_the_simulated_argo_cd_shows_every_row() {
 #[test]
 #[ignore = "Argo CD takes minutes to build; `cargo xtask test --full` runs it"]
 fn k80_the_real_argo_cd_shows_every_row() {
+    with_real_argocd("k80_the_real_argo_cd", |world| Story { world, is_real: true }.tell());
+}
+
+/// The checks of `deploy/argocd`, on a Registry whose Secret is missing, then wrong, then right.
+#[test]
+#[ignore = "Argo CD takes minutes to build; `cargo xtask test --full` runs it"]
+fn the_real_argo_cd_runs_the_health_checks() {
+    with_real_argocd("the_real_argo_cd_runs", |world| {
+        world.sh(r#"kubectl -n argocd patch configmap argocd-cm --patch-file $ROOT/deploy/argocd/health.yaml
+cat > mill.json <<END
+{"apiVersion": "delivery.kokumi.dev/v1alpha1", "kind": "Registry", "metadata": {"name": "mill"},
+ "spec": {"url": "oci://$HOST", "scheme": "HTTP", "secretRef": {"name": "login"}}}
+END
+tar -czf mill.tgz mill.json; oras push --plain-http $HOST/mill:1 mill.tgz:application/vnd.oci.image.layer.v1.tar+gzip
+kubectl -n argocd create -f - <<END
+{"apiVersion": "argoproj.io/v1alpha1", "kind": "Application", "metadata": {"name": "mill"},
+ "spec": {"project": "default", "source": {"repoURL": "oci://$HOST/mill", "targetRevision": "1", "path": "."},
+  "destination": {"server": "https://kubernetes.default.svc", "namespace": "shop"}, "syncPolicy": {"automated": {}}}}
+END"#);
+        let login = r#"--from-literal ".dockerconfigjson={\"auths\": {\"$HOST\": {\"auth\": \"YTpi\"}}}""#;
+        for (change, reason, health) in [
+            ("true".into(), "SecretNotFound", "Progressing"),
+            ("kubectl create secret generic login".into(), "SecretInvalid", "Degraded"),
+            (
+                format!("kubectl delete secret login; kubectl create secret generic login {login}"),
+                "Connected",
+                "Healthy",
+            ),
+        ] {
+            world.sh(&change);
+            world.until_reason("registries/mill", &format!("Ready={reason}"), "");
+            let application = "/apis/argoproj.io/v1alpha1/namespaces/argocd/applications/mill";
+            eventually(health, || world.read(application)["status"]["health"]["status"] == health);
+        }
+    });
+}
+
+/// Runs `check` in a copy of `test` that has a network namespace, an API server, the controllers and Argo CD.
+fn with_real_argocd(test: &str, check: impl FnOnce(&World)) {
     if !has_programs() || !tools::has(&["ip", "unshare"], "the real Argo CD") || !real_apiserver::is_available() {
         return;
     }
@@ -47,7 +86,7 @@ fn k80_the_real_argo_cd_shows_every_row() {
         unshare
             .args(["--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"])
             .env(INSIDE, "true");
-        unshare.arg(env::current_exe().unwrap()).args(["--ignored", "--nocapture", "k80_the_real_argo_cd"]);
+        unshare.arg(env::current_exe().unwrap()).args(["--ignored", "--nocapture", test]);
         return assert!(unshare.status().unwrap().success());
     }
     run(tools::command("sh").args(["-c", &format!("ip link set lo up && ip address add {ADDRESS}/32 dev lo")])).ok();
@@ -74,7 +113,7 @@ END"#);
         let parts = Flags::default().assemble(domains::named("pipeline"), &Context::default());
         parts.join(Process::new(client)).run(&CancellationToken::new()).await;
     });
-    Story { world: &world, is_real: true }.tell();
+    check(&world);
 }
 
 /// Returns the row of K80 for an Application that has the wanted spec.

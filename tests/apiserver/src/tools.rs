@@ -45,6 +45,8 @@ pub const TOOLS: &[Tool] = &[
     tool("traefik", "version", " 3.7.1", Conda("traefik=3.7.1")),
     tool("cosign", "version", "v3.0.", Conda("cosign=3.0.4")),
     tool("oras", "version", " 1.2.", Conda("oras=1.2.3")),
+    // Argo CD has an interpreter of this version of the language.
+    tool("lua", "-e print(_VERSION)", "Lua 5.1", Conda("lua=5.1.5")),
     tool("promtool", "--version", "", System("prometheus")),
     tool("skopeo", "--version", "", System("skopeo")),
     tool("openssl", "version", "OpenSSL 3", System("openssl")),
