@@ -90,8 +90,12 @@ fn with_real_argocd(test: &str, check: impl FnOnce(&World)) {
         return assert!(unshare.status().unwrap().success());
     }
     run(tools::command("sh").args(["-c", &format!("ip link set lo up && ip address add {ADDRESS}/32 dev lo")])).ok();
-    let (server, logs) =
-        (Server::start_with(Disk::Unsynced, &[&format!("--advertise-address={ADDRESS}")]).unwrap(), folder());
+    let (server, logs) = (
+        Server::start_with(Disk::Unsynced, &[&format!("--advertise-address={ADDRESS}")]).unwrap(),
+        folder().join(test),
+    );
+    // Both tests are process 1 in their namespaces, so `folder` gives them the same one.
+    std::fs::create_dir_all(&logs).unwrap();
     eprintln!("the logs of Argo CD are in {}", logs.display());
     let _argocd = ArgoCd::start(&programs, &server, &logs).unwrap();
     let (kubeconfig, definitions) = (server.kubeconfig(Role::Admin), logs.join("crds.yaml"));
