@@ -61,8 +61,8 @@ impl<K: Object, N> Shelf<K, N> {
     /// Stores `entry`, and returns the content and the note that it replaces.
     pub(super) fn insert(&mut self, entry: Entry<K>, note: N) -> Option<(Content<K>, N)> {
         let Entry { key, content, text } = entry;
-        let packer = self.packer.as_mut().filter(|_| self.entries.len() >= PARSED);
-        let form = match (packer.zip(text).and_then(|(packer, text)| packer.pack(&text)), content) {
+        let text = text.filter(|_| self.entries.len() >= PARSED);
+        let form = match (text.and_then(|text| self.packer.as_mut()?.pack(&text)), content) {
             (Some(packed), Ok(object)) => Form::Packed(packed, RefCell::new(Some(object))),
             (_, content) => Form::Parsed(content),
         };

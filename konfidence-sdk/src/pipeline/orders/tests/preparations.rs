@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::fixture::{Bakery, SETTINGS, key};
 use crate::kernel::is_controlled_by;
 use crate::registry::{Digest, FakeCryptography, Outage, RegistryError, cosign, media_type};
-use crate::store::{ObjectStore, Patch, Version};
+use crate::store::{ObjectStore, Patch, Query, Version};
 
 fn after(orders: &[&str]) -> Value {
     json!({"promotion": {"after": orders.iter().map(|order| json!({"order": order})).collect::<Vec<_>>()}})
@@ -52,6 +52,20 @@ fn k18_k24_every_new_intent_is_rendered_and_kept() {
     assert_eq!(counts_after(json!({"targetNamespace": null}), json!({})), [3, 1]);
     assert_eq!(counts_after(json!({"images": {"policy": "Pin"}}), json!({})), [4, 2]);
     assert_eq!(counts_after(json!({}), after(&["eu"])), [5, 2]);
+}
+
+#[test]
+fn k19_a_change_of_the_product_costs_an_order_four_writes() {
+    let mut bakery = Bakery::new();
+    bakery.order("dev", json!({}));
+    let revision = |bakery: &Bakery| {
+        let listed = block_on(bakery.store.list(&Query::<Order>::all())).unwrap();
+        listed.resource_version.parse::<u64>().unwrap()
+    };
+    let before = revision(&bakery);
+    bakery.release(&[("new.yaml", SETTINGS)], json!({}));
+    assert!(bakery.newest("dev").is_ready() && bakery.preparations("dev").len() == 2);
+    assert_eq!(revision(&bakery) - before, 2 + 4, "two are the Product's own");
 }
 
 #[test]
