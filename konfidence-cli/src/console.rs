@@ -40,6 +40,8 @@ pub(crate) struct ConsoleArgs {
 /// A console that has its address, and does not serve yet.
 pub(crate) struct Console {
     listener: TcpListener,
+    /// Whether the user named no address.
+    is_default: bool,
     user: String,
     groups: Vec<String>,
 }
@@ -71,11 +73,23 @@ impl ConsoleArgs {
         let system = ["USER", "LOGNAME"].into_iter().filter_map(|variable| std::env::var(variable).ok());
         let user = self.user.clone().into_iter().chain(system).find(|user| !user.trim().is_empty());
         let user = user.unwrap_or_else(|| "developer".to_owned());
-        Ok(listener.map(|listener| Console { listener, user, groups: self.groups.clone() }))
+        Ok(listener.map(|listener| Console {
+            listener,
+            is_default: self.address.is_none(),
+            user,
+            groups: self.groups.clone(),
+        }))
     }
 }
 
 impl Console {
+    /// Warns if the default port was taken: commands that are pasted from the manual would reach another server.
+    pub(crate) fn warn_if_moved(&self) {
+        if self.is_default && self.listener.local_addr().is_ok_and(|address| address.port() != DEFAULT_PORT) {
+            complain(format!("warning: another program has port {DEFAULT_PORT}, so use the console's address below"));
+        }
+    }
+
     /// Prints the address, and serves until the future is dropped.
     pub(crate) async fn serve(self, embedded: &Embedded, setup: &Setup<'_>, clock: Arc<dyn Clock>) {
         if let Ok(address) = self.listener.local_addr() {

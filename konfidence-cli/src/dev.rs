@@ -11,7 +11,7 @@ use konfidence_sdk::clock::{Clock, SystemClock};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::clock::ClockArgs;
-use crate::console::ConsoleArgs;
+use crate::console::{Console, ConsoleArgs};
 use crate::demo::{self, bakery};
 use crate::embedded::{Embedded, Setup};
 use crate::failure::Failure;
@@ -94,7 +94,9 @@ impl Dev {
     pub(crate) fn for_demo(console: ConsoleArgs) -> Result<Self, Failure> {
         let line = "dev --listen 127.0.0.1:0 --with-registry 127.0.0.1:0 --warm-up 0 --simulate-deployer --simulate-gateway \
                     --simulate-kratix --simulate-argocd";
-        let matches = Self::augment_args(Command::new("dev")).try_get_matches_from(line.split(' '));
+        // Variables such as KONFIDENCE_REGISTRIES are meant for the user's own controllers.
+        let command = Self::augment_args(Command::new("dev")).mut_args(|argument| argument.env(None::<&'static str>));
+        let matches = command.try_get_matches_from(line.split(' '));
         let dev = matches.and_then(|matches| Self::from_arg_matches(&matches)).map_err(Failure::other)?;
         Ok(Self { console: console.or_user(bakery::USER, bakery::GROUP), is_demo: true, ..dev })
     }
@@ -126,6 +128,7 @@ impl Dev {
                     if self.is_demo {
                         Box::pin(bakery::fill(&embedded)).await?;
                         demo::explain_addresses(&embedded.url());
+                        console.iter().for_each(Console::warn_if_moved);
                     }
                     announce(&embedded)?;
                     OptionFuture::from(console.map(|it| it.serve(&embedded, &setup, clock.clone()))).await;

@@ -31,8 +31,8 @@ fn the_demo_shows_every_domain_and_its_hints_work() {
     let work = folder();
     // Without a PATH no other program is found. The proxy cannot be reached, and no request may go through it.
     let mut demo = konfidence();
-    let ended =
-        run(demo.env_clear().env("HTTP_PROXY", "http://127.0.0.1:0").current_dir(&work).args(["demo", "--pace", "0"]));
+    demo.env_clear().env("KONFIDENCE_REGISTRIES", "registry.example");
+    let ended = run(demo.env("HTTP_PROXY", "http://127.0.0.1:0").current_dir(&work).args(["demo", "--pace", "0"]));
     assert_eq!(ended.stderr, "");
     let output = ended.ok();
     let words = output.split_whitespace().collect::<Vec<_>>().join(" ");

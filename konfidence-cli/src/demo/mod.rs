@@ -18,7 +18,7 @@ use clap::{Args, ValueHint};
 use crate::console::ConsoleArgs;
 use crate::dev::Dev;
 use crate::failure::Failure;
-use crate::format::{complain, say};
+use crate::format::{complain, say, say_lines};
 use crate::name;
 
 /// Copies of `examples/three-stages`, since a package holds nothing from outside its folder.
@@ -60,6 +60,7 @@ impl Demo {
         if let Some(folder) = &self.save {
             return save(folder);
         }
+        say_lines(story::INTRODUCTION)?;
         let pace = Duration::from_secs_f64(self.pace);
         let server = Dev::for_demo(self.console)?;
         Box::pin(server.run_during(async |embedded| Box::pin(story::play(embedded, pace)).await)).await

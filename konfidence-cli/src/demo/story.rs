@@ -14,9 +14,8 @@ use super::narrator::{Narrator, heading, program, report, tell};
 use super::traffic;
 use crate::embedded::Embedded;
 use crate::failure::Failure;
-use crate::format::say_lines;
 
-const INTRODUCTION: &str = "\
+pub(super) const INTRODUCTION: &str = "\
 A bakery releases its software with Konfidence. This takes about half a minute, and changes nothing on your machine.
 Real:      the controllers, and every command with its output. The API server and the registry run in this process.
 Simulated: the deployer (small web servers instead of pods), the Gateway, Argo CD and Kratix.";
@@ -27,7 +26,6 @@ const SITES: [Site; 2] = [("kitchen", 4, "1s succeeds"), ("shops", 16, "1s succe
 
 /// Plays all chapters on an empty server that has a registry and all simulators.
 pub(super) async fn play(embedded: &Embedded, pace: Duration) -> Result<(), Failure> {
-    say_lines(INTRODUCTION)?;
     let bakery = Bakery::found(embedded).await?;
     let (first, ()) = tokio::try_join!(first_menu(&bakery), install_ovens(&bakery))?;
     let mut story = Story { bakery, narrator: Narrator::new(embedded.url(), pace) };
