@@ -177,7 +177,7 @@ async fn p62_a_confined_process_stays_in_its_namespaces() {
     cluster.flow().await;
     cluster.assemble("menu:1").await;
     for (namespaces, status) in [
-        (["default", MANAGED], "null"),
+        (["default", MANAGED], r#"{"observedGeneration":-1}"#),
         (["default", PROJECT], "add bakery-eu to --namespaces"),
         ([PROJECT, MANAGED], "PromotionSucceeded"),
     ] {
