@@ -163,11 +163,11 @@ async fn report_healthy(address: &Address) -> BenchResult<Infallible> {
         let sync = json!({"status": "Synced", "revision": source["targetRevision"], "comparedTo": compared});
         if application["status"]["sync"] != sync {
             let path = format!("{}/{}", collection("applications"), text(&application, "/metadata/name"));
-            let patch = json!({"status": {"sync": sync, "health": {"status": "Healthy"}}});
+            let healthy = json!({"status": {"sync": sync, "health": {"status": "Healthy"}}});
             // The server closes a connection that has been idle.
-            if api.patch(&path, &patch).await.is_err() {
+            if api.patch(&path, &healthy).await.is_err() {
                 api = Connection::open(address).await?;
-                api.patch(&path, &patch).await?;
+                api.patch(&path, &healthy).await?;
             }
         }
     }
