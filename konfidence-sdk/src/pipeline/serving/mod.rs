@@ -142,6 +142,8 @@ impl Servings {
 
 impl Domain for Servings {
     const NAME: &'static str = "pipeline-serving";
+    // A soak begins after the reads that found the stage healthy (K53). Each live check carries the time from before them.
+    const TIME_BEFORE_READS: bool = false;
     type Store = dyn PipelineStore;
     type Key = ServingUnit;
     type Snapshot = ServingSnapshot;

@@ -51,6 +51,12 @@ fn the_invariants_hold_in_many_worlds() {
 struct Trace(World<Stages>);
 
 impl Trace {
+    fn new(plug: Stages) -> Self {
+        let mut trace = Self(World::new(&Scenario { controllers: 1, ..Scenario::new("rule", plug) }));
+        trace.act(ToggleMode, 0).and_then(Self::rest).unwrap();
+        trace
+    }
+
     fn act(&mut self, action: StageAction, pick: usize) -> Result<&mut Self, Violation> {
         assert!(self.0.step(&SimStep::Act { action, key: 0, pick })?, "{action:?} is not possible");
         Ok(self)
@@ -92,8 +98,7 @@ impl Trace {
 fn assert_prevents(rule: Ablation, statement: &str, steps: fn(&mut Trace) -> Result<&mut Trace, Violation>) {
     let violation = |ablation| {
         let plug = Stages { needs_approval: rule == Ablation::SealsAnyPreparation, ..Stages::default() };
-        let mut trace = Trace(World::new(&Scenario { controllers: 1, ..Scenario::new("rule", plug) }));
-        trace.act(ToggleMode, 0).and_then(Trace::rest).unwrap();
+        let mut trace = Trace::new(plug);
         with_ablation(ablation, || steps(&mut trace).err())
     };
     assert_eq!(violation(None), None);
@@ -122,6 +127,19 @@ fn k119_each_live_read_is_needed() {
     assert_prevents(Ablation::DeploysOnCaches, "I10", |it| {
         it.act(Script, 2)?.rest()?.act(ToggleProject, 0)?.act(DeleteApplication, 0)?.alone(DEV, APPLICATION)
     });
+}
+
+#[test]
+fn k53_a_soak_resumes_after_a_slow_read_and_not_before() -> Result<(), Violation> {
+    let (progressing, healthy, controller, key) = (2, 4, 0, DEV);
+    let (mut trace, ticks) = (Trace::new(Stages::default()), SimStep::Tick { pick: 0 });
+    trace.act(Script, progressing)?.rest()?.act(Script, healthy)?.step(&ticks, 9)?;
+    // The pass begins on a cache that shows a healthy Application, which is no longer true.
+    trace.step(&SimStep::Deliver { controller, kind: APPLICATION, queued: true }, 20)?;
+    trace.act(Script, progressing)?.step(&ticks, 9)?;
+    trace.step(&SimStep::Begin { controller, key }, 1)?.step(&SimStep::Read { controller, key }, 1)?;
+    trace.soak()?.act(Script, healthy)?.step(&ticks, 9)?;
+    trace.step(&SimStep::Turn { controller, key, fault: None }, 20).map(drop)
 }
 
 #[test]
