@@ -190,7 +190,7 @@ impl<K: DomainKey> Queue<K> {
                 if progressed {
                     slot.backoff = None;
                 }
-                let wait = slot.backoff.get_or_insert_with(|| back_off(&tuning)).next();
+                let wait = slot.backoff.get_or_insert_with(|| Box::new(back_off(&tuning))).next();
                 [asked_for, noise.filter(|_| conflict), wait.map(|wait| now + wait)]
             }
         };

@@ -25,6 +25,7 @@ mod decode;
 mod entry;
 mod expectation;
 mod feed;
+mod key_set;
 mod live;
 mod objects;
 mod packed;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use konfidence_sdk::store::{Index, Key, Object, Query};
 
 use super::entry::{Content, Entry};
+use super::key_set::KeySet;
 use super::shelf::Shelf;
 
 /// The position of an index, and a value of it.
@@ -20,7 +21,7 @@ pub(super) struct Objects<K> {
     order: BTreeSet<Key<K>>,
     /// The indexes that were declared or used.
     indexes: Vec<Index<K>>,
-    places: HashMap<Place, BTreeSet<Key<K>>>,
+    places: HashMap<Place, KeySet<K>>,
 }
 
 impl<K: Object> Objects<K> {
@@ -73,7 +74,8 @@ impl<K: Object> Objects<K> {
             } else {
                 let keys = self.places.entry(place.clone());
                 place.clone_from(keys.key());
-                keys.or_default().insert(entry.key.clone());
+                keys.and_modify(|keys| keys.insert(entry.key.clone()))
+                    .or_insert_with(|| KeySet::One(entry.key.clone()));
             }
         }
         places
@@ -88,7 +90,7 @@ impl<K: Object> Objects<K> {
 
     fn unindex<'a>(&mut self, key: &Key<K>, places: impl Iterator<Item = &'a Place>) {
         for place in places {
-            if self.places.get_mut(place).is_some_and(|keys| keys.remove(key) && keys.is_empty()) {
+            if self.places.get_mut(place).is_some_and(|keys| keys.remove_unless_last(key)) {
                 self.places.remove(place);
             }
         }
@@ -129,7 +131,7 @@ impl<K: Object> Objects<K> {
     /// Returns the keys that the query's index finds. Those of other namespaces are not visited: the kind's only lock is
     /// held meanwhile, and one tenant's objects must not slow another's look-ups (C3).
     pub(super) fn indexed(&self, query: &Query<K>) -> impl Iterator<Item = &Key<K>> {
-        let keys = self.place(query).into_iter().flat_map(|keys| keys.range(first(query)..));
+        let keys = self.place(query).into_iter().flat_map(|keys| keys.starting_at(first(query)));
         keys.take_while(|key| is_in(query, key))
     }
 
@@ -139,7 +141,7 @@ impl<K: Object> Objects<K> {
     }
 
     /// Returns the keys of all namespaces under the query's value of its index, which has to be [kept](Self::keep).
-    fn place(&self, query: &Query<K>) -> Option<&BTreeSet<Key<K>>> {
+    fn place(&self, query: &Query<K>) -> Option<&KeySet<K>> {
         let (index, value) = query.index.as_ref()?;
         self.places.get(&(self.indexes.iter().position(|kept| kept == index)?, value.as_str().into()))
     }

@@ -9,10 +9,10 @@ use konfidence_sdk::store::{Key, Object};
 use super::entry::{Content, Entry};
 use super::packed::{Packed, Packer};
 
-/// Number of objects that a cache holds before it packs any.
-pub(super) const PARSED: usize = 1024;
+/// Number of objects up to which a cache keeps all of them parsed as well.
+pub(super) const PARSED: usize = 2048;
 
-/// Number of packed objects that are kept parsed as well.
+/// Number of packed objects that a larger cache keeps parsed as well.
 const RECENT: usize = 512;
 
 enum Form<K> {
@@ -61,7 +61,6 @@ impl<K: Object, N> Shelf<K, N> {
     /// Stores `entry`, and returns the content and the note that it replaces.
     pub(super) fn insert(&mut self, entry: Entry<K>, note: N) -> Option<(Content<K>, N)> {
         let Entry { key, content, text } = entry;
-        let text = text.filter(|_| self.entries.len() >= PARSED);
         let form = match (text.and_then(|text| self.packer.as_mut()?.pack(&text)), content) {
             (Some(packed), Ok(object)) => Form::Packed(packed, RefCell::new(Some(object))),
             (_, content) => Form::Parsed(content),
@@ -104,10 +103,12 @@ impl<K: Object, N> Shelf<K, N> {
     fn note_recent(&self, key: &Key<K>) {
         let mut recent = self.recent.borrow_mut();
         recent.push_back(key.clone());
-        if recent.len() > RECENT
-            && let Some((Form::Packed(_, parsed), _)) = recent.pop_front().and_then(|oldest| self.entries.get(&oldest))
-        {
-            parsed.take();
+        let kept = if self.entries.len() <= PARSED { PARSED } else { RECENT };
+        let surplus = recent.len().saturating_sub(kept);
+        for oldest in recent.drain(..surplus) {
+            if let Some((Form::Packed(_, parsed), _)) = self.entries.get(&oldest) {
+                parsed.take();
+            }
         }
     }
 }

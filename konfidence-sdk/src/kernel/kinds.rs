@@ -180,7 +180,7 @@ impl<K: Object, D: Domain> KindUse<K, D> {
         Self { trim: Some(trim), ..self }
     }
 
-    /// Lets a cache of more than a thousand objects keep them as compressed text, in a fraction of the memory. Reading
+    /// Lets a cache of more than two thousand objects keep them as compressed text, in a fraction of the memory. Reading
     /// one that was not used lately then costs as much as parsing it, so this suits kinds of which a pass reads a few.
     #[must_use]
     pub fn packed(self) -> Self {

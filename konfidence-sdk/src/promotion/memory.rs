@@ -71,7 +71,7 @@ pub struct Memory {
     /// The refused writes, and when each may be retried.
     pub(super) refused: RefusedWrites<WriteId>,
     /// The step whose transient failure ended the last passes, and the time of the first one.
-    pub(super) failing: Option<(Act, Timestamp)>,
+    pub(super) failing: Option<(Box<Act>, Timestamp)>,
 }
 
 impl Memory {
@@ -98,7 +98,7 @@ impl Memory {
 
     /// Returns whether `step` has been failing for so long that its next transient failure is reported.
     pub(super) fn keeps_failing(&self, step: &Step, now: Timestamp) -> bool {
-        self.failing.as_ref().is_some_and(|(act, since)| *act == step.action && now.duration_since(*since) >= OUTAGE)
+        self.failing.as_ref().is_some_and(|(act, since)| **act == step.action && now.duration_since(*since) >= OUTAGE)
     }
 
     /// Remembers a failed write, or forgets one that has now succeeded. Returns a warning for the first refusal.
@@ -107,13 +107,13 @@ impl Memory {
         let failure = match report.failure() {
             _ if StageWriteFailure::of(report).is_some() => return None,
             Some(Failure::Uncertain { .. }) if report.then == Then::Fail => {
-                self.failing.take_if(|(failing, _)| failing != act);
-                self.failing.get_or_insert_with(|| (act.clone(), report.at));
+                self.failing.take_if(|(failing, _)| **failing != *act);
+                self.failing.get_or_insert_with(|| (Box::new(act.clone()), report.at));
                 return None;
             }
             Some(failure @ (Failure::Refused { .. } | Failure::Uncertain { .. })) => failure,
             _ => {
-                self.failing.take_if(|(failing, _)| failing == act);
+                self.failing.take_if(|(failing, _)| **failing == *act);
                 if report.then == Then::Accept && !self.refused.is_empty() {
                     self.refused.forget(&snapshot.write_id(&report.step));
                 }

@@ -25,7 +25,8 @@ pub(super) struct Slot {
     pub(super) timer: Option<Instant>,
     /// When its last pass started.
     pub(super) started: Option<Instant>,
-    pub(super) backoff: Option<ExponentialBackoff>,
+    /// Boxed, because every key has a slot and few fail.
+    pub(super) backoff: Option<Box<ExponentialBackoff>>,
     /// After a failure: the earliest time to which a change can advance it.
     pub(super) not_before: Option<Instant>,
     /// Whether the last failure was a conflict.

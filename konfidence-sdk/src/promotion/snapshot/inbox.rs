@@ -22,7 +22,7 @@ use konfidence_types::{Landscape, SourceKind, SourceRef, Stage, VectorPromotionC
 
 use super::source::{SourceKey, SourceView, ordinal};
 use crate::promotion::objects::new_promotion::requires_approval;
-use crate::store::{Key, Object, Version};
+use crate::store::{Key, Object};
 
 /// Maximum number of vectors per source; the oldest are evicted (P8).
 pub(crate) const MAX_VECTORS: usize = 256;
@@ -36,7 +36,8 @@ pub struct Inbox(Arc<Mutex<Contents>>);
 
 #[derive(Debug, Default)]
 struct Contents {
-    sources: BTreeMap<SourceKey, History>,
+    /// Boxed, because a tree that is filled in order leaves half of its room empty.
+    sources: BTreeMap<SourceKey, Box<History>>,
     /// The configs that need approval.
     readers: BTreeMap<Key<VectorPromotionConfig>, Reader>,
     /// Index of `readers` by source.
@@ -51,8 +52,8 @@ struct Contents {
 #[derive(Debug)]
 struct History {
     latest: SourceView,
-    /// The version that introduced the latest vector; later versions changed other fields.
-    since: Version,
+    /// The resourceVersion that introduced the latest vector; later versions changed other fields.
+    since: String,
     views: VecDeque<SourceView>,
     bytes: usize,
     /// Version of the newest evicted vector.
@@ -243,23 +244,23 @@ impl Contents {
     fn saw(&mut self, source: SourceKey, view: SourceView) {
         let is_read = self.readers_of(&source).next().is_some();
         let Some(own) = self.sources.get_mut(&source) else {
-            let since = view.version.clone();
+            let since = view.version.resource_version.clone();
             let mut own = History { latest: view.clone(), since, views: VecDeque::new(), bytes: 0, lost: None };
             if is_read {
                 self.bytes += own.keep(view);
             }
-            self.sources.insert(source, own);
+            self.sources.insert(source, Box::new(own));
             self.make_room();
             return;
         };
         if own.latest.version.uid == view.version.uid && ordinal(&view.version) < ordinal(&own.latest.version) {
             return;
         }
-        let before = std::mem::replace(&mut own.latest, view.clone());
-        if before.vector == view.vector && before.version.uid == view.version.uid {
+        let mut replaced = std::mem::replace(&mut own.latest, view.clone());
+        if replaced.vector == view.vector && replaced.version.uid == view.version.uid {
             return;
         }
-        let replaced = SourceView { version: std::mem::replace(&mut own.since, view.version.clone()), ..before };
+        replaced.version.resource_version = std::mem::replace(&mut own.since, view.version.resource_version.clone());
         if !is_read {
             self.empty(&source);
             return;
