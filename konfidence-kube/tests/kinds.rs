@@ -302,6 +302,9 @@ async fn p57_a_foreign_definition_gates_its_domains() {
     cluster.create(&Oven::crd()).await;
     running.ready().await;
     assert_eq!(passes().await.1, 1);
+    let watches = cluster.calls().into_iter().filter(|call| call.verb == "watch");
+    let of_definitions = watches.filter(|call| call.resource == "customresourcedefinitions");
+    assert_eq!(of_definitions.count(), 2, "one for both domains, and one while the optional kind was not served");
 
     let complete = json!({"spec": Oven::crd().spec});
     let older = serde_json::from_str(&complete.to_string().replace("locked", "closed")).unwrap();

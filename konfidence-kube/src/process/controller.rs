@@ -162,8 +162,8 @@ impl<D: Domain> Controller<D> {
 
         let (leadership, leads) = watch::channel(election.is_none());
         let caches = store.clone();
-        let definitions = Definitions::new(wanted, move |name| caches.require_list(name));
-        let mut tasks = definitions.follow(client, report, &events, &leads);
+        let definitions = Definitions::new(&wanted, move |name| caches.require_list(name));
+        let mut tasks = definitions.follow(wanted, client, &process.definitions, report, &events, &leads);
         tasks.spawn(report_leadership(D::NAME, leads.clone(), telemetry.clone()));
         for follower in watches.followers {
             tasks.spawn(follower);

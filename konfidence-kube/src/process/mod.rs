@@ -1,7 +1,7 @@
 //! The composition root: a set of domains on one client.
 //!
 //! The binaries run a [`Process`] in a cluster, `konfidence dev` on its embedded server, and tests in virtual time. Each
-//! domain has its own queue, lease and health checks; caches of equal scope are shared.
+//! domain has its own queue, lease and health checks; caches of equal scope and the watches of definitions are shared.
 
 mod controller;
 mod kinds;
@@ -20,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::election::Election;
 use crate::health::Health;
+use crate::runtime::definition_watches::DefinitionWatches;
 pub use crate::runtime::tuning::Tuning;
 use crate::store::KubeStore;
 use crate::telemetry::{NoTelemetry, Telemetry};
@@ -44,6 +45,7 @@ pub struct Process {
     namespaces: Option<BTreeSet<String>>,
     tuning: Tuning,
     health: Health,
+    definitions: DefinitionWatches,
     telemetry: Arc<dyn Telemetry>,
 }
 
@@ -58,6 +60,7 @@ impl Process {
             namespaces: None,
             tuning: Tuning::DEFAULT,
             health: Health::default(),
+            definitions: DefinitionWatches::default(),
             telemetry: Arc::new(NoTelemetry),
         }
     }

@@ -26,12 +26,13 @@ const REQUEST: Duration = Duration::from_secs(10);
 const NAMED: usize = 8;
 
 /// A definition that a domain was built with.
+#[derive(PartialEq)]
 pub(crate) struct Wanted {
     pub(crate) name: String,
     /// The definition as JSON. Parsed, a schema takes many times the memory, and it is rarely needed.
     json: Box<str>,
     /// Whether it may be absent. If it is installed, it has to be complete all the same.
-    optional: bool,
+    pub(super) optional: bool,
 }
 
 impl Wanted {

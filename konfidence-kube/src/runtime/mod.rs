@@ -9,6 +9,7 @@
 //!
 //! Safety relies on none of this, not even on one worker per key; it only makes conflicts rare.
 
+pub(crate) mod definition_watches;
 pub(crate) mod definitions;
 pub(crate) mod follower;
 pub(crate) mod installation;
