@@ -83,6 +83,7 @@ commonLabels: {}
 
 # One replica leads each domain; the others are standbys with warm caches.
 replicas: 2
+# error, warn, info, debug or trace, or any filter of RUST_LOG such as "info,konfidence_kube=debug".
 logLevel: info
 extraArgs: []
 # Entries for `env`, `envFrom` and `volumeMounts` of the container, and for `volumes` of the pod.
@@ -105,7 +106,8 @@ nodeSelector: {}
 tolerations: []
 affinity: {}
 
-# The Konfidence API and its console: see docs/console/install.md. It shares the image and the pod's settings above.
+# The Konfidence API and its console: see docs/console/install.md. It shares the image, `logLevel` and the pod's settings
+# from `podLabels` on, but none of the values that begin with `extra`.
 api:
   enabled: false
   # The URL by which users reach it, such as https://konfidence.example.
@@ -134,6 +136,8 @@ api:
   registries: []
   # A Secret of the type kubernetes.io/dockerconfigjson in the release's namespace, with the logins for them.
   registrySecret: ""
+  # A Secret in the release's namespace whose key ca.crt has the certificates of their private authorities.
+  registryCaSecret: ""
   # Peers that may connect. Empty: all.
   from: []
   # What the NetworkPolicy opens for the issuer and the registries, besides DNS. Empty peers: all.

@@ -20,7 +20,8 @@
 {{- $flags := dict "domains" (join "," $served) "namespaces" (join "," .Values.namespaces) "token-audience" $api.tokenAudience "session-lifetime" $api.sessionLifetime }}
 {{- $_ := merge $flags (dict "registry" (join "," $api.registries) "plain-http" (join "," (.Values.registries).plainHttp)) }}
 {{- if $api.registrySecret }}{{ $_ := set $flags "registry-config" "/etc/konfidence/registry/.dockerconfigjson" }}{{ end }}
-{{- $secrets := dict "tls" $api.tlsSecret "registry" $api.registrySecret }}
+{{- if $api.registryCaSecret }}{{ $_ := set $flags "registry-ca-file" "/etc/konfidence/registry-ca/ca.crt" }}{{ end }}
+{{- $secrets := dict "tls" $api.tlsSecret "registry" $api.registrySecret "registry-ca" $api.registryCaSecret }}
 {{- if $api.tlsSecret }}
   {{- $_ := merge $flags (dict "tls-cert" "/etc/konfidence/tls/tls.crt" "tls-key" "/etc/konfidence/tls/tls.key") }}
 {{- else }}

@@ -36,6 +36,9 @@ pub(super) struct RegistryFlags {
     /// Registries: a Docker config.json with the logins for --registry
     #[arg(long, env = "KONFIDENCE_REGISTRY_CONFIG", value_name = "PATH", value_parser = docker_config)]
     registry_config: Option<PathBuf>,
+    /// Registries: a PEM file with the certificates to trust for --registry, besides the system's
+    #[arg(long, env = "KONFIDENCE_REGISTRY_CA_FILE", value_name = "PATH", value_parser = certificates)]
+    registry_ca_file: Option<PathBuf>,
 }
 
 impl Default for RegistryFlags {
@@ -46,6 +49,7 @@ impl Default for RegistryFlags {
             registry_qps: Settings::default().qps,
             registry: Vec::new(),
             registry_config: None,
+            registry_ca_file: None,
         }
     }
 }
@@ -94,16 +98,20 @@ impl Context {
         }
     }
 
-    /// Reads the logins of `--registry-config`, for requests on behalf of `namespace`. Call it for each use, since a
-    /// mounted Secret changes.
+    /// Reads the logins of `--registry-config` and the certificates of `--registry-ca-file`, for requests on behalf of
+    /// `namespace`. Call it for each use, since a mounted Secret changes.
     ///
     /// # Errors
-    /// A message if the file can no longer be read.
+    /// A message if a file can no longer be read.
     pub fn keyring(&self, namespace: &str) -> Result<Keyring, String> {
         let mut keyring = Keyring::of_namespace(namespace);
         if let Some(path) = &self.registries.flags.registry_config {
             add_logins(&mut keyring, path)
                 .map_err(|why| format!("the file of --registry-config is unusable: {why}"))?;
+        }
+        if let Some(path) = &self.registries.flags.registry_ca_file {
+            add_roots(&mut keyring, path)
+                .map_err(|why| format!("the file of --registry-ca-file is unusable: {why}"))?;
         }
         Ok(keyring)
     }
@@ -117,6 +125,16 @@ fn add_logins(keyring: &mut Keyring, path: &Path) -> Result<(), String> {
 /// Accepts a file with logins, so that a wrong one is noticed at the start and not with the next vector.
 fn docker_config(path: &str) -> Result<PathBuf, String> {
     add_logins(&mut Keyring::default(), Path::new(path)).map(|()| path.into())
+}
+
+fn add_roots(keyring: &mut Keyring, path: &Path) -> Result<(), String> {
+    let pem = std::fs::read(path).map_err(|error| error.to_string())?;
+    keyring.add_roots("", &pem).map_err(|_| "it is not a list of certificates in PEM".to_owned())
+}
+
+/// Accepts a file with certificates.
+fn certificates(path: &str) -> Result<PathBuf, String> {
+    add_roots(&mut Keyring::default(), Path::new(path)).map(|()| path.into())
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -176,6 +194,12 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         let line = ["--registry", "a.example/{project}/", "--registry-config", file.path().to_str().unwrap()];
         assert!(context(&line).is_err() && context(&["--registry", "https://a.example"]).is_err());
+
+        let trusting = ["--registry-ca-file", line[3]];
+        assert!(context(&trusting).is_err());
+        std::fs::write(&file, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n").unwrap();
+        let keyring = context(&trusting).unwrap().keyring("eu").unwrap();
+        assert_eq!(keyring.access(&"a.example/menu".parse().unwrap(), false).roots.len(), 1);
 
         std::fs::write(&file, r#"{"auths": {"a.example": {"username": "anna", "password": "rye"}}}"#).unwrap();
         let (context, repository) = (context(&line).unwrap(), "a.example/bakery/menu".parse().unwrap());
