@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
+use konfidence_controllers::arguments::log_directives;
 use konfidence_controllers::domains::{self, Context, Entry, Flags};
 use konfidence_controllers::text::OneLineFields;
 use konfidence_kube::access::{Access, Choice};
@@ -182,7 +183,7 @@ fn lifetime(text: &str) -> Result<Duration, &'static str> {
 
 /// Installs the logger: text on a terminal, JSON otherwise.
 fn log() {
-    let mut filter = EnvFilter::builder().with_default_directive(tracing::Level::INFO.into()).from_env_lossy();
+    let mut filter = EnvFilter::new(log_directives(&std::env::var(EnvFilter::DEFAULT_ENV).unwrap_or_default()));
     // No level switches the record of actions off (W36), and the watches report an outage once, unlike kube.
     for directive in ["audit=info", "kube_client=off"].into_iter().filter_map(|it| it.parse().ok()) {
         filter = filter.add_directive(directive);

@@ -190,9 +190,15 @@ impl Arguments {
     }
 }
 
+/// Returns the directives of the log for a value of `$RUST_LOG`. Warnings pass unless it names another level: a word that is no level,
+/// such as `warning`, counts as the name of a module, and would otherwise switch the whole log off.
+pub fn log_directives(value: &str) -> String {
+    if value.is_empty() { "info".into() } else { format!("warn,{value}") }
+}
+
 /// Installs the logger: text on a terminal, JSON otherwise.
 fn log() {
-    let filter = EnvFilter::builder().with_default_directive(tracing::Level::INFO.into()).from_env_lossy();
+    let filter = EnvFilter::new(log_directives(&std::env::var(EnvFilter::DEFAULT_ENV).unwrap_or_default()));
     // kube logs every failed connection as an error; the watches report an outage once.
     let quiet = "kube_client::client::builder=off".parse().ok().filter(|_| !filter.to_string().contains("kube_client"));
     let filter = quiet.into_iter().fold(filter, EnvFilter::add_directive);
@@ -227,4 +233,16 @@ fn program() -> String {
 /// Returns a unique identity: two pods or shells may have the same name.
 fn identity(name: &str) -> String {
     format!("{name}-{:08x}", RandomState::new().build_hasher().finish() & 0xffff_ffff)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_level_switches_warnings_off() {
+        for (value, expected) in [("", "info"), ("warning", "warning=trace,warn"), ("error", "error"), ("off", "off")] {
+            assert_eq!(EnvFilter::new(log_directives(value)).to_string(), expected);
+        }
+    }
 }

@@ -208,7 +208,7 @@ impl Candidate {
             Some((seen, since)) if *seen == version => *since,
             _ => Instant::now(),
         };
-        self.seen = Some((version.clone(), since));
+        let is_first_read = self.seen.replace((version.clone(), since)).is_none();
         let seconds = spec.lease_duration_seconds.unwrap_or(self.seconds.into()).min(Election::MAX_SECONDS.into());
         let lasts = Duration::from_secs(u64::try_from(seconds).unwrap_or(0));
         let holder = spec.holder_identity.unwrap_or_default();
@@ -223,6 +223,12 @@ impl Candidate {
             });
             self.held = unless_conflict(self.patch(&version, taken).await)?;
             return Ok(RETRY);
+        }
+        if is_first_read {
+            info!(
+                lease = self.name,
+                holder, seconds, "standing by until the holder releases the lease or stops renewing it"
+            );
         }
         Ok(lasts.saturating_sub(since.elapsed()))
     }

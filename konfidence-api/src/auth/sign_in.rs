@@ -29,10 +29,10 @@ pub(crate) async fn sign_in(auth: &Auth, head: &Parts, parameters: &BTreeMap<Str
             |id: &String| id.len() == 43 && id.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it));
         let browser = browser.filter(is_ours).unwrap_or_else(random);
         let page = parameters.get("return").filter(|page| pages::exists(page)).map_or("/", String::as_str);
-        let location = provider.begin(&browser, page).await?;
+        let location = provider.begin(&browser, page).await.inspect_err(log_outage)?;
         return Ok(redirect(&location, &set(BROWSER, &browser, ATTEMPT_LIFETIME.as_secs())));
     }
-    let (name, groups, page) = provider.finish(browser.as_deref(), parameters).await?;
+    let (name, groups, page) = provider.finish(browser.as_deref(), parameters).await.inspect_err(log_outage)?;
     if let Some(earlier) = cookie(&head.headers, COOKIE) {
         sessions.end(&earlier);
     }
@@ -40,6 +40,13 @@ pub(crate) async fn sign_in(auth: &Auth, head: &Parts, parameters: &BTreeMap<Str
     // Without Max-Age the cookie outlasts its session, so that a page can say that this has ended.
     let id = sessions.begin(name, groups);
     Ok(redirect(&page, &format!("{COOKIE}={id}; {ATTRIBUTES}")))
+}
+
+/// Logs a failure that the operator has to mend. A user's own mistakes are only shown to the user.
+fn log_outage(problem: &Problem) {
+    if problem.status >= 500 {
+        tracing::warn!(problem = problem.detail, "a sign-in has failed");
+    }
 }
 
 pub(crate) fn sign_out(auth: &Auth, headers: &HeaderMap) -> Response {
