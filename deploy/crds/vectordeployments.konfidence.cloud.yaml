@@ -21,6 +21,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
+    - jsonPath: .status.conditions[?(@.type=="VectorDeployed")].reason
+      name: Deployer
+      type: string
     - jsonPath: .spec.vector
       name: Vector
       priority: 1

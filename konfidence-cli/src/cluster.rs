@@ -172,8 +172,9 @@ impl Cluster {
     pub(crate) fn failure(&self, error: kube::Error) -> Failure {
         match error {
             kube::Error::Api(status) if status.code == 404 && names_no_object(&status) => Failure::NotFound(format!(
-                "{} does not serve this kind: check its URL; `konfidence crds | kubectl apply -f -` installs \
-                     the definitions",
+                "{} does not serve this kind: check its URL. If Helm installed Konfidence, turn the kind's domain on with \
+                 domains.NAME.enabled=true; otherwise `konfidence crds | kubectl apply -f -` installs the definitions, \
+                 and `--with-pipeline` adds those of pipelines",
                 self.url
             )),
             kube::Error::Api(_) => error.into(),

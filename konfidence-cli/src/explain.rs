@@ -15,7 +15,7 @@ use crate::upgrade::SettingsArgs;
 /// Show the state of an object of any kind, what it waits for, and what happens next
 #[derive(Args)]
 pub(crate) struct Explain {
-    /// KIND/NAME, with the kinds of `get`; a NAME alone is the config of that name, else the promotion
+    /// KIND/NAME, with the kinds of `get`, or stage/LANDSCAPE/NAME; a NAME alone is the config of that name, else the promotion
     #[arg(value_parser = name::text)]
     subject: String,
 
@@ -38,7 +38,10 @@ impl Explain {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let subject = &*self.subject;
         let (kind, name) = subject.split_once('/').map_or((None, subject), |(kind, name)| (Some(kind), name));
-        name::object(name).map_err(|why| Failure::Usage(format!("{name:?} cannot be explained: {why}")))?;
+        let is_stage = kind.is_some_and(|kind| Kind::parse(kind) == Ok(Kind::Stages));
+        for part in name.splitn(if is_stage { 2 } else { 1 }, '/') {
+            name::object(part).map_err(|why| Failure::Usage(format!("{name:?} cannot be explained: {why}")))?;
+        }
         let cluster = self.cluster.connect().await?;
         let mut context = Context::default();
         context.clock = cluster.clock.clone();
@@ -68,12 +71,18 @@ impl Explain {
     }
 }
 
-/// Explains an object, if it exists.
+/// Explains an object, if it exists. The `name` of a stage may be `LANDSCAPE/NAME`.
 async fn explain(parts: &Parts, cluster: &Cluster, kind: Kind, name: &str) -> Result<Option<Fact>, Failure> {
+    let (landscape, name) = name.split_once('/').map_or((None, name), |(landscape, name)| (Some(landscape), name));
     let within = async |namespace: &str| {
         let explained = parts.explanation(&cluster.store, &cluster.clock, kind.entry(), (namespace, name)).await;
         explained.map_err(|error| Failure::of(&*error))
     };
+    if let Some(landscape) = landscape {
+        let namespaces = cluster.promotions().stage_namespaces(&cluster.namespace).await?.by_landscape;
+        let Some(namespace) = namespaces.get(landscape) else { return Ok(None) };
+        return within(namespace).await;
+    }
     let explained = within(&cluster.namespace).await?;
     if explained.is_some() || kind != Kind::Stages {
         return Ok(explained);

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use clap::Args;
-use konfidence_sdk::promotion::is_version;
-use konfidence_sdk::store::Key;
+use konfidence_sdk::promotion::{is_version, split_vector};
+use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
 
@@ -23,8 +23,8 @@ pub(crate) struct Approve {
     #[arg(value_parser = name::promotion)]
     name: String,
 
-    /// Approve only if the promotion is for this vector
-    #[arg(long, value_parser = name::vector)]
+    /// Approve only if the promotion is for this vector, or for a vector of this version
+    #[arg(long, value_parser = name::vector_or_version)]
     vector: Option<String>,
 
     #[command(flatten)]
@@ -47,7 +47,11 @@ pub(crate) async fn approve(
     name: &str,
     vector: Option<&str>,
 ) -> Result<(Arc<VectorPromotion>, String), Failure> {
-    let key = Key::new(&cluster.namespace, name);
+    let key = Key::<VectorPromotion>::new(&cluster.namespace, name);
+    // A version alone stands for the promotion's vector if that has it. The write still compares the whole.
+    let stored = if vector.is_some_and(is_version) { cluster.store.get(&key).await? } else { None };
+    let whole = stored.as_ref().map(|it| &*it.spec.vector).filter(|it| split_vector(it).map(|it| it.1) == vector);
+    let vector = whole.or(vector);
     cluster.operate(async |caller, promotions| promotions.approve_vector(&key, vector, caller).await).await
 }
 

@@ -58,10 +58,11 @@ impl Status {
 }
 
 /// Returns whether delivery runs for a stage without a Gateway API and without a deployed vector. That is the state of
-/// every stage in a `konfidence dev` that is used for promotions alone, and its user has nothing to mend.
+/// every stage in a `konfidence dev` that is used for promotions alone, and its user has nothing to mend unless it is stalled.
 fn is_unused(serving: &ServingOverview) -> bool {
     let reason = |type_| condition(&serving.conditions, type_).map_or("", |condition| &*condition.reason);
     serving.vector.is_none()
+        && condition(&serving.conditions, condition_type::STALLED).is_none()
         && reason(condition_type::SERVING) == ServingReason::GatewayAPIMissing.as_str()
         && matches!(reason(condition_type::READY).parse(), Ok(StageReason::VectorEmpty | StageReason::Deploying))
 }
@@ -203,9 +204,9 @@ mod tests {
 
     use super::*;
 
-    /// Returns the column SERVING and the notes of a stage with these conditions, each as `status reason message`.
-    async fn shown(ready: &str, serving: &str) -> (String, Vec<String>) {
-        let conditions = [("Ready", ready), ("Serving", serving)].map(|(type_, text)| {
+    /// Returns the overview of a stage with these conditions, each as `status reason message`.
+    async fn overview(conditions: &[(&str, &str)]) -> Overview {
+        let conditions = conditions.iter().map(|(type_, text)| {
             let words: Vec<_> = text.splitn(3, ' ').collect();
             json!({"type": type_, "status": words[0], "reason": words[1], "message": words[2], "lastTransitionTime": TIME})
         });
@@ -217,11 +218,16 @@ mod tests {
         let landscapes = Landscapes::over(store.clone(), Settings::default());
         landscapes.reconcile(&konfidence_sdk::store::Key::new("bakery", "eu")).await.expect("its namespace");
         let metadata = json!({"namespace": konfidence_sdk::naming::managed_namespace("bakery", "eu"), "name": "dev"});
-        let status = json!({"active": active, "conditions": conditions});
+        let status = json!({"active": active, "conditions": conditions.collect::<Vec<_>>()});
         store
             .insert_raw::<Stage>(json!({"metadata": metadata, "spec": {"vector": "menu:1"}, "status": status}))
             .expect("a stage");
-        let overview = Promotions::over(store).overview("bakery").await.expect("an overview");
+        Promotions::over(store).overview("bakery").await.expect("an overview")
+    }
+
+    /// Returns the column SERVING and the notes of such a stage.
+    async fn shown(ready: &str, serving: &str) -> (String, Vec<String>) {
+        let overview = overview(&[("Ready", ready), ("Serving", serving)]).await;
         (rows_of(&overview.chains[0])[0][SERVING].clone(), notes(&overview.chains[0], "bakery"))
     }
 
@@ -231,6 +237,17 @@ mod tests {
     async fn a_damaged_record_is_not_shown_as_serving() {
         let (column, _) = shown("False RecordUnreadable restore it", "True RouteProgrammed serving").await;
         assert_eq!(column, "<unknown> (RecordUnreadable)");
+    }
+
+    #[tokio::test]
+    async fn a_stalled_deployment_is_shown_without_the_gateway_api() {
+        let waiting = [("Ready", "False Deploying wait"), ("Serving", "False GatewayAPIMissing install it")];
+        let stalled = [waiting[0], waiting[1], ("Stalled", "True Deploying install Flux")];
+        for (conditions, expected) in [(&waiting[..], true), (&stalled[..], false)] {
+            let mut serving = overview(conditions).await.chains[0].stages[0].serving.clone().expect("conditions");
+            serving.vector = None;
+            assert_eq!(is_unused(&serving), expected);
+        }
     }
 
     #[tokio::test]

@@ -132,7 +132,9 @@ fn p16_an_approval_can_be_tied_to_the_reviewed_vector() {
     let promotion = dev.object("bakery", "vp", "dev-to-test-1");
     let vector = promotion["spec"]["vector"].as_str().unwrap();
     dev.konfidence(&["approve", "dev-to-test-1", "--vector", "a//b:0"]).fails(3, &["another vector", vector]);
-    dev.konfidence(&["approve", "dev-to-test-1", "--vector", vector]).ok();
+    dev.konfidence(&["approve", "dev-to-test-1", "--vector", "0"]).fails(3, &["another vector", vector]);
+    dev.konfidence(&["approve", "dev-to-test-1", "--vector", vector.rsplit(':').next().unwrap()]).ok();
+    dev.konfidence(&["approve", "dev-to-test-1", "--vector", vector]).fails(3, &["already"]);
 }
 
 #[test]
@@ -462,7 +464,7 @@ fn a_server_without_the_definitions_is_an_error_with_remedy() {
     run(konfidence().args(["get", "--server", &elsewhere])).fails(4, &["/elsewhere", "konfidence crds"]);
     run(konfidence().args(["approve", "a-1", "--server", &elsewhere])).fails(4, &["/elsewhere", "konfidence crds"]);
     dev.kubectl(&["delete", "crd", "stages.konfidence.cloud"]).ok();
-    run(konfidence().args(["get", "stages", "--server", &dev.url])).fails(4, &[&dev.url, "konfidence crds"]);
+    run(konfidence().args(["get", "stages", "--server", &dev.url])).fails(4, &[&dev.url, "Helm", "konfidence crds"]);
 }
 
 #[test]
@@ -513,6 +515,8 @@ fn get_finds_the_stages_of_a_project() {
     dev.kubectl(&["apply", "-f", &second.display().to_string()]).ok();
     dev.konfidence(&["get", "stage/dev"]).fails(2, &["bakery-eu, bakery-lab", "-n"]);
     dev.konfidence(&["explain", "stage/dev"]).fails(2, &["bakery-eu, bakery-lab", "-n"]);
+    assert!(dev.konfidence(&["explain", "stage/eu/dev"]).ok().contains("bakery-eu/dev"));
+    dev.konfidence(&["explain", "stage/mars/dev"]).fails(4, &["bakery/mars/dev"]);
     // The options of the connection may come first, and the last of a repeated one counts.
     let own = run(konfidence().args(["--server", &dev.url, "-n", "bakery", "get", "stages", "-n", "bakery-lab"])).ok();
     assert!(own.starts_with("NAME ") && own.lines().count() == 3, "{own}");

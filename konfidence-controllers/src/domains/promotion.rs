@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::Clock;
+use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::promotion::Promotions;
-use konfidence_sdk::store::{Key, Object, ObjectStore};
+use konfidence_sdk::store::{Key, Object, ObjectRef, ObjectStore, StoreError};
 use konfidence_sdk::types::{Stage, VectorPromotion, VectorTemplate};
 
 use super::parts::Explained;
@@ -29,8 +30,46 @@ impl Assemble for Flags {
     }
 }
 
-/// Explains the configs that use an object.
+/// Explains the configs that use an object. Those of a Stage are found by lists of all namespaces, which the roles of a
+/// project do not allow; its users still get what other domains say about the Stage.
 async fn users<K: Object>(store: KubeStore, clock: Arc<dyn Clock>, key: Key<K>) -> Explained {
     let Some(object) = store.get(&key).await? else { return Ok(None) };
-    Ok(Some(Promotions::over(store).with_clock(clock).explain_affected(&*object).await?))
+    match Promotions::over(store).with_clock(clock).explain_affected(&*object).await {
+        Err(refusal @ StoreError::Forbidden { .. }) => {
+            let subject = ObjectRef::of(&*object);
+            let root = Fact::new("affected", FactState::Note, subject.to_string()).object(subject);
+            Ok(Some(root.with([Fact::withheld(refusal)])))
+        }
+        explained => Ok(Some(explained?)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::convert::Infallible;
+
+    use axum::http::{Request, Response};
+    use konfidence_sdk::clock::SystemClock;
+    use konfidence_sdk::json;
+    use kube::client::{Body, Client};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_stage_is_explained_in_part_to_a_user_who_may_not_list() {
+        let server = tower::service_fn(async |request: Request<Body>| {
+            let (code, body) = if request.uri().path().ends_with("/stages/dev") {
+                (200, json!({"metadata": {"namespace": "lab", "name": "dev"}, "spec": {}}))
+            } else {
+                (403, json!({"status": "Failure", "code": 403, "reason": "Forbidden", "message": "anna may not"}))
+            };
+            Ok::<_, Infallible>(
+                Response::builder().status(code).body(Body::from(body.to_string().into_bytes())).unwrap(),
+            )
+        });
+        let store = KubeStore::direct(Client::new(server, "lab"));
+        let explained = users::<Stage>(store, Arc::new(SystemClock), Key::new("lab", "dev")).await.unwrap().unwrap();
+        let expected = "a fuller explanation needs more rights: VectorPromotion is refused: anna may not";
+        assert_eq!((&*explained.text, &*explained.facts[0].text), ("Stage lab/dev", expected));
+    }
 }

@@ -134,11 +134,14 @@ impl ObjectRef {
 
 impl fmt::Display for ObjectRef {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ", self.kind)?;
-        if !self.namespace.is_empty() {
-            write!(f, "{}/", self.namespace)?;
+        let Self { kind, namespace, name, .. } = self;
+        match (namespace.is_empty(), name.is_empty()) {
+            // The subject of a list has no name.
+            (true, true) => f.write_str(kind),
+            (false, true) => write!(f, "{kind} in {namespace}"),
+            (true, false) => write!(f, "{kind} {name}"),
+            (false, false) => write!(f, "{kind} {namespace}/{name}"),
         }
-        f.write_str(&self.name)
     }
 }
 

@@ -35,6 +35,11 @@ pub type DeploymentResults = BTreeMap<String, Vec<DeploymentResult>>;
     doc = "The request to a deployer to run a vector. The deployer reports the vector's Services in the status.",
     printcolumn(name = "Ready", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].status"#),
     printcolumn(name = "Reason", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].reason"#),
+    printcolumn(
+        name = "Deployer",
+        type_ = "string",
+        json_path = r#".status.conditions[?(@.type=="VectorDeployed")].reason"#
+    ),
     printcolumn(name = "Vector", type_ = "string", json_path = ".spec.vector", priority = 1),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]

@@ -135,7 +135,7 @@ fn serving(stage: &Stage) -> Option<ServingOverview> {
     let ready = condition(&status.conditions, condition_type::READY);
     let is_trusted = ready.is_none_or(|ready| ready.reason != StageReason::RecordUnreadable.as_str());
     let vector = status.active.as_ref().filter(|_| is_trusted).map(|active| active.vector.clone());
-    let types = [condition_type::READY, condition_type::SERVING];
+    let types = [condition_type::READY, condition_type::SERVING, condition_type::STALLED];
     let conditions: Vec<_> = types.iter().filter_map(|type_| condition(&status.conditions, type_)).cloned().collect();
     (vector.is_some() || !conditions.is_empty()).then_some(ServingOverview { vector, conditions })
 }
