@@ -60,7 +60,7 @@ pub struct Arguments {
     #[arg(long, env = "KONFIDENCE_LEASE_SECONDS", default_value_t = Election::DEFAULT_SECONDS, value_parser = clap::value_parser!(u16).range(i64::from(Election::MIN_SECONDS)..=i64::from(Election::MAX_SECONDS)))]
     pub lease_seconds: u16,
 
-    /// Work only in these namespaces: those of the projects and of their Landscapes. For promotion and assembly only. Default: all.
+    /// Work only in these namespaces: those of the projects and of their Landscapes. For promotion, assembly and pipelines only. Default: all.
     #[arg(long, env = "KONFIDENCE_NAMESPACES", value_delimiter = ',', value_parser = namespace_name)]
     pub namespaces: Vec<String>,
 

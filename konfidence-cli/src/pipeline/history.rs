@@ -9,9 +9,10 @@ use std::sync::Arc;
 use clap::{Args, ValueHint};
 use konfidence_registry::{HttpRegistry, RustCrypto};
 use konfidence_sdk::pipeline::{
-    self, DEFAULT_REGISTRY, Deployment, History, KITCHEN, RecordCheck, RecordKind, RecordState, Settings, Verifier,
+    self, DEFAULT_REGISTRY, Deployment, History, KITCHEN, RecordCheck, RecordKind, RecordState, Refusal, Settings,
+    Verifier,
 };
-use konfidence_sdk::registry::{Cryptography, HostPattern, Location, Logins, PublicKey, Repository};
+use konfidence_sdk::registry::{Cryptography, HostPattern, Location, Logins, PublicKey, RegistryError, Repository};
 use konfidence_sdk::store::{Key, ObjectStore, Query};
 use konfidence_sdk::text::OneLine;
 use konfidence_types::Time;
@@ -78,10 +79,10 @@ impl HistoryArgs {
             };
             let verifier = Verifier::new(&client, &RustCrypto, &keys, &locate);
             if checks_records {
-                verifier.verify(&mut history).await.map_err(Failure::other)?;
+                verifier.verify(&mut history).await.map_err(unread)?;
             }
             if self.chain {
-                verifier.chain(&mut history).await.map_err(Failure::other)?;
+                verifier.chain(&mut history).await.map_err(unread)?;
             }
         }
         self.common.print(&history, &text(&history, checks_records))?;
@@ -89,6 +90,13 @@ impl HistoryArgs {
         faults.iter().for_each(complain);
         if faults.is_empty() {
             return Ok(());
+        }
+        // The newest entry is healthy for a moment before its record is stored.
+        let newest =
+            history.entries.first().filter(|it| it.deployment.is_some() && it.entry.deployment_record.is_none());
+        if newest.is_some() && faults.len() == 1 {
+            let remedy = "try again; if that lasts, see the condition Recorded of the Serving";
+            return Err(Failure::Refused(format!("the newest deployment is not recorded yet: {remedy}")));
         }
         Err(Failure::Refused(
             "not all records verify: check that the keys are those that signed, earlier ones included; otherwise the \
@@ -139,6 +147,18 @@ fn faults(history: &History) -> BTreeSet<String> {
     all.filter(|(.., check)| check.state != RecordState::Verified)
         .map(|(kind, preparation, check)| format!("the {kind:?} record of {preparation} {}", check.message))
         .collect()
+}
+
+/// Adds the remedy to the failure of a registry.
+fn unread(refusal: Refusal) -> Failure {
+    match refusal {
+        Refusal::Registry(failure) if matches!(&failure.error, RegistryError::Certificate { why } if *why == RegistryError::NO_TLS) => {
+            Failure::Other(format!("{0} does not use TLS: add --plain-http {0}", failure.repository.host()))
+        }
+        // A record that cannot be read is not one that is missing, whatever the registry answers.
+        Refusal::Registry(failure) => Failure::other(Failure::from(*failure)),
+        other => Failure::other(other),
+    }
 }
 
 fn text(history: &History, is_verified: bool) -> String {

@@ -131,9 +131,7 @@ fn distrust(error: &rustls::Error) -> Option<&'static str> {
             Why::NotValidForName | Why::NotValidForNameContext { .. } => "is for another host",
             _ => "is not valid for a server; it must be issued by a CA, and not be a CA itself",
         },
-        rustls::Error::InvalidMessage(_) => {
-            "is missing, because the host does not use TLS; for plain HTTP write http://"
-        }
+        rustls::Error::InvalidMessage(_) => RegistryError::NO_TLS,
         _ => return None,
     })
 }

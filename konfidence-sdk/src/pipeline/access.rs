@@ -33,12 +33,17 @@ impl Denied {
 
     /// Returns the access reason of a failed request, or `None` if other credentials or certificates would not help.
     pub(crate) fn of(failure: &Failure) -> Option<Self> {
-        let (reason, remedy) = match failure.error {
+        let (reason, remedy) = match &failure.error {
             RegistryError::Unauthorized | RegistryError::Forbidden if failure.login.is_none() => {
                 (AccessReason::SecretNotFound, "add a Registry with a secretRef to registryRefs")
             }
             RegistryError::Unauthorized | RegistryError::Forbidden => {
                 (AccessReason::SecretInvalid, "correct the login, or give it the right")
+            }
+            RegistryError::Certificate { why } if *why == RegistryError::NO_TLS => {
+                let remedy = "give it a Registry with scheme HTTP, and add it to the chart's registries.plainHttp";
+                let message = format!("{} does not use TLS: {remedy}", failure.repository.host());
+                return Some(Self::new(AccessReason::CertificateInvalid, message));
             }
             RegistryError::Certificate { .. } => {
                 (AccessReason::CertificateInvalid, "name the registry's CA in the certSecretRef of a Registry")

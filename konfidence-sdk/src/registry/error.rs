@@ -67,6 +67,10 @@ pub enum RegistryError {
 }
 
 impl RegistryError {
+    /// The `why` of a [`Certificate`](Self::Certificate) error if the host answers in plain HTTP. Where a reference cannot
+    /// name its scheme, callers give a remedy of their own.
+    pub const NO_TLS: &str = "is missing, because the host does not use TLS; for plain HTTP write http://";
+
     /// Creates [`Invalid`](Self::Invalid). A long text is cut, since it may quote what a registry sent.
     pub fn invalid(why: impl fmt::Display) -> Self {
         Self::Invalid { why: why.to_string().chars().take(300).collect() }

@@ -72,7 +72,9 @@ impl HostPolicy {
             return Err(ReferenceError::new(format!("{host} is not among the hosts of --registries")));
         }
         if is_http && !self.plain_http.as_ref().map_or_else(|| is_local(host), any) {
-            return Err(ReferenceError::new(format!("http is not allowed for {host}; use TLS, or see --plain-http")));
+            return Err(ReferenceError::new(format!(
+                "http is not allowed for {host}; use TLS, or see --plain-http (registries.plainHttp in the chart)"
+            )));
         }
         Ok(())
     }

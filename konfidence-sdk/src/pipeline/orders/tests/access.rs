@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 use super::fixture::Bakery;
 use crate::kernel::Reader;
 use crate::pipeline::PipelineStore;
-use crate::registry::{Credential, HostPolicy};
+use crate::pipeline::access::Denied;
+use crate::registry::{Action, Credential, Failure, HostPolicy, RegistryError};
 
 fn login(host: &str, password: &str) -> Value {
     let config = json!({"auths": {host: {"username": "baker", "password": password}}}).to_string();
@@ -58,6 +59,18 @@ fn k89_the_longest_prefix_by_whole_elements_serves() {
     assert_eq!(reached(&bakery, &["absent"], "oci://mill.example/till"), "RegistryNotFound");
     bakery.ports = bakery.ports.with_hosts(HostPolicy::default().with_registries(vec!["*.test".parse().unwrap()]));
     assert_eq!(reached(&bakery, &[], "oci://mill.example/till"), "RegistryNotFound");
+}
+
+#[test]
+fn a_host_without_tls_gets_a_remedy_that_a_product_can_follow() {
+    let denied = Denied::of(&Failure {
+        error: RegistryError::Certificate { why: RegistryError::NO_TLS.into() },
+        action: Action::Pull,
+        repository: "mill.example/till".parse().unwrap(),
+        item: String::new(),
+        login: None,
+    });
+    assert!(denied.unwrap().message.starts_with("mill.example does not use TLS: give it a Registry with scheme HTTP"));
 }
 
 #[test]
