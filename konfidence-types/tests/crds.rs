@@ -41,7 +41,7 @@ fn columns_are_those_of_the_specification() {
         ("VectorTemplate", "Ready Reason Upload-Target Latest-Vector Age"),
         ("Landscape", "Display Name Project Namespace Ready Age"),
         ("StageVersion", "Stage Stage-Generation Ready Vector Age"),
-        ("VectorDeployment", "Ready Reason Vector Age"),
+        ("VectorDeployment", "Ready Reason Deployer Vector Age"),
         ("VectorActivation", "Stage Phase Reason Vector Age"),
         ("DeploymentTarget", "Type Gateway Ready Reason Age"),
         ("Stage", "Vector Active Ready Serving Reason Age"),
