@@ -190,8 +190,10 @@ impl Arguments {
     }
 }
 
-/// Returns the directives of the log for a value of `$RUST_LOG`. Warnings pass unless it names another level: a word that is no level,
-/// such as `warning`, counts as the name of a module, and would otherwise switch the whole log off.
+/// Returns the filter of the log for a value of `$RUST_LOG`.
+///
+/// The level is `warn` unless the value names another. The logger takes a mistyped level, such as `warning`, for the name
+/// of a module, and without that default it would log nothing else.
 pub fn log_directives(value: &str) -> String {
     if value.is_empty() { "info".into() } else { format!("warn,{value}") }
 }

@@ -155,7 +155,7 @@ fn unread(refusal: Refusal) -> Failure {
         Refusal::Registry(failure) if matches!(&failure.error, RegistryError::Certificate { why } if *why == RegistryError::NO_TLS) => {
             Failure::Other(format!("{0} does not use TLS: add --plain-http {0}", failure.repository.host()))
         }
-        // A record that cannot be read is not one that is missing, whatever the registry answers.
+        // The exit code is 1 even for a refused login, because 3 means that a record is missing or invalid.
         Refusal::Registry(failure) => Failure::other(Failure::from(*failure)),
         other => Failure::other(other),
     }

@@ -45,6 +45,7 @@ struct Watch {
     task: AbortHandle,
 }
 
+/// The subscribers of a watch, and the last state, which a new subscriber gets first.
 #[derive(Default)]
 struct Audience {
     last: Option<Seen>,

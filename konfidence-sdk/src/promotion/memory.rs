@@ -70,7 +70,8 @@ fn describe_action(action: Action, subject: &str, message: &str) -> String {
 pub struct Memory {
     /// The refused writes, and when each may be retried.
     pub(super) refused: RefusedWrites<WriteId>,
-    /// The step whose transient failure ended the last passes, and the time of the first one.
+    /// The step whose transient failure ended the last passes, and the time of the first one. Boxed, because
+    /// every config has a memory and few have a failure.
     pub(super) failing: Option<(Box<Act>, Timestamp)>,
 }
 
