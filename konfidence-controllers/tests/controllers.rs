@@ -75,6 +75,23 @@ async fn c1_a_promotion_costs_five_writes_and_no_read() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_watch_events_of_own_writes_cause_no_further_pass() {
+    let cluster = Cluster::new().await;
+    cluster.flow().await;
+    // Each event arrives after the response to its write.
+    cluster.inject(|call| (call.verb == "watch").then_some(Fault::Late(Duration::from_millis(5))));
+    let (running, metrics) = run_counted(&cluster);
+    running.ready().await;
+    rest().await;
+    let before = reconciles(&metrics);
+    cluster.assemble("menu:1").await;
+    rest().await;
+    assert_eq!(cluster.states().await, ["Succeeded"]);
+    assert_eq!(reconciles(&metrics) - before, 1);
+    running.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn p64_a_project_is_served_while_later_ones_are_listed() {
     let cluster = Cluster::new().await;
     cluster.flow().await;

@@ -139,6 +139,15 @@ impl<K: DomainKey> Queue<K> {
         }
     }
 
+    /// Forgets that `key` has become due during its pass, because that pass is about to load and decide again.
+    pub(crate) fn renew(&self, key: &K) {
+        let now = Instant::now();
+        if let Some(slot) = self.state().slots.get_mut(key).filter(|slot| slot.heartbeat.is_some()) {
+            slot.due.take_if(|(at, _)| *at <= now);
+            slot.noise.take_if(|at| *at <= now);
+        }
+    }
+
     /// Waits for the next due key. The caller holds it until [`done`](Self::done).
     pub(crate) async fn next(&self) -> K {
         loop {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use jiff::Timestamp;
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::kernel::{Background, Domain, DomainKey, Due, Interrupted, Outcome, Reconciler};
+use konfidence_sdk::kernel::{Background, Domain, DomainKey, Due, Interrupted, Outcome, Reconciler, Renewal};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -18,6 +18,7 @@ use tracing::{Instrument, debug, error, info, info_span, warn};
 
 use super::queue::{Done, Queue};
 use super::tuning::{Tuning, real_delay};
+use crate::store::own_writes;
 use crate::telemetry::{PassResult, Telemetry};
 
 /// What workers call: a [`Reconciler`], or a script in tests.
@@ -29,7 +30,11 @@ pub(crate) trait Reconcile: Send + Sync + 'static {
     fn background(&self) -> Option<&Background<Self::Key>> {
         None
     }
-    fn reconcile(&self, key: &Self::Key) -> impl Future<Output = Result<Outcome, Interrupted>> + Send;
+    fn reconcile<'a>(
+        &'a self,
+        key: &'a Self::Key,
+        renewal: &'a Renewal<'a>,
+    ) -> impl Future<Output = Result<Outcome, Interrupted>> + Send;
 }
 
 impl<D: Domain> Reconcile for Reconciler<D> {
@@ -44,8 +49,8 @@ impl<D: Domain> Reconcile for Reconciler<D> {
         self.domain().background()
     }
 
-    async fn reconcile(&self, key: &D::Key) -> Result<Outcome, Interrupted> {
-        Reconciler::reconcile(self, key).await
+    async fn reconcile<'a>(&'a self, key: &'a D::Key, renewal: &'a Renewal<'a>) -> Result<Outcome, Interrupted> {
+        self.reconcile_renewing(key, renewal).await
     }
 }
 
@@ -132,8 +137,10 @@ impl<D: Reconcile> Workers<D> {
         async move {
             let mut work = work;
             let start = Instant::now();
+            let renewal = || own_writes::delivered().map(|()| work.queue.renew(&work.key)).boxed();
+            let pass = own_writes::tracked(domain.reconcile(&work.key, &renewal));
             // A panic must affect only its own key.
-            let mut reconcile = pin!(AssertUnwindSafe(domain.reconcile(&work.key)).catch_unwind());
+            let mut reconcile = pin!(AssertUnwindSafe(pass).catch_unwind());
             let reconcile = poll_fn(|context| {
                 // Each poll counts as progress, so liveness measures one wait and not the whole pass: a restart would
                 // not repair a pass of many slow requests.

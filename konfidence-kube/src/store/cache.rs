@@ -91,16 +91,17 @@ impl<K: Object> Cache<K> {
 
     /// Applies an event of the watch.
     pub(super) fn apply(&self, mut event: Event<Entry<K>>) {
+        let is_passing = matches!(&event, Event::Apply(entry) if self.state().objects.packs(entry));
         if let Event::Apply(entry) | Event::InitApply(entry) = &mut event
             && let Ok(object) = &mut entry.content
         {
-            let object = Arc::make_mut(object);
             if let Some(trim) = self.trim {
-                trim(object);
+                trim(Arc::make_mut(object));
             }
-            // The parser leaves room for four items in each list; a copy has none to spare.
-            let compact = object.clone();
-            *object = compact;
+            if !is_passing {
+                // The parser leaves room for four items in each list; a copy has none to spare.
+                *object = Arc::new(K::clone(object));
+            }
         }
         let mut state = self.state();
         // A part of a list does not show that it will succeed.
@@ -187,18 +188,28 @@ impl<K: Object> Cache<K> {
         self.state().observe(observer);
     }
 
-    /// Makes reads wait for an own write whose result was `written`.
-    pub(super) fn expect_written(&self, written: &Entry<K>) {
+    /// Makes reads wait for an own write whose result was `written`. Returns whether they have to.
+    pub(super) fn expect_written(&self, written: Entry<K>) -> bool {
         let labels = || serde_json::from_value(written.json()["metadata"]["labels"].clone()).unwrap_or_default();
         let is_watched = self.labels().is_none_or(|selector| selector.matches(&labels()));
         let mut state = self.state();
-        let expectation = state.written(written, is_watched);
-        state.expect(&written.key, Some(written.clone()), expectation, Instant::now());
+        let expectation = state.written(&written, is_watched);
+        state.expect(&written.key.clone(), Some(written), expectation, Instant::now())
+    }
+
+    /// Returns the result of an own write that the watch has yet to deliver, if it was parsed from `text`.
+    pub(super) fn echo(&self, text: &str) -> Option<Entry<K>> {
+        self.state().echo(text)
     }
 
     /// Remembers `expectation` unless the cache meets it already.
     pub(super) fn expect(&self, key: &Key<K>, written: Option<Entry<K>>, expectation: Expectation) {
         self.state().expect(key, written, expectation, Instant::now());
+    }
+
+    /// Waits as a read of `key` would.
+    pub(super) async fn caught_up(&self, key: &Key<K>) {
+        _ = self.read(&Selection::One(key), true, |_| ()).await;
     }
 
     pub(super) async fn get(&self, key: &Key<K>, waits: bool) -> Result<Option<Arc<K>>, StoreError> {

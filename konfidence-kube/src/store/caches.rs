@@ -6,9 +6,10 @@
 //! The API watches one namespace or all, so a process that is confined to namespaces has a cache for each (P62).
 
 use std::any::{Any, TypeId};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use foldhash::HashMap;
 use konfidence_sdk::kernel::CacheScope;
 use konfidence_sdk::store::Object;
 use kube::Client;

@@ -1,6 +1,7 @@
 //! Objects received from the server, parsed once.
 
 use std::cell::OnceCell;
+use std::ops::Range;
 use std::sync::Arc;
 
 use konfidence_sdk::store::{Index, Key, Object, Query, Unreadable};
@@ -15,8 +16,23 @@ pub type Content<K> = Result<Arc<K>, Arc<Unreadable>>;
 pub(super) struct Entry<K> {
     pub(super) key: Key<K>,
     pub(super) content: Content<K>,
-    /// The text that the object was parsed from, on its way to a cache that may pack it.
-    pub(super) text: Option<Box<str>>,
+    /// Only on its way to a cache, which may pack it or recognize it in a watch event.
+    pub(super) text: Option<Text>,
+}
+
+/// The text that an object was parsed from.
+#[derive(Clone, Debug)]
+pub(super) struct Text {
+    pub(super) whole: Box<str>,
+    /// The field owners, if the parser skipped them.
+    pub(super) skipped: Range<usize>,
+}
+
+impl Text {
+    /// Returns the part that was parsed, which parses as the same object.
+    pub(super) fn parsed(&self) -> Box<str> {
+        [&self.whole[..self.skipped.start], &self.whole[self.skipped.end..]].concat().into()
+    }
 }
 
 impl<K: Object> Entry<K> {

@@ -125,7 +125,7 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
 /// The requests of one feed.
 struct Source<'a, K> {
     client: &'a Client,
-    cache: &'a Cache<K>,
+    cache: &'a Arc<Cache<K>>,
     /// Whether a watch has worked since the last error.
     has_watched: AtomicBool,
 }
@@ -210,7 +210,10 @@ impl<K: Object> Source<'_, K> {
 
     /// Opens a watch. If that is slow, the cache is not read meanwhile (P66).
     async fn open(&self, version: &str) -> kube::Result<Events<K>> {
-        let mut opening = pin!(watch_request::open(self.client, self.cache.namespace(), self.cache.labels(), version));
+        let cache = self.cache.clone();
+        let echo = move |text: &str| cache.echo(text);
+        let mut opening =
+            pin!(watch_request::open(self.client, self.cache.namespace(), self.cache.labels(), version, echo));
         match within(OPENING, &mut opening).await {
             Ok(opened) => return opened,
             Err(silence) if self.cache.watch_error().is_none() => note(self.cache, &kube::Error::Service(silence)),

@@ -28,6 +28,7 @@ mod feed;
 mod key_set;
 mod live;
 mod objects;
+pub(crate) mod own_writes;
 mod packed;
 mod restart;
 mod shelf;
@@ -249,11 +250,14 @@ impl KubeStore {
     ) -> Result<Entry<K>, StoreError> {
         self.check_scope(key)?;
         self.report_write::<K>(verb);
-        let entry = self.send(key, self.write_timeout, request, decode::object).await?;
-        if let Some(cache) = self.cache_in::<K>(Some(key.namespace())) {
-            cache.expect_written(&entry);
+        let entry = self.send(key, self.write_timeout, request, decode::item).await?;
+        let written = Entry::new(entry.key.clone(), entry.content.clone());
+        if let Some(cache) = self.cache_in::<K>(Some(key.namespace()))
+            && cache.expect_written(entry)
+        {
+            own_writes::note(cache, key);
         }
-        Ok(entry)
+        Ok(written)
     }
 
     fn report_write<K: Object>(&self, verb: &'static str) {
@@ -413,6 +417,7 @@ impl<K: Object> ObjectStore<K> for KubeStore {
                 let uid = returned.map_or(expected, str::to_owned);
                 if let Some(cache) = self.cache_in::<K>(Some(key.namespace())) {
                     cache.expect(key, None, Expectation::Deleted { uid });
+                    own_writes::note(cache, key);
                 }
                 Ok(())
             }

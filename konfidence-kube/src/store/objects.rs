@@ -1,9 +1,10 @@
 //! The objects of a cache, and their indexes.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use foldhash::HashMap;
 use konfidence_sdk::store::{Index, Key, Object, Query};
 
 use super::entry::{Content, Entry};
@@ -26,12 +27,17 @@ pub(super) struct Objects<K> {
 
 impl<K: Object> Objects<K> {
     pub(super) fn new() -> Self {
-        Self { entries: Shelf::new(), order: BTreeSet::new(), indexes: Vec::new(), places: HashMap::new() }
+        Self { entries: Shelf::new(), order: BTreeSet::new(), indexes: Vec::new(), places: HashMap::default() }
     }
 
     /// Packs entries from now on; `trim` is what was applied to them.
     pub(super) fn pack(&mut self, trim: Option<fn(&mut K)>) {
         self.entries.pack(trim);
+    }
+
+    /// Returns whether `entry` would stay parsed only while it is in use.
+    pub(super) fn packs(&self, entry: &Entry<K>) -> bool {
+        entry.text.as_ref().is_some_and(|text| self.entries.packs(text))
     }
 
     pub(super) fn is_empty(&self) -> bool {

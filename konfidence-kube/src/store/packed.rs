@@ -1,7 +1,8 @@
 //! Cached objects that are kept as compressed text, and parsed again when they are read.
 //!
 //! A parsed promotion takes about 3 KB in some fifty allocations. Its text, compressed against that of another object of
-//! the kind, takes a few hundred bytes in one. The text is the server's own, so parsing it again gives the same object.
+//! the kind, takes a few hundred bytes in one. The text is the server's own, less the field owners that decoding
+//! skips, so parsing it again gives the same object.
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use lz4_flex::block::{compress_with_dict, decompress_with_dict};
 use super::decode;
 
 /// Maximum length of a text that is packed. Most of a longer one may be what the cache trims, and would be kept by packing.
-const LONGEST: usize = 8 * 1024;
+pub(super) const LONGEST: usize = 8 * 1024;
 
 /// The compressed text of one object.
 pub(super) struct Packed {
@@ -28,16 +29,15 @@ pub(super) struct Packer {
 }
 
 impl Packer {
-    /// Compresses `text` unless it is too long.
-    pub(super) fn pack(&mut self, text: &str) -> Option<Packed> {
-        let length = Some(text.len()).filter(|length| *length <= LONGEST)?;
+    pub(super) fn pack(&mut self, text: &str) -> Packed {
+        let length = text.len();
         // Each is longer than the last by a margin, so there are never many.
         if length > self.dictionary.len() + self.dictionary.len() / 16 {
             self.dictionary = Arc::new(text.into());
         }
         // A copy, because shrinking may leave the buffer as large as the worst case.
         let bytes = compress_with_dict(text.as_bytes(), &self.dictionary).as_slice().into();
-        Some(Packed { bytes, length, dictionary: self.dictionary.clone() })
+        Packed { bytes, length, dictionary: self.dictionary.clone() }
     }
 }
 

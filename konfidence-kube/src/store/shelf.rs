@@ -1,32 +1,42 @@
 //! The entries of a cache by key: parsed, or packed while nothing reads them.
 
 use std::cell::RefCell;
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
+use foldhash::HashMap;
 use konfidence_sdk::store::{Key, Object};
 
-use super::entry::{Content, Entry};
-use super::packed::{Packed, Packer};
+use super::entry::{Content, Entry, Text};
+use super::packed::{LONGEST, Packed, Packer};
 
 /// Number of objects up to which a cache keeps all of them parsed as well.
 pub(super) const PARSED: usize = 2048;
 
-/// Number of packed objects that a larger cache keeps parsed as well.
-const RECENT: usize = 512;
+/// Number of objects that a larger cache keeps parsed: enough for 64 workers that each read eleven promotions.
+const RECENT: usize = 768;
 
 enum Form<K> {
+    /// Has no text to be packed.
     Parsed(Content<K>),
+    /// Is among the recent ones since it arrived. Most versions of an object are replaced before they have to be packed.
+    Fresh(Arc<K>, Box<str>),
     /// With the parsed object, while it is among the recent ones.
-    Packed(Packed, RefCell<Option<Arc<K>>>),
+    Packed(Packed, Option<Arc<K>>),
+}
+
+impl<K> Form<K> {
+    fn is_recent(&self) -> bool {
+        matches!(self, Self::Fresh(..) | Self::Packed(_, Some(_)))
+    }
 }
 
 /// Entries, each with a note of type `N`.
 pub(super) struct Shelf<K, N> {
-    entries: HashMap<Key<K>, (Form<K>, N)>,
+    entries: HashMap<Key<K>, (RefCell<Form<K>>, N)>,
     /// `None`: nothing is packed.
-    packer: Option<Packer>,
-    /// The packed entries that were last written or parsed again, oldest first. A key may be outdated.
+    packer: Option<RefCell<Packer>>,
+    /// The entries that were last written or parsed again, oldest first. A key may be outdated.
     recent: RefCell<VecDeque<Key<K>>>,
     /// Removes what is not kept of an object.
     trim: Option<fn(&mut K)>,
@@ -34,7 +44,7 @@ pub(super) struct Shelf<K, N> {
 
 impl<K: Object, N> Shelf<K, N> {
     pub(super) fn new() -> Self {
-        Self { entries: HashMap::new(), packer: None, recent: RefCell::default(), trim: None }
+        Self { entries: HashMap::default(), packer: None, recent: RefCell::default(), trim: None }
     }
 
     /// Packs from now on. `trim` is what was applied to the entries that arrive.
@@ -43,16 +53,22 @@ impl<K: Object, N> Shelf<K, N> {
         self.trim = trim;
     }
 
+    /// Returns whether an entry with `text` is packed once it is no longer recent.
+    pub(super) fn packs(&self, text: &Text) -> bool {
+        self.packer.is_some() && text.whole.len() - text.skipped.len() <= LONGEST
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
     pub(super) fn get(&self, key: &Key<K>) -> Option<Content<K>> {
         let (key, (form, _)) = self.entries.get_key_value(key)?;
-        let content = self.content(form);
-        if let (Form::Packed(_, parsed), Ok(object)) = (form, &content)
-            && parsed.replace(Some(object.clone())).is_none()
-        {
+        let mut form = form.borrow_mut();
+        let content = self.content(&form);
+        if let (Form::Packed(_, parsed @ None), Ok(object)) = (&mut *form, &content) {
+            *parsed = Some(object.clone());
+            drop(form);
             self.note_recent(key);
         }
         Some(content)
@@ -61,21 +77,21 @@ impl<K: Object, N> Shelf<K, N> {
     /// Stores `entry`, and returns the content and the note that it replaces.
     pub(super) fn insert(&mut self, entry: Entry<K>, note: N) -> Option<(Content<K>, N)> {
         let Entry { key, content, text } = entry;
-        let form = match (text.and_then(|text| self.packer.as_mut()?.pack(&text)), content) {
-            (Some(packed), Ok(object)) => Form::Packed(packed, RefCell::new(Some(object))),
-            (_, content) => Form::Parsed(content),
+        let form = match (content, text.filter(|text| self.packs(text))) {
+            (Ok(object), Some(text)) => Form::Fresh(object, text.parsed()),
+            (content, _) => Form::Parsed(content),
         };
-        let is_recent = |form: &Form<K>| matches!(form, Form::Packed(_, parsed) if parsed.borrow().is_some());
-        let is_packed = is_recent(&form);
-        let before = self.entries.insert(key.clone(), (form, note));
-        if is_packed && !before.as_ref().is_some_and(|(form, _)| is_recent(form)) {
+        let is_recent = form.is_recent();
+        let before = self.entries.insert(key.clone(), (RefCell::new(form), note));
+        let before = before.map(|(form, note)| (form.into_inner(), note));
+        if is_recent && !before.as_ref().is_some_and(|(form, _)| form.is_recent()) {
             self.note_recent(&key);
         }
         before.map(|(form, note)| (self.content(&form), note))
     }
 
     pub(super) fn remove(&mut self, key: &Key<K>) -> Option<(Content<K>, N)> {
-        self.entries.remove(key).map(|(form, note)| (self.content(&form), note))
+        self.entries.remove(key).map(|(form, note)| (self.content(&form.into_inner()), note))
     }
 
     /// Returns the stored copy of `key`, and the note of its entry.
@@ -92,11 +108,12 @@ impl<K: Object, N> Shelf<K, N> {
     fn content(&self, form: &Form<K>) -> Content<K> {
         match form {
             Form::Parsed(content) => content.clone(),
-            Form::Packed(packed, parsed) => Ok(parsed.borrow().clone().unwrap_or_else(|| {
+            Form::Fresh(object, _) | Form::Packed(_, Some(object)) => Ok(object.clone()),
+            Form::Packed(packed, None) => {
                 let mut object = packed.unpack();
                 self.trim.inspect(|trim| trim(&mut object));
-                Arc::new(object)
-            })),
+                Ok(Arc::new(object))
+            }
         }
     }
 
@@ -105,9 +122,12 @@ impl<K: Object, N> Shelf<K, N> {
         recent.push_back(key.clone());
         let kept = if self.entries.len() <= PARSED { PARSED } else { RECENT };
         let surplus = recent.len().saturating_sub(kept);
-        for oldest in recent.drain(..surplus) {
-            if let Some((Form::Packed(_, parsed), _)) = self.entries.get(&oldest) {
-                parsed.take();
+        for (form, _) in recent.drain(..surplus).filter_map(|oldest| self.entries.get(&oldest)) {
+            let form = &mut *form.borrow_mut();
+            match (&mut *form, &self.packer) {
+                (Form::Fresh(_, text), Some(packer)) => *form = Form::Packed(packer.borrow_mut().pack(text), None),
+                (Form::Packed(_, parsed), _) => *parsed = None,
+                _ => {}
             }
         }
     }

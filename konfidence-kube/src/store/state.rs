@@ -277,23 +277,38 @@ impl<K: Object> State<K> {
         Expectation::OutOfScope { number, lists, earlier: earlier.unwrap_or_default() }
     }
 
-    /// Remembers `expectation` unless it is already met.
-    pub(super) fn expect(&mut self, key: &Key<K>, written: Option<Entry<K>>, expectation: Expectation, now: Instant) {
+    /// Remembers `expectation` unless it is already met. Returns whether it does.
+    pub(super) fn expect(
+        &mut self,
+        key: &Key<K>,
+        written: Option<Entry<K>>,
+        expectation: Expectation,
+        now: Instant,
+    ) -> bool {
         if self.is_met(key, &expectation, now) {
-            return;
+            return false;
         }
         let mut written: Vec<_> = written.into_iter().map(|entry| (entry, OnceCell::new())).collect();
         // A later write of an object replaces earlier ones, and blocks the queries that they matched too.
         if matches!(expectation, Expectation::Written { .. }) {
-            self.expected.retain(|earlier| {
+            self.expected.retain_mut(|earlier| {
                 let is_replaced = earlier.key == *key && matches!(earlier.expectation, Expectation::Written { .. });
                 if is_replaced {
-                    written.extend(earlier.written.iter().cloned());
+                    written.append(&mut earlier.written);
                 }
                 !is_replaced
             });
         }
         self.expected.push(Expected { key: key.clone(), written, expectation });
+        true
+    }
+
+    /// Returns an expected write whose response was `text`, and gives up its copy of that.
+    pub(super) fn echo(&mut self, text: &str) -> Option<Entry<K>> {
+        self.expected.iter_mut().flat_map(|expected| &mut expected.written).find_map(|(entry, _)| {
+            let text = Some(entry.text.take_if(|response| *response.whole == *text)?);
+            Some(Entry { text, ..entry.clone() })
+        })
     }
 
     pub(super) fn get(&self, key: &Key<K>) -> Option<Content<K>> {

@@ -86,7 +86,8 @@ impl<K: Object> Watched<K> {
                 sleep_until(self.next_request).await;
                 self.next_request = Instant::now() + AT_ONCE;
                 let opened =
-                    watch_request::open(&self.client, self.query.namespace.as_deref(), None, &self.version).await;
+                    watch_request::open(&self.client, self.query.namespace.as_deref(), None, &self.version, |_| None)
+                        .await;
                 self.lines.insert(opened.map_err(|error| answer::error(all(&self.query), error))?)
             };
             match lines.next().await {

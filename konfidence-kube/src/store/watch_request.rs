@@ -29,12 +29,13 @@ const SILENCE: Duration = Duration::from_secs(75);
 /// The events of one response. It ends without an error where the watch should be resumed.
 pub(super) type Events<K> = BoxStream<'static, kube::Result<WatchEvent<Entry<K>>>>;
 
-/// Requests the changes after `version`.
+/// Requests the changes after `version`. An object is not parsed if `known` has the entry for its text.
 pub(super) async fn open<K: Object>(
     client: &Client,
     namespace: Option<&str>,
     labels: Option<&Selector>,
     version: &str,
+    known: impl Fn(&str) -> Option<Entry<K>> + Send + Sync + 'static,
 ) -> kube::Result<Events<K>> {
     let label_selector = labels.map(ToString::to_string);
     let params = WatchParams { label_selector, ..WatchParams::default().timeout(WATCH_SECONDS) };
@@ -43,15 +44,15 @@ pub(super) async fn open<K: Object>(
     // With kube's feature `gzip`, which a program may enable, only the first compressed event would be read.
     request.headers_mut().insert(http::header::ACCEPT_ENCODING, http::HeaderValue::from_static("identity"));
     let body = within(live::READ, client.request_stream(request)).await.map_err(kube::Error::Service)??;
-    let events = stream::unfold(Box::pin(body.lines()), |mut lines| async move {
+    let events = stream::unfold((Box::pin(body.lines()), known), |(mut lines, known)| async move {
         let line = timeout(SILENCE, lines.next()).await.ok()??;
-        let event = match line.map(|line| decode::event(&line)) {
+        let event = match line.map(|line| decode::event(&line, &known)) {
             Ok(Err(error)) if error.is_eof() => return None,
             Ok(decoded) => decoded.map_err(kube::Error::SerdeError),
             Err(error) if is_cut(&error) => return None,
             Err(error) => Err(kube::Error::ReadEvents(error)),
         };
-        Some((event, lines))
+        Some((event, (lines, known)))
     });
     Ok(events.boxed())
 }

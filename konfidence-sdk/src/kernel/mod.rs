@@ -78,7 +78,7 @@ pub(crate) use operation::{OperationError, edit, ensure_stored, found};
 pub use owner::{controller_of, controller_reference, is_controlled_by};
 pub use read::{Reader, Seen};
 pub use reading::check_reading;
-pub use reconcile::{Budget, Interrupted, NoObserver, Observer, Outcome, Reconciler, reconcile};
+pub use reconcile::{Budget, Interrupted, NoObserver, Observer, Outcome, Reconciler, Renewal, reconcile};
 pub(crate) use refused::fingerprint;
 pub use refused::{RefusedWrite, RefusedWrites, WriteId};
 pub use runner::{Runner, WatchOver};

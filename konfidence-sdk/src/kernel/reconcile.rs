@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use futures::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
 
 use super::apply::{End, Ports, apply};
@@ -120,24 +121,11 @@ pub async fn reconcile<D: Domain>(
     memory: &mut D::Memory,
     key: &D::Key,
 ) -> Result<Outcome, Interrupted> {
-    let mut pass = Pass {
-        ports: *ports,
-        budget: *budget,
-        observer,
-        key,
-        failures: Vec::new(),
-        contested: BTreeSet::new(),
-        held: HeldEvents::default(),
-        steps: 0,
-    };
-    let rest = pass.run(memory).await;
-    pass.held.emit(ports.events);
-    let steps = pass.steps;
-    match rest {
-        Ok(outcome) => Ok(Outcome { steps, ..outcome }),
-        Err(failure) => Err(Interrupted { failure, steps }),
-    }
+    Pass::new(*ports, *budget, observer, key).finish(memory).await
 }
+
+/// The callback of [`Reconciler::reconcile_renewing`].
+pub type Renewal<'a> = dyn Fn() -> BoxFuture<'a, ()> + Sync + 'a;
 
 struct Pass<'a, D: Domain> {
     ports: Ports<'a, D>,
@@ -148,6 +136,7 @@ struct Pass<'a, D: Domain> {
     contested: BTreeSet<Target>,
     held: HeldEvents,
     steps: usize,
+    renewal: Option<&'a Renewal<'a>>,
 }
 
 /// The used part of the budget.
@@ -161,7 +150,22 @@ struct Used {
     paced_until: Option<Timestamp>,
 }
 
-impl<D: Domain> Pass<'_, D> {
+impl<'a, D: Domain> Pass<'a, D> {
+    fn new(ports: Ports<'a, D>, budget: Budget, observer: &'a dyn Observer<D>, key: &'a D::Key) -> Self {
+        let (failures, contested, held) = Default::default();
+        Self { ports, budget, observer, key, failures, contested, held, steps: 0, renewal: None }
+    }
+
+    async fn finish(mut self, memory: &mut D::Memory) -> Result<Outcome, Interrupted> {
+        let rest = self.run(memory).await;
+        self.held.emit(self.ports.events);
+        let steps = self.steps;
+        match rest {
+            Ok(outcome) => Ok(Outcome { steps, ..outcome }),
+            Err(failure) => Err(Interrupted { failure, steps }),
+        }
+    }
+
     async fn run(&mut self, memory: &mut D::Memory) -> Result<Outcome, Failure> {
         let clock = self.ports.clock;
         let begun = clock.now();
@@ -221,6 +225,10 @@ impl<D: Domain> Pass<'_, D> {
                 }
                 End::Whole => {
                     used.paced_until = plan.pace.and_then(|pace| now.checked_add(pace).ok()).or(used.paced_until);
+                    // Failures and the pace are all that a decision inherits from its pass.
+                    if let (Some(renew), [], None) = (self.renewal, &*self.failures, used.paced_until) {
+                        renew().await;
+                    }
                 }
                 End::OutOfTime => break,
                 End::Failed(failure) => return Err(failure),
@@ -410,10 +418,28 @@ impl<D: Domain> Reconciler<D> {
     /// # Errors
     /// [`Interrupted`] by a failure other than a conflict: retry with a back-off.
     pub async fn reconcile(&self, key: &D::Key) -> Result<Outcome, Interrupted> {
+        self.pass(key, None).await
+    }
+
+    /// Runs one pass as [`reconcile`](Self::reconcile) does. After a plan it awaits `renewal` if the next decision is the
+    /// one that a new pass would make. A queue may then forget that `key` was added since the pass began, as it is by
+    /// the pass's own writes.
+    ///
+    /// # Errors
+    /// [`Interrupted`] by a failure other than a conflict: retry with a back-off.
+    pub async fn reconcile_renewing<'a>(
+        &'a self,
+        key: &'a D::Key,
+        renewal: &'a Renewal<'a>,
+    ) -> Result<Outcome, Interrupted> {
+        self.pass(key, Some(renewal)).await
+    }
+
+    async fn pass<'a>(&'a self, key: &'a D::Key, renewal: Option<&'a Renewal<'a>>) -> Result<Outcome, Interrupted> {
         let memories = || self.memories.lock().unwrap_or_else(PoisonError::into_inner);
         let mut memory = memories().remove(key).unwrap_or_default();
         let ports = Ports { domain: &self.domain, store: &*self.store, clock: &*self.clock, events: &*self.events };
-        let ended = reconcile(&ports, &self.budget, &*self.observer, &mut memory, key).await;
+        let ended = Pass { renewal, ..Pass::new(ports, self.budget, &*self.observer, key) }.finish(&mut memory).await;
         if !ended.as_ref().is_ok_and(|outcome| outcome.gone) {
             memories().insert(key.clone(), memory);
         }

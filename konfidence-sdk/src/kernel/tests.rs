@@ -558,6 +558,28 @@ fn memory_lasts_until_the_key_is_gone_or_an_election() {
 }
 
 #[test]
+fn a_pass_is_renewed_only_while_its_decisions_inherit_nothing() {
+    fn push(effect: &'static str, pace: Option<std::time::Duration>) -> Decide {
+        let step = move || Step::effect("push", effect).on_failure(OnFailure::CONVENIENCE);
+        decision(move |_| Ok(Plan { steps: vec![step(), Step::effect("push", "image")], pace, ..Plan::default() }))
+    }
+    let renewals = |second: Decide| {
+        let decisions = [push("image", None), second, push("image", None)];
+        let events = Arc::new(RecordedEvents::default());
+        let reconciler =
+            Reconciler::over(Scripted(Mutex::new(decisions.into())), MemoryStore::new(), Arc::new(noon()), events);
+        let count = Mutex::new(0);
+        let outcome =
+            block_on(reconciler.reconcile_renewing(&dev(), &|| Box::pin(async { *count.lock().unwrap() += 1 })));
+        assert!(outcome.unwrap().steps >= 5);
+        count.into_inner().unwrap()
+    };
+    assert_eq!(renewals(push("image", None)), 3);
+    assert_eq!(renewals(push("refused", None)), 1);
+    assert_eq!(renewals(push("image", Some(std::time::Duration::from_secs(1)))), 1);
+}
+
+#[test]
 fn an_object_is_looked_up_in_the_table_whether_or_not_it_parses() {
     let (table, store) = (KindTable::<Scripted>::default(), MemoryStore::new());
     let affected = |kind: &str, spec: Value| {

@@ -1,9 +1,10 @@
 //! The order of a queue: when each key is due, and which namespace is served next.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use backon::ExponentialBackoff;
+use foldhash::HashMap;
 use konfidence_sdk::kernel::DomainKey;
 use tokio::time::Instant;
 
@@ -81,9 +82,9 @@ pub(super) struct State<K> {
 impl<K: DomainKey> State<K> {
     pub(super) fn new(tuning: Tuning) -> Self {
         Self {
-            slots: HashMap::new(),
+            slots: HashMap::default(),
             later: BTreeSet::new(),
-            tenants: HashMap::new(),
+            tenants: HashMap::default(),
             rotation: BTreeSet::new(),
             turn: 0,
             begun: 0,

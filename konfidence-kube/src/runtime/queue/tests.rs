@@ -53,6 +53,26 @@ async fn a_key_added_during_its_pass_runs_afterwards() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_renewed_pass_answers_only_what_was_due_before() {
+    let queue = names();
+    let later = Duration::from_secs(5);
+    queue.add(&"menu");
+    for is_added_again in [true, false] {
+        let key = queue.next().await;
+        queue.add(&key);
+        queue.add_noise(&key, Duration::ZERO);
+        queue.add_after(&key, later);
+        queue.renew(&key);
+        if is_added_again {
+            queue.add(&key);
+        }
+        queue.done(&key, Done::Rest(None));
+        assert_eq!(queue.stats().waiting, usize::from(is_added_again));
+    }
+    assert_eq!(next(&queue).await, (later, "menu"));
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_key_due_longest_is_next() {
     let queue = names();
     queue.add(&"soup");

@@ -27,7 +27,7 @@ impl Reconcile for Scripted {
         self.log.lock().unwrap().push("elected".into());
     }
 
-    async fn reconcile(&self, key: &String) -> Result<Outcome, Interrupted> {
+    async fn reconcile<'a>(&'a self, key: &'a String, _: &'a Renewal<'a>) -> Result<Outcome, Interrupted> {
         self.log.lock().unwrap().push(key.clone());
         let busy = self.busy.fetch_add(1, Ordering::SeqCst) + 1;
         self.busiest.fetch_max(busy, Ordering::SeqCst);

@@ -211,7 +211,7 @@ async fn an_unreadable_object_affects_only_matching_reads() {
 async fn r1_a_read_waits_until_the_watch_delivers_an_own_write() {
     let cache = Arc::new(empty());
     fill(&cache, vec![promotion("menu-1", 5), received(raw("soup-1", "soup", 7))]);
-    cache.expect_written(&promotion("menu-2", 9));
+    cache.expect_written(promotion("menu-2", 9));
 
     // Reads that the write does not affect return at once.
     assert_eq!(taken(async { drop(cache.list(&of("soup"), true).await.unwrap()) }).await, 0);
@@ -236,7 +236,7 @@ async fn r1_a_read_waits_until_the_watch_delivers_an_own_write() {
 async fn r1_a_write_delivered_at_the_deadline_needs_no_list() {
     let cache = empty();
     fill(&cache, vec![]);
-    cache.expect_written(&promotion("menu-1", 5));
+    cache.expect_written(promotion("menu-1", 5));
     let delivery = async {
         tokio::time::sleep(READ_WAIT).await;
         cache.apply(Event::Apply(promotion("menu-1", 5)));
@@ -250,7 +250,7 @@ async fn r1_a_write_delivered_at_the_deadline_needs_no_list() {
 async fn r1_a_read_of_the_previous_index_value_waits_too() {
     let cache = empty();
     fill(&cache, vec![promotion("menu-1", 5)]);
-    cache.expect_written(&received(raw("menu-1", "soup", 6)));
+    cache.expect_written(received(raw("menu-1", "soup", 6)));
     for query in [of("to-dev"), of("soup"), Query::all()] {
         assert!(matches!(cache.list(&query, true).await, Err(StoreError::Unavailable { .. })), "{query:?}");
     }
@@ -261,7 +261,7 @@ async fn r1_only_a_list_started_after_a_write_delivers_it() {
     let cache = empty();
     fill(&cache, vec![promotion("menu-1", 5)]);
     cache.apply(Event::Init);
-    cache.expect_written(&promotion("menu-2", 9));
+    cache.expect_written(promotion("menu-2", 9));
     cache.apply(Event::InitApply(promotion("menu-1", 5)));
     cache.apply(Event::InitDone);
     assert!(cache.list(&of("to-dev"), true).await.is_err(), "this list began before the write");
@@ -358,8 +358,8 @@ async fn r1_a_read_waits_until_an_unlabelled_object_has_left() {
     fill(&cache, vec![]);
     let mut labelled = raw("menu-1", "to-dev", 5);
     labelled["metadata"]["labels"] = json!({"team": "bread"});
-    cache.expect_written(&received(labelled.clone()));
-    cache.expect_written(&promotion("menu-1", 6));
+    cache.expect_written(received(labelled.clone()));
+    cache.expect_written(promotion("menu-1", 6));
     cache.apply(Event::Apply(received(labelled)));
     assert!(cache.get(&key("menu-1"), true).await.is_err(), "only the first write was delivered");
     cache.apply(Event::Delete(promotion("menu-1", 6)));
@@ -390,4 +390,20 @@ async fn a_packed_object_is_freed_and_reads_as_it_arrived() {
     cache.apply(Event::Apply(item(text(PARSED, "to-prod", 2))));
     assert_eq!(changes.try_recv().unwrap().before, Some(Ok(Arc::new(arrived))));
     assert_eq!(names(&cache, &of("to-prod")).await, [name.name()]);
+}
+
+#[test]
+fn the_event_of_an_own_write_is_not_parsed_again() {
+    let cache = empty();
+    fill(&cache, vec![]);
+    let response = crate::store::decode::item(&format!("{}\n", raw("menu-1", "to-dev", 5))).unwrap();
+    let written = response.content.clone().unwrap();
+    cache.expect_written(response);
+    let is_shared = |config| {
+        let line = format!(r#"{{"type":"ADDED","object":{}}}"#, raw("menu-1", config, 5));
+        let event = crate::store::decode::event(&line, |text| cache.echo(text)).unwrap();
+        matches!(event, kube::core::WatchEvent::Added(Entry { content: Ok(it), .. }) if Arc::ptr_eq(&it, &written))
+    };
+    // The text decides, not the version: a change of the schema changes only the text.
+    assert_eq!(["to-uat", "to-dev"].map(is_shared), [false, true]);
 }

@@ -17,8 +17,8 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-use super::entry::Entry;
-use omit::Omit;
+use super::entry::{Entry, Text};
+use omit::{Gap, Omit};
 pub(super) use page::Page;
 
 /// A field that is decoded only where it is needed: half of a small object's bytes, and most of its maps.
@@ -28,12 +28,16 @@ pub(super) fn object<K: Object>(text: &str) -> serde_json::Result<Entry<K>> {
     typed(text).map_or_else(|| serde_json::from_str(text), |object| Ok(Entry::of(object)))
 }
 
-/// Decodes an item of the list that fills a cache.
+/// Decodes an object for a cache: an item of its list, or the response to a write.
 pub(super) fn item<K: Object>(text: &str) -> serde_json::Result<Entry<K>> {
-    directly(text).map_or_else(|| serde_json::from_str(text), Ok)
+    directly(text.trim_end()).map_or_else(|| serde_json::from_str(text), Ok)
 }
 
-pub(super) fn event<K: Object>(text: &str) -> serde_json::Result<WatchEvent<Entry<K>>> {
+/// Decodes an event of a watch. Its object is not parsed if `known` has the entry for its text.
+pub(super) fn event<K: Object>(
+    text: &str,
+    known: impl Fn(&str) -> Option<Entry<K>>,
+) -> serde_json::Result<WatchEvent<Entry<K>>> {
     // As kube-apiserver writes it.
     let usual = || {
         let (verb, rest) = text.strip_prefix(r#"{"type":""#)?.split_once('"')?;
@@ -43,23 +47,32 @@ pub(super) fn event<K: Object>(text: &str) -> serde_json::Result<WatchEvent<Entr
             "DELETED" => WatchEvent::Deleted,
             _ => return None,
         };
-        directly(rest.strip_prefix(r#","object":"#)?.strip_suffix('}')?).map(event)
+        let object = rest.strip_prefix(r#","object":"#)?.strip_suffix('}')?;
+        known(object).or_else(|| directly(object)).map(event)
     };
     usual().map_or_else(|| serde_json::from_str(text), Ok)
 }
 
 fn directly<K: Object>(text: &str) -> Option<Entry<K>> {
-    Some(Entry { text: Some(text.into()), ..Entry::of(typed(text)?) })
+    let owners = Gap::default();
+    let object = typed_around(text, &owners)?;
+    let text = Text { whole: text.into(), skipped: owners.within(text).unwrap_or_default() };
+    Some(Entry { text: Some(text), ..Entry::of(object) })
 }
 
 /// Decodes an object whose text has the shape of its type.
 pub(super) fn typed<K: Object>(text: &str) -> Option<K> {
+    typed_around(text, &Gap::default())
+}
+
+/// Decodes as [`typed`] does, and records in `owners` where it has skipped them.
+fn typed_around<K: Object>(text: &str, owners: &Gap) -> Option<K> {
     if text.contains(untrusted::RESERVED_KEYS) {
         return None;
     }
     let needs_owners = fields_with_read_owners::<K>().iter().any(|field| text.contains(field));
     let mut parser = serde_json::Deserializer::from_str(text);
-    let object = K::deserialize(Omit::new(&mut parser, if needs_owners { &[] } else { OWNERS })).ok()?;
+    let object = K::deserialize(Omit::new(&mut parser, if needs_owners { &[] } else { OWNERS }, owners)).ok()?;
     (parser.end().is_ok() && object.meta().name.is_some()).then_some(object)
 }
 
@@ -98,11 +111,11 @@ mod tests {
             let text = json!({"metadata": metadata, "spec": spec}).to_string();
             let mut expected: VectorPromotionConfig = serde_json::from_str(&text).unwrap();
             expected.metadata.managed_fields.take_if(|_| !is_kept);
-            let decoded = event(&format!(r#"{{"type":"DELETED","object":{text}}}"#)).unwrap();
-            assert!(
-                matches!(decoded, WatchEvent::Deleted(entry) if entry.content == Ok(Arc::new(expected))),
-                "{owned}"
-            );
+            let decoded = event(&format!(r#"{{"type":"DELETED","object":{text}}}"#), |_| None).unwrap();
+            let WatchEvent::Deleted(entry) = decoded else { panic!("not a deletion") };
+            let kept: VectorPromotionConfig = serde_json::from_str(&entry.text.unwrap().parsed()).unwrap();
+            assert_eq!(kept, expected, "{owned}");
+            assert_eq!(entry.content, Ok(Arc::new(expected)), "{owned}");
         }
     }
 }

@@ -1,0 +1,43 @@
+//! The writes of one pass that the watches have not delivered yet.
+//!
+//! A watch reports a controller's own writes like any other change, and so queues their key again. If the pass waits for
+//! these reports before its next decision, that decision answers them, and no further pass is needed.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use konfidence_sdk::store::{Key, Object};
+
+use super::cache::Cache;
+
+/// Maximum wait. It only saves work: a read that depends on a write waits for it in any case.
+const PATIENCE: Duration = Duration::from_millis(250);
+
+tokio::task_local! {
+    static UNDELIVERED: RefCell<Vec<BoxFuture<'static, ()>>>;
+}
+
+/// Runs `pass`, and keeps track of its writes for [`delivered`].
+pub(crate) fn tracked<F: Future>(pass: F) -> impl Future<Output = F::Output> {
+    UNDELIVERED.scope(RefCell::default(), pass)
+}
+
+/// Records that `cache` expects a write of `key`. Does nothing outside of [`tracked`].
+pub(super) fn note<K: Object>(cache: Arc<Cache<K>>, key: &Key<K>) {
+    let key = key.clone();
+    _ = UNDELIVERED.try_with(|writes| writes.borrow_mut().push(Box::pin(async move { cache.caught_up(&key).await })));
+}
+
+/// Waits a short time until the caches show the writes since the last call.
+pub(crate) async fn delivered() {
+    let writes = UNDELIVERED.try_with(RefCell::take).unwrap_or_default();
+    // The last write arrives last, so the others are there without a further wake-up.
+    let all = async {
+        for write in writes.into_iter().rev() {
+            write.await;
+        }
+    };
+    _ = tokio::time::timeout(PATIENCE, all).await;
+}
