@@ -7,10 +7,10 @@ use konfidence_types::catalogue;
 
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
-use crate::format::{ObjectFormat, say_lines};
+use crate::format::{ObjectFormat, complain, say_lines};
 use crate::kind::Kind;
-use crate::name;
 use crate::upgrade::SettingsArgs;
+use crate::{hints, name};
 
 /// Show the state of an object of any kind, what it waits for, and what happens next
 #[derive(Args)]
@@ -64,6 +64,9 @@ impl Explain {
         let explanation = explanation.ok_or_else(|| {
             Failure::NotFound(format!("{noun} {}/{name} does not exist: check name and namespace", cluster.namespace))
         })?;
+        if explanation.topic == "config" {
+            hints::no_controller(&cluster).await.into_iter().for_each(complain);
+        }
         match self.output {
             Some(format) => format.print(&explanation),
             None => say_lines(&explanation.to_string()),

@@ -17,6 +17,7 @@ mod explain;
 mod failure;
 mod format;
 mod get;
+mod hints;
 mod kind;
 mod kubeconfig;
 mod logins;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use clap::Args;
+use futures::TryFutureExt;
 use konfidence_sdk::promotion::{is_version, split_vector};
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_types::VectorPromotion;
@@ -11,8 +12,8 @@ use kube::ResourceExt;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
-use crate::name;
 use crate::outcome::{OutcomeArgs, ResultArgs};
+use crate::{hints, name};
 
 /// Approve a promotion, as the user that the server takes you for
 ///
@@ -52,7 +53,8 @@ pub(crate) async fn approve(
     let stored = if vector.is_some_and(is_version) { cluster.store.get(&key).await? } else { None };
     let whole = stored.as_ref().map(|it| &*it.spec.vector).filter(|it| split_vector(it).map(|it| it.1) == vector);
     let vector = whole.or(vector);
-    cluster.operate(async |caller, promotions| promotions.approve_vector(&key, vector, caller).await).await
+    let approving = cluster.operate(async |caller, promotions| promotions.approve_vector(&key, vector, caller).await);
+    approving.or_else(async |failure| Err(hints::config_for_promotion(cluster, name, failure).await)).await
 }
 
 /// Reject a promotion that has not started, as the user that the server takes you for
@@ -89,7 +91,8 @@ pub(crate) async fn reject(
     reason: &str,
 ) -> Result<(Arc<VectorPromotion>, String), Failure> {
     let key = Key::new(&cluster.namespace, name);
-    cluster.operate(async |caller, promotions| promotions.reject(&key, caller, reason).await).await
+    let rejecting = cluster.operate(async |caller, promotions| promotions.reject(&key, caller, reason).await);
+    rejecting.or_else(async |failure| Err(hints::config_for_promotion(cluster, name, failure).await)).await
 }
 
 /// Create the next promotion of the same vector, after one that failed, was rejected or was superseded

@@ -9,6 +9,7 @@ use konfidence_types::{Condition, ServingReason, SourceRef, StageReason, conditi
 use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, columns, complain, say, say_lines, version};
+use crate::hints;
 
 /// Maximum number of promotions that are shown for one config.
 const MAX_SHOWN: usize = 3;
@@ -42,12 +43,12 @@ impl Status {
         }
         overview.problems.iter().for_each(|problem| complain(format!("warning: {problem}")));
         if overview.chains.is_empty() {
-            let project = &overview.project;
-            complain(format!(
-                "namespace {project} has no templates, configs or landscapes with stages: name that of a project with -n"
-            ));
+            let is_absent = hints::lacks_namespace(&cluster).await;
+            let lack = if is_absent { "does not exist" } else { "has no templates, configs or landscapes with stages" };
+            complain(format!("namespace {} {lack}: name that of a project with -n", overview.project));
             return Ok(());
         }
+        hints::no_controller(&cluster).await.into_iter().for_each(complain);
         say_lines(&table(&overview))?;
         let notes: Vec<_> = overview.chains.iter().flat_map(|chain| notes(chain, &overview.project)).collect();
         if !notes.is_empty() {

@@ -1,0 +1,82 @@
+//! Likely causes of a result that the user did not expect. Each takes further reads, and is left out if one fails.
+
+use std::time::Duration;
+
+use konfidence_sdk::store::{Key, Namespace, ObjectStore, Query};
+use konfidence_types::VectorPromotionConfig;
+use kube::ResourceExt;
+
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+
+/// Age from which a config without a status shows that no controller works. A lease may take 30 seconds to run out.
+const UNATTENDED: Duration = Duration::from_mins(1);
+
+/// Maximum number of promotions that a hint names.
+const MAX_NAMED: usize = 3;
+
+/// Names the waiting promotions if `failure` is that no promotion has `name`, and a config has it.
+pub(crate) async fn config_for_promotion(cluster: &Cluster, name: &str, failure: Failure) -> Failure {
+    let key = Key::<VectorPromotionConfig>::new(&cluster.namespace, name);
+    if !matches!(failure, Failure::NotFound(_)) || !matches!(cluster.store.get(&key).await, Ok(Some(_))) {
+        return failure;
+    }
+    let Ok(explanation) = cluster.promotions().explain(&key).await else { return failure };
+    let waiting = explanation.about("promotion").filter(|it| it.about("wait").any(|wait| wait.reason == "Approval"));
+    let names: Vec<_> = waiting.filter_map(|it| Some(&*it.object.as_ref()?.name)).take(MAX_NAMED).collect();
+    let remedy = match &*names {
+        [] => format!("none of its promotions waits for approval; `konfidence explain {name}` shows its state"),
+        [only] => format!("name the one that waits for approval, {only}"),
+        newest => format!("name one that waits for approval; the newest are {}", newest.join(", ")),
+    };
+    Failure::NotFound(format!("{key} is a config, not a promotion: {remedy}"))
+}
+
+/// Returns a warning if a config of the command's namespace shows that no controller works on it.
+pub(crate) async fn no_controller(cluster: &Cluster) -> Option<String> {
+    let configs = cluster.store.list(&Query::<VectorPromotionConfig>::within(&*cluster.namespace)).await.ok()?;
+    let is_old = |config: &VectorPromotionConfig| {
+        let age = config.creation_timestamp().map(|created| cluster.clock.now().duration_since(created.0));
+        age.and_then(|age| age.try_into().ok()).is_some_and(|age| cluster.clock.real_time(age) > UNATTENDED)
+    };
+    let config = configs.items.iter().find(|config| config.status.is_none() && is_old(config))?;
+    Some(format!(
+        "warning: no controller has written the status of config {}, which is over a minute old: check that the \
+         controllers run, are ready, and watch this namespace",
+        Key::of(&**config)
+    ))
+}
+
+/// Returns whether the command's namespace is known not to exist.
+pub(crate) async fn lacks_namespace(cluster: &Cluster) -> bool {
+    matches!(cluster.store.get(&Key::<Namespace>::cluster(&cluster.namespace)).await, Ok(None))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use konfidence_apiserver::ApiServer;
+    use konfidence_sdk::store::{Patch, Version};
+    use konfidence_types::{SourceRef, TargetRef, VectorPromotionConfigSpec};
+    use serde_json::json;
+
+    use super::*;
+    use crate::embedded::in_process;
+
+    #[tokio::test]
+    async fn only_an_old_config_without_a_status_shows_that_no_controller_works() {
+        let mut cluster = Cluster::of_tests(in_process(&ApiServer::builder().build().expect("a server")));
+        let spec = VectorPromotionConfigSpec::new(SourceRef::template("menu"), TargetRef::stage("eu", "dev"));
+        let mut config = VectorPromotionConfig::new("to-dev", spec);
+        config.metadata.namespace = Some(cluster.namespace.clone());
+        let config = cluster.store.create(&config).await.expect("a config");
+        assert_eq!(no_controller(&cluster).await, None);
+
+        cluster.clock = Arc::new(cluster.clock.now() + 2 * UNATTENDED);
+        assert!(no_controller(&cluster).await.expect("a warning").contains("config default/to-dev"));
+        let status = Patch::new(Version::of(&*config), json!({"status": {"sequence": 0}}));
+        cluster.store.patch_status(&Key::of(&*config), &status).await.expect("a status");
+        assert_eq!(no_controller(&cluster).await, None);
+    }
+}
