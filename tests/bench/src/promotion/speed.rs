@@ -23,6 +23,10 @@ const BURSTS: [usize; 2] = [200, 1000];
 /// Number of samples after which quiet and noise take turns, so that a slow phase of the machine meets both.
 const STRETCH: usize = 20;
 
+/// Number of times that a round promotes each flow beside quiet and noise. With fewer samples, a few pauses of the server
+/// decide the 99th percentile.
+const REPETITIONS: usize = 4;
+
 /// Time for which the noise runs before its samples, so that a backlog can build up.
 const LEAD: Duration = Duration::from_secs(1);
 
@@ -100,7 +104,7 @@ async fn beside_noise(options: &Options, cluster: &Cluster, figures: &mut Figure
     let controllers = Controllers::start(cluster, &[]).await?;
     let (mut driver, mut api) = (Driver::open(cluster.address()).await?, Connection::open(cluster.address()).await?);
     let (mut quiet, mut noisy, mut others) = (Vec::new(), Vec::new(), others.iter().cycle());
-    for flows in (0..options.rounds.get()).flat_map(|_| flows.chunks(STRETCH)) {
+    for flows in (0..REPETITIONS * options.rounds.get()).flat_map(|_| flows.chunks(STRETCH)) {
         quiet.extend(driver.in_turn(flows).await?);
         let done = std::cell::Cell::new(false);
         let changes = async {
