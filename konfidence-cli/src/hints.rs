@@ -66,7 +66,7 @@ mod tests {
 
     #[tokio::test]
     async fn only_an_old_config_without_a_status_shows_that_no_controller_works() {
-        let mut cluster = Cluster::of_tests(in_process(&ApiServer::builder().build().expect("a server")));
+        let mut cluster = Cluster::of_tests(in_process(&ApiServer::builder().our_kinds().build().expect("a server")));
         let spec = VectorPromotionConfigSpec::new(SourceRef::template("menu"), TargetRef::stage("eu", "dev"));
         let mut config = VectorPromotionConfig::new("to-dev", spec);
         config.metadata.namespace = Some(cluster.namespace.clone());

@@ -108,7 +108,7 @@ fn a_mistaken_name_gets_a_hint() {
     dev.konfidence(&["approve", "dev-to-test"]).fails(4, &["is a config", "dev-to-test-1"]);
     dev.konfidence(&["reject", "test-to-prod", "-m", "why"]).fails(4, &["is a config", "none of its promotions"]);
     for (namespace, hint) in [("bakeri", "does not exist"), ("default", "has no templates")] {
-        let ended = dev.konfidence(&["status", "-n", namespace]);
+        let ended = run(konfidence().args(["status", "-n", namespace, "--server", &dev.url]));
         assert!(ended.code == Some(0) && ended.stderr.contains(hint), "{}", ended.stderr);
     }
 }
