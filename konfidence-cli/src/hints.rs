@@ -9,7 +9,7 @@ use kube::ResourceExt;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 
-/// Age from which a config without a status shows that no controller works. A lease may take 30 seconds to run out.
+/// Age from which a config without conditions shows that no controller works. A lease may take 30 seconds to run out.
 const UNATTENDED: Duration = Duration::from_mins(1);
 
 /// Maximum number of promotions that a hint names.
@@ -25,7 +25,9 @@ pub(crate) async fn config_for_promotion(cluster: &Cluster, name: &str, failure:
     let waiting = explanation.about("promotion").filter(|it| it.about("wait").any(|wait| wait.reason == "Approval"));
     let names: Vec<_> = waiting.filter_map(|it| Some(&*it.object.as_ref()?.name)).take(MAX_NAMED).collect();
     let remedy = match &*names {
-        [] => format!("none of its promotions waits for approval; `konfidence explain {name}` shows its state"),
+        [] => {
+            format!("none of its promotions waits for approval; see `konfidence explain {name} -n {}`", key.namespace())
+        }
         [only] => format!("name the one that waits for approval, {only}"),
         newest => format!("name one that waits for approval; the newest are {}", newest.join(", ")),
     };
@@ -39,7 +41,10 @@ pub(crate) async fn no_controller(cluster: &Cluster) -> Option<String> {
         let age = config.creation_timestamp().map(|created| cluster.clock.now().duration_since(created.0));
         age.and_then(|age| age.try_into().ok()).is_some_and(|age| cluster.clock.real_time(age) > UNATTENDED)
     };
-    let config = configs.items.iter().find(|config| config.status.is_none() && is_old(config))?;
+    // The definition gives every config a status, but only a controller writes conditions.
+    let is_untouched =
+        |config: &VectorPromotionConfig| config.status.as_ref().is_none_or(|it| it.conditions.is_empty());
+    let config = configs.items.iter().find(|config| is_untouched(config) && is_old(config))?;
     Some(format!(
         "warning: no controller has written the status of config {}, which is over a minute old: check that the \
          controllers run, are ready, and watch this namespace",
@@ -57,15 +62,13 @@ mod tests {
     use std::sync::Arc;
 
     use konfidence_apiserver::ApiServer;
-    use konfidence_sdk::store::{Patch, Version};
     use konfidence_types::{SourceRef, TargetRef, VectorPromotionConfigSpec};
-    use serde_json::json;
 
     use super::*;
     use crate::embedded::in_process;
 
     #[tokio::test]
-    async fn only_an_old_config_without_a_status_shows_that_no_controller_works() {
+    async fn only_an_old_config_without_conditions_shows_that_no_controller_works() {
         let mut cluster = Cluster::of_tests(in_process(&ApiServer::builder().our_kinds().build().expect("a server")));
         let spec = VectorPromotionConfigSpec::new(SourceRef::template("menu"), TargetRef::stage("eu", "dev"));
         let mut config = VectorPromotionConfig::new("to-dev", spec);
@@ -75,8 +78,7 @@ mod tests {
 
         cluster.clock = Arc::new(cluster.clock.now() + 2 * UNATTENDED);
         assert!(no_controller(&cluster).await.expect("a warning").contains("config default/to-dev"));
-        let status = Patch::new(Version::of(&*config), json!({"status": {"sequence": 0}}));
-        cluster.store.patch_status(&Key::of(&*config), &status).await.expect("a status");
+        cluster.promotions().reconcile(&Key::of(&*config)).await.expect("a pass");
         assert_eq!(no_controller(&cluster).await, None);
     }
 }

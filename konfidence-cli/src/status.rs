@@ -35,6 +35,11 @@ impl Status {
         let cluster = self.cluster.connect().await?;
         let overview = cluster.promotions().overview(&cluster.namespace).await;
         let mut overview = overview.map_err(|error| cluster.read_failure(error))?;
+        if overview.chains.is_empty() && hints::lacks_namespace(&cluster).await {
+            complain(format!("namespace {} does not exist: name that of a project with -n", overview.project));
+            return self.output.map_or(Ok(()), |format| format.print(&overview));
+        }
+        hints::no_controller(&cluster).await.into_iter().for_each(complain);
         if let Some(format) = self.output {
             return format.print(&overview);
         }
@@ -43,12 +48,12 @@ impl Status {
         }
         overview.problems.iter().for_each(|problem| complain(format!("warning: {problem}")));
         if overview.chains.is_empty() {
-            let is_absent = hints::lacks_namespace(&cluster).await;
-            let lack = if is_absent { "does not exist" } else { "has no templates, configs or landscapes with stages" };
-            complain(format!("namespace {} {lack}: name that of a project with -n", overview.project));
+            let project = &overview.project;
+            complain(format!(
+                "namespace {project} has no templates, configs or landscapes with stages: name that of a project with -n"
+            ));
             return Ok(());
         }
-        hints::no_controller(&cluster).await.into_iter().for_each(complain);
         say_lines(&table(&overview))?;
         let notes: Vec<_> = overview.chains.iter().flat_map(|chain| notes(chain, &overview.project)).collect();
         if !notes.is_empty() {
