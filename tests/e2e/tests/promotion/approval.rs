@@ -8,7 +8,7 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use crate::cases;
-use crate::fixture::{Fixture, succeeded};
+use crate::fixture::{Fixture, succeeded, until};
 
 cases!(
     p15_an_approval_is_one_conditional_status_write,
@@ -154,6 +154,8 @@ async fn p20_an_approval_opens_no_other_gate(fixture: &Fixture) {
     fixture.await_states("menu-to-dev", &["Blocked", "Waiting"]).await;
     // The order is the other gate: the newer one goes first, and takes the older one's place.
     fixture.approve("menu-to-dev-2").await.unwrap();
+    // Watches of different kinds have no order, so the Stage could be seen before the approval.
+    until("the approval is seen", async || fixture.states("menu-to-dev").await[1] == "Blocked").await;
     fixture.stage("dev").await;
     fixture.await_states("menu-to-dev", &["Superseded", "Succeeded"]).await;
     assert_eq!(fixture.vector("dev").await, "menu:2");
