@@ -91,6 +91,7 @@ impl<K: Object> Cache<K> {
 
     /// Applies an event of the watch.
     pub(super) fn apply(&self, mut event: Event<Entry<K>>) {
+        // An object that will be packed stays parsed only for a while, so it is not worth compacting.
         let is_passing = matches!(&event, Event::Apply(entry) if self.state().objects.packs(entry));
         if let Event::Apply(entry) | Event::InitApply(entry) = &mut event
             && let Ok(object) = &mut entry.content

@@ -16,7 +16,7 @@ pub type Content<K> = Result<Arc<K>, Arc<Unreadable>>;
 pub(super) struct Entry<K> {
     pub(super) key: Key<K>,
     pub(super) content: Content<K>,
-    /// Only on its way to a cache, which may pack it or recognize it in a watch event.
+    /// Its text, until a cache stores the entry. The cache may pack the text, or recognize it in a watch event.
     pub(super) text: Option<Text>,
 }
 

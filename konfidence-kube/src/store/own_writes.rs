@@ -33,7 +33,7 @@ pub(super) fn note<K: Object>(cache: Arc<Cache<K>>, key: &Key<K>) {
 /// Waits a short time until the caches show the writes since the last call.
 pub(crate) async fn delivered() {
     let writes = UNDELIVERED.try_with(RefCell::take).unwrap_or_default();
-    // The last write arrives last, so the others are there without a further wake-up.
+    // The last write usually arrives last, so waiting for it first saves wake-ups.
     let all = async {
         for write in writes.into_iter().rev() {
             write.await;
