@@ -89,6 +89,12 @@ impl<'a, S: ?Sized> Reader<'a, S> {
         Self { live: true, ..*self }
     }
 
+    /// Returns a reader that uses the caches again.
+    #[must_use]
+    pub(crate) fn not_live(&self) -> Self {
+        Self { live: false, ..*self }
+    }
+
     /// Returns a reader for which a kind that is not served is [`Seen::NotServed`] or an empty list, not an error.
     #[must_use]
     pub fn optional(&self) -> Self {

@@ -186,7 +186,13 @@ impl Ports {
     ) -> Result<Result<Routes, Denied>, StoreError> {
         let mut registries = Vec::new();
         for name in refs {
-            let Seen::Found(registry) = read.get(&Key::<Registry>::new(namespace, *name)).await? else {
+            let key = Key::<Registry>::new(namespace, *name);
+            let seen = match read.get(&key).await? {
+                // It may have been applied together with the object that names it.
+                Seen::Absent if !read.is_live() => read.live().get(&key).await?,
+                seen => seen,
+            };
+            let Seen::Found(registry) = seen else {
                 let message = format!("Registry {namespace}/{name} does not exist: create it");
                 return Ok(Err(Denied::new(AccessReason::RegistryNotFound, message)));
             };

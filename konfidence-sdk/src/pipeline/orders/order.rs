@@ -142,7 +142,8 @@ pub(super) async fn start(
     {
         return Ok(None);
     }
-    let (ports, namespace) = (&domain.ports, order.namespace().unwrap_or_default());
+    // An attempt that fails with an old Registry is repeated as soon as the cache has the new one.
+    let (ports, namespace, read) = (&domain.ports, order.namespace().unwrap_or_default(), &read.not_live());
     let routes = ports.routes(read, &namespace, &names(&product.spec.registry_refs), None).await?;
     let destination = ports.reach(read, &namespace, &names(&order.spec.registry_refs), &intent.destination).await?;
     let gather = || -> Result<Render, Problem> {

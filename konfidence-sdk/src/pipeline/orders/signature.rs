@@ -43,7 +43,8 @@ pub(super) async fn start(
     purpose: Purpose,
     now: Timestamp,
 ) -> Result<Start<Unit, Outcome>, StoreError> {
-    let (ports, namespace) = (&domain.ports, preparation.namespace().unwrap_or_default());
+    // An attempt that fails with an old Kitchen or Registry is repeated as soon as the cache has the new one.
+    let (ports, namespace, read) = (&domain.ports, preparation.namespace().unwrap_or_default(), &read.not_live());
     let input = match ports.keys(read, now).await? {
         Ok(keys) => {
             let reach = ports.reach(read, &namespace, &refs(preparation), &preparation.spec.artifact.oci_ref).await?;
@@ -61,11 +62,13 @@ async fn sign(
 ) -> Result<Outcome, Problem> {
     let digest: Digest =
         preparation.spec.artifact.digest.parse().map_err(|error| format!("its digest is invalid: {error}"))?;
-    let (manifest, _) = ports.registry.read_manifest(&at, &digest.into()).await?;
+    let (manifest, parsed) = ports.registry.read_manifest(&at, &digest.into()).await?;
     let created = preparation.creation_timestamp().map_or(Timestamp::UNIX_EPOCH, |time| time.0);
     let signature =
         Statement::signature(digest).sign(&*ports.cryptography, &keys.signer, &manifest.descriptor(), created);
-    let signature = signature.map_err(|error| format!("the Kitchen key {error}"))?;
+    let mut signature = signature.map_err(|error| format!("the Kitchen key {error}"))?;
+    // The repository has the empty config already, because the artifact has it too.
+    signature.blobs.retain(|blob| parsed.blobs().all(|stored| stored.digest != Digest::of(blob)));
     cosign::attach(&*ports.registry, &at, &signature, &[]).await?;
     Ok(Outcome::Digest(signature.digest()))
 }

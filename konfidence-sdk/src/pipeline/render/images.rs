@@ -1,6 +1,8 @@
 //! The images of rendered manifests, resolved to digests (K87).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
 
 use futures::{StreamExt, stream};
 use konfidence_types::pipeline::{Image, ImagePolicy};
@@ -8,7 +10,7 @@ use konfidence_types::pipeline::{Image, ImagePolicy};
 use super::manifests::Manifests;
 use crate::pipeline::access::Routes;
 use crate::pipeline::attempt::Problem;
-use crate::registry::{Digest, Reference, Registry, RegistryExt};
+use crate::registry::{Digest, Reference, Registry, RegistryExt, Repository};
 
 /// Maximum number of images of a Preparation, and maximum length of one, as in its schema.
 const MAX_IMAGES: usize = 512;
@@ -18,8 +20,7 @@ const CONCURRENCY: usize = 8;
 
 /// Lists the images of `manifests`, and with the policy `Pin` writes their digests into them.
 pub(super) async fn resolve(
-    registry: &dyn Registry,
-    routes: &Routes,
+    resolver: &Resolver<'_>,
     manifests: &mut Manifests,
     policy: ImagePolicy,
 ) -> Result<Vec<Image>, Problem> {
@@ -27,7 +28,7 @@ pub(super) async fn resolve(
     if named.len() > MAX_IMAGES || named.iter().any(|image| image.len() > MAX_LENGTH) {
         return Err(format!("a Product may have {MAX_IMAGES} images of {MAX_LENGTH} characters each: split it").into());
     }
-    let resolving: Vec<_> = named.iter().map(|image| digest_of(registry, routes, image)).collect();
+    let resolving: Vec<_> = named.iter().map(|image| resolver.digest_of(image)).collect();
     let digests: Vec<_> = stream::iter(resolving).buffered(CONCURRENCY).collect().await;
     let (mut images, mut pinned) = (Vec::new(), BTreeMap::new());
     for (mut image, digest) in named.into_iter().zip(digests) {
@@ -69,12 +70,81 @@ fn parse(image: &str) -> Result<Reference, String> {
     Ok(reference)
 }
 
-async fn digest_of(registry: &dyn Registry, routes: &Routes, image: &str) -> Result<Digest, Problem> {
-    let reference = parse(image)?;
-    match reference.digest() {
-        Some(digest) => Ok(digest),
-        None => Ok(registry
-            .resolve(&routes.reach(reference.repository())?.at, reference.version().unwrap_or("latest"))
-            .await?),
+/// Repository, credential and tag. What one credential fetched is never an answer to another.
+type Question = (Repository, Digest, String);
+
+/// The digests that renders have resolved, so that the Orders of a Product do not each ask for the same images.
+#[derive(Debug, Default)]
+pub(super) struct Answers {
+    /// Number of requests that have been sent.
+    sent: AtomicU64,
+    /// Each digest with the number of requests before the one that it answers.
+    known: Mutex<HashMap<Question, (u64, Digest)>>,
+}
+
+impl Answers {
+    /// Returns the resolver of a render that begins now.
+    pub(super) fn resolver<'a>(&'a self, registry: &'a dyn Registry, routes: &'a Routes) -> Resolver<'a> {
+        Resolver { registry, routes, answers: self, begun: self.sent.load(Ordering::SeqCst) }
+    }
+}
+
+/// Resolves the images of one render. It uses another render's answer only if that request was sent after this render
+/// began, so it never misses an image that was pushed before.
+pub(super) struct Resolver<'a> {
+    registry: &'a dyn Registry,
+    routes: &'a Routes,
+    answers: &'a Answers,
+    begun: u64,
+}
+
+impl Resolver<'_> {
+    async fn digest_of(&self, image: &str) -> Result<Digest, Problem> {
+        let reference = parse(image)?;
+        if let Some(digest) = reference.digest() {
+            return Ok(digest);
+        }
+        let (at, tag) = (self.routes.reach(reference.repository())?.at, reference.version().unwrap_or("latest"));
+        let question = (at.repository.clone(), at.access.fingerprint(), tag.to_owned());
+        let known = || self.answers.known.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, digest)) = known().get(&question).filter(|(number, _)| *number >= self.begun) {
+            return Ok(*digest);
+        }
+        let number = self.answers.sent.fetch_add(1, Ordering::SeqCst);
+        let digest = self.registry.resolve(&at, tag).await?;
+        let mut known = known();
+        // The answers last as long as renders overlap, which may be for ever.
+        if known.len() >= MAX_IMAGES {
+            known.clear();
+        }
+        known.insert(question, (number, digest));
+        Ok(digest)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::executor::block_on;
+
+    use super::*;
+    use crate::kernel::Reader;
+    use crate::pipeline::PipelineStore;
+    use crate::pipeline::orders::tests::fixture::Bakery;
+
+    #[test]
+    fn k87_a_render_shares_only_answers_that_were_asked_for_after_it_began() {
+        let (bakery, answers) = (Bakery::new(), Answers::default());
+        let read = Reader::<dyn PipelineStore>::cached(&bakery.store);
+        let routes = block_on(bakery.ports.routes(&read, "bakery", &[], None)).unwrap().unwrap();
+        let begin = || answers.resolver(&bakery.registry, &routes);
+        let push = |content| bakery.registry.insert_image(&"registry.example/web".parse().unwrap(), "1.0", content);
+        let resolve = |resolver: &Resolver<'_>| block_on(resolver.digest_of("registry.example/web:1.0")).unwrap();
+
+        let (rye, first, second) = (push("rye"), begin(), begin());
+        bakery.registry.take_requests();
+        assert_eq!([resolve(&first), resolve(&second)], [rye, rye]);
+        assert_eq!(bakery.registry.take_requests().len(), 1);
+        let spelt = push("spelt");
+        assert_eq!(resolve(&begin()), spelt);
     }
 }

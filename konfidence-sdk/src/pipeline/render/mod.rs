@@ -107,6 +107,7 @@ impl Render {
         let render = spec.render.clone().unwrap_or_default();
         let layer_type = if render.helm.is_some() { media_type::HELM_CHART } else { media_type::LAYER };
         let source = self.sources.share(&self.source, layer_type);
+        let resolver = source.images.resolver(&*self.registry, &self.routes);
         let layer = source.read(&*self.registry, &self.source, layer_type).await?;
         let files = match render.helm {
             Some(helm) => self.template(helm, layer).await?,
@@ -120,7 +121,7 @@ impl Render {
                 unmatched.push(patch.target.clone());
             }
         }
-        let images = images::resolve(&*self.registry, &self.routes, &mut manifests, intent::image_policy(spec)).await?;
+        let images = images::resolve(&resolver, &mut manifests, intent::image_policy(spec)).await?;
 
         let files = manifests.into_files(render.manifest.map_or(Layout::Single, |it| it.layout))?;
         let layer = archive::pack(&files).map_err(|error| format!("cannot pack the manifests: {error}"))?;

@@ -1,10 +1,11 @@
-//! The layer of a source, which the Orders of a Product download together.
+//! What the running renders of a source share: its layer, and the digests of images.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use bytes::Bytes;
 
+use super::images::Answers;
 use super::{MAX_BYTES, archive};
 use crate::pipeline::attempt::Problem;
 use crate::registry::{Digest, Location, Registry, RegistryExt, Repository, media_type};
@@ -17,7 +18,10 @@ type SourceKey = (Repository, Digest, Digest, &'static str);
 pub(crate) struct Sources(Arc<Mutex<HashMap<SourceKey, Weak<Source>>>>);
 
 #[derive(Debug, Default)]
-pub(super) struct Source(futures::lock::Mutex<Option<Bytes>>);
+pub(super) struct Source {
+    layer: futures::lock::Mutex<Option<Bytes>>,
+    pub(super) images: Answers,
+}
 
 impl Sources {
     pub(super) fn share(&self, (at, digest): &(Location, Digest), layer_type: &'static str) -> Arc<Source> {
@@ -38,7 +42,7 @@ impl Source {
         (at, digest): &(Location, Digest),
         layer_type: &str,
     ) -> Result<Bytes, Problem> {
-        let mut known = self.0.lock().await;
+        let mut known = self.layer.lock().await;
         if let Some(layer) = &*known {
             return Ok(layer.clone());
         }
