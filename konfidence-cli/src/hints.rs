@@ -15,12 +15,24 @@ const UNATTENDED: Duration = Duration::from_mins(1);
 /// Maximum number of promotions that a hint names.
 const MAX_NAMED: usize = 3;
 
-/// Names the waiting promotions if `failure` is that no promotion has `name`, and a config has it.
+/// Returns the config of `name` if `failure` is that no promotion has that name.
+async fn mistaken_config(cluster: &Cluster, name: &str, failure: &Failure) -> Option<Key<VectorPromotionConfig>> {
+    let key = Key::new(&cluster.namespace, name);
+    (matches!(failure, Failure::NotFound(_)) && matches!(cluster.store.get(&key).await, Ok(Some(_)))).then_some(key)
+}
+
+/// Says where to find the promotion to retry, if `name` is that of a config.
+pub(crate) async fn config_for_retry(cluster: &Cluster, name: &str, failure: Failure) -> Failure {
+    let Some(key) = mistaken_config(cluster, name, &failure).await else { return failure };
+    Failure::NotFound(format!(
+        "{key} is a config, not a promotion: name one that has ended; see `konfidence get promotions -n {}`",
+        key.namespace()
+    ))
+}
+
+/// Names the waiting promotions, if `name` is that of a config.
 pub(crate) async fn config_for_promotion(cluster: &Cluster, name: &str, failure: Failure) -> Failure {
-    let key = Key::<VectorPromotionConfig>::new(&cluster.namespace, name);
-    if !matches!(failure, Failure::NotFound(_)) || !matches!(cluster.store.get(&key).await, Ok(Some(_))) {
-        return failure;
-    }
+    let Some(key) = mistaken_config(cluster, name, &failure).await else { return failure };
     let Ok(explanation) = cluster.promotions().explain(&key).await else { return failure };
     let waiting = explanation.about("promotion").filter(|it| it.about("wait").any(|wait| wait.reason == "Approval"));
     let names: Vec<_> = waiting.filter_map(|it| Some(&*it.object.as_ref()?.name)).take(MAX_NAMED).collect();

@@ -111,7 +111,9 @@ impl Retry {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.outcome.result.cluster.connect().await?;
         let key = Key::new(&cluster.namespace, &self.name);
-        let (created, _) = cluster.operate(async |caller, promotions| promotions.retry(&key, caller).await).await?;
+        let retrying = cluster.operate(async |caller, promotions| promotions.retry(&key, caller).await);
+        let hinted = async |failure| Err(hints::config_for_retry(&cluster, &self.name, failure).await);
+        let (created, _) = retrying.or_else(hinted).await?;
         self.outcome.report(&cluster, &created, creation(&created)).await
     }
 }
