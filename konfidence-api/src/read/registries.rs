@@ -159,7 +159,7 @@ impl Registries {
         let (registry, logins) = (self.context.registry(), self.logins(&call.project));
         self.vectors.get(call, (vector.to_owned(), Resource::of::<VectorPromotion>(), VECTOR_LIFETIME), async move {
             let stored = vector::read(&*registry, &logins()?, &reference).await;
-            stored.map(|stored| stored.vector.content).map_err(|failure| failure.to_string())
+            stored.map(|stored| stored.vector.content).map_err(|failure| failure.with_flag_remedy())
         })
     }
 
@@ -223,7 +223,12 @@ impl Registries {
                 Location::new(repository.clone(), logins.access(repository, is_http))
             };
             let verified = Verifier::new(&*registry, &*cryptography, &keys, &locate).verify(&mut history).await;
-            verified.map(|()| history).map_err(|refusal| refusal.to_string())
+            verified.map(|()| history).map_err(|refusal| match refusal {
+                pipeline::Refusal::Registry(failure) => {
+                    format!("the records cannot be read: {}", failure.with_flag_remedy())
+                }
+                refusal => refusal.to_string(),
+            })
         }))
     }
 

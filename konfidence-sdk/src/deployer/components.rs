@@ -78,7 +78,7 @@ impl ReadVector {
         source.hosts.admit(reference).map_err(|error| error.to_string())?;
         let keyring = (source.keyrings)(self.deployment.namespace())?;
         let stored =
-            vector::read(&*source.registry, &keyring, reference).await.map_err(|it| foreign(&it.to_string()))?;
+            vector::read(&*source.registry, &keyring, reference).await.map_err(|it| foreign(&it.with_flag_remedy()))?;
         Ok(stored.vector.content.components.into())
     }
 }

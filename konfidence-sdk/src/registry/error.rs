@@ -168,6 +168,20 @@ impl Failure {
     pub fn is_not_found(&self) -> bool {
         self.error == RegistryError::NotFound
     }
+
+    /// Returns the message with its remedy, for a process that has its logins from `--registry-config` and its
+    /// certificates from `--registry-ca-file`.
+    pub fn with_flag_remedy(&self) -> String {
+        match &self.error {
+            RegistryError::Unauthorized | RegistryError::Forbidden => {
+                format!("{self}: the file of --registry-config needs a login that may pull it")
+            }
+            RegistryError::Certificate { why } if why.contains("unknown authority") => {
+                format!("{self}: pass that authority with --registry-ca-file")
+            }
+            _ => self.to_string(),
+        }
+    }
 }
 
 impl fmt::Display for Failure {

@@ -33,6 +33,15 @@ fn logins_and_immutable_tags_refuse_with_their_messages() {
 }
 
 #[test]
+fn a_missing_login_or_authority_names_its_flag() {
+    let message = |error: RegistryError| error.during(Action::Pull, &at("r.example/web"), "1").with_flag_remedy();
+    let certificate = |why: &str| message(RegistryError::Certificate { why: why.into() });
+    assert!(message(RegistryError::Unauthorized).contains("anonymously: the file of --registry-config"));
+    assert!(certificate("is signed by an unknown authority").ends_with("--registry-ca-file"));
+    assert_eq!(certificate("has expired"), "r.example: certificate has expired");
+}
+
+#[test]
 fn a97_only_a_lost_answer_leaves_its_write_behind() {
     for fault in Fault::ALL {
         let (registry, web) = (MemoryRegistry::new(), at("r.example/web"));
