@@ -113,6 +113,9 @@ fn start(program: &Path, folder: &Path, release: &Release) -> io::Result<Child> 
     command.env_clear().current_dir(folder).kill_on_drop(true);
     // Helm spends a fifth of a short run on collecting garbage. Near the second value it collects as often as it has to.
     command.env("GOGC", "400").env("GOMEMLIMIT", "400MiB");
+    // Helm contains a part of kubectl, which parses a catalogue of its help texts at every start. The English one takes a
+    // third of a short run, and the French one is nearly empty. Helm's own messages have no translations.
+    command.env("LC_MESSAGES", "fr_FR.UTF-8");
     // With the validation, Helm would fetch any URL that the chart's schema refers to.
     command.args(["template", "--skip-tests", "--skip-schema-validation", "--values=-"]);
     command.arg(format!("--namespace={}", release.namespace)).args(release.include_crds.then_some("--include-crds"));

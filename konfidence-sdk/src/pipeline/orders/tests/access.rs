@@ -11,6 +11,7 @@ use crate::kernel::Reader;
 use crate::pipeline::PipelineStore;
 use crate::pipeline::access::Denied;
 use crate::registry::{Action, Credential, Failure, HostPolicy, RegistryError};
+use crate::store::StaleStore;
 
 fn login(host: &str, password: &str) -> Value {
     let config = json!({"auths": {host: {"username": "baker", "password": password}}}).to_string();
@@ -59,6 +60,16 @@ fn k89_the_longest_prefix_by_whole_elements_serves() {
     assert_eq!(reached(&bakery, &["absent"], "oci://mill.example/till"), "RegistryNotFound");
     bakery.ports = bakery.ports.with_hosts(HostPolicy::default().with_registries(vec!["*.test".parse().unwrap()]));
     assert_eq!(reached(&bakery, &[], "oci://mill.example/till"), "RegistryNotFound");
+}
+
+#[test]
+fn k89_a_named_registry_is_found_before_the_cache_has_it() {
+    let mut bakery = Bakery::new();
+    let cache = StaleStore::new(bakery.store.clone());
+    bakery.spec::<Registry>("mill", json!({"url": "oci://mill.example"}));
+    let read = Reader::<dyn PipelineStore>::cached(&cache);
+    let reach = block_on(bakery.ports.reach(&read, "bakery", &["mill"], "oci://mill.example/till")).unwrap();
+    assert_eq!(reach.unwrap().registry_ref.as_deref(), Some("mill"));
 }
 
 #[test]
