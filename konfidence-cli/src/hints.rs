@@ -25,7 +25,8 @@ async fn mistaken_config(cluster: &Cluster, name: &str, failure: &Failure) -> Op
 pub(crate) async fn config_for_retry(cluster: &Cluster, name: &str, failure: Failure) -> Failure {
     let Some(key) = mistaken_config(cluster, name, &failure).await else { return failure };
     Failure::NotFound(format!(
-        "{key} is a config, not a promotion: name one that has ended; see `konfidence get promotions -n {}`",
+        "{key} is a config, not a promotion: name one that has ended; see \
+         `konfidence get promotions --config {name} -n {}`",
         key.namespace()
     ))
 }
