@@ -90,6 +90,7 @@ impl<'a, S: ?Sized> Reader<'a, S> {
     }
 
     /// Returns a reader that uses the caches again.
+    #[cfg(feature = "pipeline")]
     #[must_use]
     pub(crate) fn not_live(&self) -> Self {
         Self { live: false, ..*self }
