@@ -15,7 +15,7 @@ const UNATTENDED: Duration = Duration::from_mins(1);
 /// Maximum number of promotions that a hint names.
 const MAX_NAMED: usize = 3;
 
-/// Returns the config of `name` if `failure` is that no promotion has that name.
+/// Returns the key of the config `name`, if that exists and `failure` says that no promotion has the name.
 async fn mistaken_config(cluster: &Cluster, name: &str, failure: &Failure) -> Option<Key<VectorPromotionConfig>> {
     let key = Key::new(&cluster.namespace, name);
     (matches!(failure, Failure::NotFound(_)) && matches!(cluster.store.get(&key).await, Ok(Some(_)))).then_some(key)

@@ -142,7 +142,7 @@ pub(super) async fn start(
     {
         return Ok(None);
     }
-    // An attempt that fails with an old Registry is repeated as soon as the cache has the new one.
+    // Cached Registries suffice: an attempt that fails with an old one is repeated when the cache has the new one.
     let (ports, namespace, read) = (&domain.ports, order.namespace().unwrap_or_default(), &read.not_live());
     let routes = ports.routes(read, &namespace, &names(&product.spec.registry_refs), None).await?;
     let destination = ports.reach(read, &namespace, &names(&order.spec.registry_refs), &intent.destination).await?;

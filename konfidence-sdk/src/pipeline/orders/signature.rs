@@ -43,7 +43,7 @@ pub(super) async fn start(
     purpose: Purpose,
     now: Timestamp,
 ) -> Result<Start<Unit, Outcome>, StoreError> {
-    // An attempt that fails with an old Kitchen or Registry is repeated as soon as the cache has the new one.
+    // The cached Kitchen and Registry suffice: a failed attempt is repeated when the cache has a newer one.
     let (ports, namespace, read) = (&domain.ports, preparation.namespace().unwrap_or_default(), &read.not_live());
     let input = match ports.keys(read, now).await? {
         Ok(keys) => {
@@ -67,7 +67,7 @@ async fn sign(
     let signature =
         Statement::signature(digest).sign(&*ports.cryptography, &keys.signer, &manifest.descriptor(), created);
     let mut signature = signature.map_err(|error| format!("the Kitchen key {error}"))?;
-    // The repository has the empty config already, because the artifact has it too.
+    // A blob that the artifact also has, such as the empty config, is in the repository already and needs no request.
     signature.blobs.retain(|blob| parsed.blobs().all(|stored| stored.digest != Digest::of(blob)));
     cosign::attach(&*ports.registry, &at, &signature, &[]).await?;
     Ok(Outcome::Digest(signature.digest()))

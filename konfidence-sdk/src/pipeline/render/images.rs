@@ -71,21 +71,21 @@ fn parse(image: &str) -> Result<Reference, String> {
 }
 
 /// Repository, credential and tag. What one credential fetched is never an answer to another.
-type Question = (Repository, Digest, String);
+type ImageKey = (Repository, Digest, String);
 
 /// The digests that renders have resolved, so that the Orders of a Product do not each ask for the same images.
 #[derive(Debug, Default)]
-pub(super) struct Answers {
-    /// Number of requests that have been sent.
+pub(super) struct SharedDigests {
+    /// Number of requests that have been sent, which is also the serial number of the next.
     sent: AtomicU64,
-    /// Each digest with the number of requests before the one that it answers.
-    known: Mutex<HashMap<Question, (u64, Digest)>>,
+    /// Each digest with the serial number of the request that fetched it.
+    known: Mutex<HashMap<ImageKey, (u64, Digest)>>,
 }
 
-impl Answers {
+impl SharedDigests {
     /// Returns the resolver of a render that begins now.
     pub(super) fn resolver<'a>(&'a self, registry: &'a dyn Registry, routes: &'a Routes) -> Resolver<'a> {
-        Resolver { registry, routes, answers: self, begun: self.sent.load(Ordering::SeqCst) }
+        Resolver { registry, routes, shared: self, first_request: self.sent.load(Ordering::SeqCst) }
     }
 }
 
@@ -94,8 +94,9 @@ impl Answers {
 pub(super) struct Resolver<'a> {
     registry: &'a dyn Registry,
     routes: &'a Routes,
-    answers: &'a Answers,
-    begun: u64,
+    shared: &'a SharedDigests,
+    /// The serial number of the first request after this render began.
+    first_request: u64,
 }
 
 impl Resolver<'_> {
@@ -105,19 +106,19 @@ impl Resolver<'_> {
             return Ok(digest);
         }
         let (at, tag) = (self.routes.reach(reference.repository())?.at, reference.version().unwrap_or("latest"));
-        let question = (at.repository.clone(), at.access.fingerprint(), tag.to_owned());
-        let known = || self.answers.known.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, digest)) = known().get(&question).filter(|(number, _)| *number >= self.begun) {
+        let key = (at.repository.clone(), at.access.fingerprint(), tag.to_owned());
+        let known = || self.shared.known.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, digest)) = known().get(&key).filter(|(number, _)| *number >= self.first_request) {
             return Ok(*digest);
         }
-        let number = self.answers.sent.fetch_add(1, Ordering::SeqCst);
+        let number = self.shared.sent.fetch_add(1, Ordering::SeqCst);
         let digest = self.registry.resolve(&at, tag).await?;
         let mut known = known();
-        // The answers last as long as renders overlap, which may be for ever.
+        // The map is dropped only when no render of the source runs, so it needs a limit of its own.
         if known.len() >= MAX_IMAGES {
             known.clear();
         }
-        known.insert(question, (number, digest));
+        known.insert(key, (number, digest));
         Ok(digest)
     }
 }
@@ -133,10 +134,10 @@ mod tests {
 
     #[test]
     fn k87_a_render_shares_only_answers_that_were_asked_for_after_it_began() {
-        let (bakery, answers) = (Bakery::new(), Answers::default());
+        let (bakery, shared) = (Bakery::new(), SharedDigests::default());
         let read = Reader::<dyn PipelineStore>::cached(&bakery.store);
         let routes = block_on(bakery.ports.routes(&read, "bakery", &[], None)).unwrap().unwrap();
-        let begin = || answers.resolver(&bakery.registry, &routes);
+        let begin = || shared.resolver(&bakery.registry, &routes);
         let push = |content| bakery.registry.insert_image(&"registry.example/web".parse().unwrap(), "1.0", content);
         let resolve = |resolver: &Resolver<'_>| block_on(resolver.digest_of("registry.example/web:1.0")).unwrap();
 

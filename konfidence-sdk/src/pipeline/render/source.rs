@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use bytes::Bytes;
 
-use super::images::Answers;
+use super::images::SharedDigests;
 use super::{MAX_BYTES, archive};
 use crate::pipeline::attempt::Problem;
 use crate::registry::{Digest, Location, Registry, RegistryExt, Repository, media_type};
@@ -20,7 +20,7 @@ pub(crate) struct Sources(Arc<Mutex<HashMap<SourceKey, Weak<Source>>>>);
 #[derive(Debug, Default)]
 pub(super) struct Source {
     layer: futures::lock::Mutex<Option<Bytes>>,
-    pub(super) images: Answers,
+    pub(super) images: SharedDigests,
 }
 
 impl Sources {
