@@ -1,5 +1,6 @@
 //! Data directories that earlier releases wrote. Each holds the flow of `examples/three-stages`, in which the promotion
-//! `test-to-prod-1` waits for approval, and comes with its objects as that release served them.
+//! `test-to-prod-1` waits for approval, and comes with its objects as that release served them. From 8397d8f on
+//! there are also served stages, a signed vector and a pipeline, with the content of their registry.
 
 #![allow(clippy::expect_used, clippy::panic, reason = "what fails in a helper fails its test")]
 
@@ -15,6 +16,7 @@ use konfidence_apiserver::{ApiServer, persist};
 use konfidence_sdk::store::engine::Options;
 use kube::api::{ApiResource, DynamicObject};
 use kube::{Api, Client, ResourceExt};
+use real_apiserver::tools;
 use serde_json::{Value, json};
 use support::{Dev, eventually, folder, run, vector};
 
@@ -29,7 +31,7 @@ fn releases() -> Vec<(PathBuf, Vec<DynamicObject>)> {
         (copy.join("data"), serde_json::from_value(list["items"].clone()).expect("objects"))
     };
     let releases: Vec<_> = all.flatten().map(unpack).collect();
-    assert!(releases.len() >= 2, "the releases are missing");
+    assert!(releases.len() >= 3, "the releases are missing");
     releases
 }
 
@@ -65,7 +67,15 @@ async fn every_object_of_a_release_is_served_unchanged() {
 #[test]
 fn the_work_of_a_release_continues_in_its_directory() {
     for (data, objects) in releases() {
-        let dev = Dev::start(&["--simulate-kratix", "--data-dir", data.to_str().expect("text")]);
+        let address = fs::read_to_string(data.with_file_name("registry/address")).ok();
+        if address.is_some() && !tools::has(&["oras", "helm"], "the registry of a release") {
+            continue;
+        }
+        let registry = address.map(|address| restore_registry(&data.with_file_name("registry"), &address));
+        let mut program = support::konfidence();
+        program.env("PATH", tools::path());
+        let simulated = ["--simulate-kratix", "--simulate-deployer", "--simulate-gateway", "--simulate-argocd"];
+        let dev = Dev::start_by(program, &[&simulated[..], &["--data-dir", data.to_str().expect("text")]].concat());
         dev.konfidence(&["approve", "test-to-prod-1", "--wait"]).ok();
         assert_eq!(dev.vector_of("bakery-eu", "prod"), vector("1.0.0"));
         dev.publish("2.0.0");
@@ -77,5 +87,33 @@ fn the_work_of_a_release_continues_in_its_directory() {
                 dev.object("default", "upgraderun", "monday")["status"]["state"] == "Completed"
             });
         }
+        if registry.is_some() {
+            the_newer_domains_continue(&dev, &data.with_file_name("vector.pub"));
+        }
     }
+}
+
+/// Starts a registry at the address that the stored objects name, and fills it from the layouts in `folder`.
+fn restore_registry(folder: &Path, address: &str) -> Dev {
+    let registry = Dev::start(&["--domains", "promotion", "--with-registry", address]);
+    let script = r#"for layout in */*; do
+        for tag in $(grep -oP 'ref.name":"\K[^"]+' "$layout/index.json"); do
+            oras cp --recursive --from-oci-layout "$layout:$tag" --to-plain-http "$0/$layout:$tag"
+        done
+    done"#;
+    run(tools::command("sh").current_dir(folder).args(["-ec", script, address])).ok();
+    registry
+}
+
+fn the_newer_domains_continue(dev: &Dev, key: &Path) {
+    eventually("the stage dev serves the next vector", || {
+        dev.object("bakery-lab", "stage", "dev")["status"]["active"]["vector"] == vector("2.0.0")
+    });
+    let in_namespace = |namespace: &str, line: &str| {
+        run(dev.command(&line.split(' ').collect::<Vec<_>>()).args(["--namespace", namespace])).ok()
+    };
+    in_namespace("shop", &format!("vector verify template/shop --key {}", key.display()));
+    let chain = in_namespace("default", "pipeline history till-staging --verify --chain");
+    assert!(chain.contains("Deployment of till-dev-r1"), "{chain}");
+    assert_eq!(dev.object("default", "order", "till-staging")["status"]["sequence"], 1, "nothing is rendered again");
 }

@@ -109,7 +109,7 @@ impl<'a> Installation<'a> {
         fs::write(shell.0.path().join("kratix.json"), kratix).unwrap();
         shell.run(&format!(
             "kubectl create -f $T/kratix.json; kubectl create namespace kratix-platform-system
-            {HELM} install konfidence tests/released/chart.tgz --create-namespace --set domains.upgrade.enabled=true"
+            {HELM} install konfidence tests/released/data/b2e6254/chart.tgz --create-namespace --set domains.upgrade.enabled=true"
         ));
         shell.until("kubectl wait --for condition=Established crds --all", "").await;
         let list: Value = shell.run("tar -xzOf tests/released/data/b2e6254/data.tar.gz objects.json").parse().unwrap();

@@ -5,8 +5,14 @@ use std::process::Command;
 use super::{Promises, requires};
 use crate::{TaskResult, pattern, program};
 
-pub(super) const PROGRAMS: [&str; 5] =
-    ["konfidence", "konfidence-controllers", "landscape-controller", "promotion-controller", "upgrade-controller"];
+pub(super) const PROGRAMS: [&str; 6] = [
+    "konfidence",
+    "konfidence-api",
+    "konfidence-controllers",
+    "landscape-controller",
+    "promotion-controller",
+    "upgrade-controller",
+];
 
 /// Returns all commands with their arguments, flags, values, defaults and environment variables.
 pub(super) fn commands() -> TaskResult<Promises> {

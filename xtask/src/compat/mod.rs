@@ -21,6 +21,9 @@ type Promises = BTreeSet<String>;
 
 const RELEASED: &str = "tests/released";
 
+/// Stored objects name their registry, so a test has to listen on this port again. No system hands it out as a free one.
+const RECORDED_REGISTRY_PORT: u16 = 15050;
+
 /// Stands between a subject and the list of what programs have to supply. That list may get shorter.
 const REQUIRES: &str = " requires: ";
 
@@ -57,14 +60,16 @@ pub(crate) fn check_rust(root: &Path) -> TaskResult {
 /// Checks the commands and flags, `-o json` and the metrics of the programs that are built.
 pub(crate) fn check_programs(root: &Path) -> TaskResult {
     compare(root, "commands", &help::commands()?)?;
-    if !program::has("kubectl", "the compatibility of `-o json` and of metrics")? {
-        return Ok(());
+    for tool in ["kubectl", "helm", "oras", "openssl"] {
+        if !program::has(tool, "the compatibility of `-o json` and of metrics")? {
+            return Ok(());
+        }
     }
     let owed = owed(root, "output")?;
-    judge("output", &owed, &session::Session::play(root)?.output(&owed)?)
+    judge("output", &owed, &session::Session::play(root, 0)?.output(&owed)?)
 }
 
-/// Records the work tree as the release `name`: its promises, its chart, and a data directory that it wrote.
+/// Records the work tree as the release `name`: its promises, its chart, and the data that it wrote.
 pub(crate) fn release(root: &Path, name: &str, build: bool) -> TaskResult {
     let released = root.join(RELEASED);
     let data = released.join("data").join(name);
@@ -73,7 +78,7 @@ pub(crate) fn release(root: &Path, name: &str, build: bool) -> TaskResult {
     }
     run(root, build)?;
     let libraries = rust::Libraries::read(root)?.ok_or_else(|| TaskError::new("a release needs Rust 1.95"))?;
-    let session = session::Session::play(root)?;
+    let session = session::Session::play(root, RECORDED_REGISTRY_PORT)?;
     let interfaces = [
         ("rust", libraries.promises()?),
         ("features", rust::features(root)?),
@@ -86,7 +91,7 @@ pub(crate) fn release(root: &Path, name: &str, build: bool) -> TaskResult {
     program::succeed(program::command("helm", scratch.path()).arg("package").arg(root.join("deploy/chart")))?;
     session.store(&data)?;
     let chart = scratch.path().join(concat!("konfidence-", env!("CARGO_PKG_VERSION"), ".tgz"));
-    fs::copy(&chart, released.join("chart.tgz")).map_err(files::failed(&chart))?;
+    fs::copy(&chart, data.join("chart.tgz")).map_err(files::failed(&chart))?;
     for (interface, promises) in interfaces {
         let mut text = format!("# Recorded by `cargo xtask release {name}`. Do not edit.\n");
         text.extend(promises.iter().flat_map(|line| [line, "\n"]));

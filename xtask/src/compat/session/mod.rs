@@ -1,6 +1,8 @@
 //! A user's session with the built programs on the examples. It shows the fields of `-o json` and the metrics, and
 //! leaves a data directory in which a promotion and an upgrade run wait for approval.
 
+mod registry;
+
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -35,9 +37,14 @@ const CHANGES: [&str; 10] = [
 ];
 
 /// Commands that print objects. The fields inside of these are promised by their kinds.
-const OBJECTS: [&str; 4] = ["get promotions", "get config menu-to-dev", "get runs", "upgrade status monday"];
+const OBJECTS: [&str; 5] =
+    ["get promotions", "get config menu-to-dev", "get runs", "upgrade status monday", "get activations -n bakery-lab"];
 
-const EXPLAINED: [&str; 8] = [
+const GATEWAY: &str = "{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway,
+    metadata: {namespace: bakery-lab, name: konfidence-router},
+    spec: {gatewayClassName: inner, listeners: [{name: http, protocol: HTTP, port: 8001}]}}";
+
+const EXPLAINED: [&str; 9] = [
     "config/menu-to-dev",
     "config/test-to-prod",
     "promotion/dev-to-test-2",
@@ -46,6 +53,7 @@ const EXPLAINED: [&str; 8] = [
     "template/menu",
     "plan/ovens",
     "run/monday",
+    "stage/dev -n bakery-lab",
 ];
 
 /// A process that ends with this value.
@@ -65,29 +73,39 @@ pub(super) struct Session {
     folder: TempDir,
     root: PathBuf,
     metrics_address: String,
+    /// `HOST:PORT` of the registry of `konfidence dev`.
+    registry: String,
     of_changes: Promises,
 }
 
 impl Session {
-    /// Starts the programs and plays the session to its end.
-    pub(super) fn play(root: &Path) -> TaskResult<Self> {
+    /// Starts the programs and plays the session to its end. The registry listens on `registry_port`.
+    pub(super) fn play(root: &Path, registry_port: u16) -> TaskResult<Self> {
         let mut it = Self {
             processes: Vec::new(),
             folder: files::scratch()?,
             root: root.to_owned(),
             metrics_address: String::new(),
+            registry: String::new(),
             of_changes: Promises::new(),
         };
         let mut dev = it.command("konfidence dev --listen=127.0.0.1:0 --simulate-kratix")?;
-        dev.args(["--apply=examples/three-stages", "--apply=examples/fleet-upgrade"]);
+        dev.args(["--simulate-deployer", "--simulate-gateway", "--simulate-argocd", "--drain-period=1h"]);
+        dev.arg(format!("--with-registry=127.0.0.1:{registry_port}"));
+        files::write(&it.file("gateway.yaml"), GATEWAY)?;
+        dev.args(["--apply=examples/three-stages", "--apply=examples/fleet-upgrade", "--apply"]);
+        dev.arg(it.file("gateway.yaml"));
         dev.arg("--kubeconfig").arg(it.file("kubeconfig")).arg("--data-dir").arg(it.file("data"));
-        it.start(&mut dev, "ready: (.*)\n")?;
+        it.registry = it.start(&mut dev, "registry: http://(.*)\n")?;
+        it.push_and_declare()?;
 
         it.until("konfidence upgrade preview ovens", |shown| !shown.contains("not applied yet"))?;
         it.run("kubectl create -f examples/fleet-upgrade/runs/monday.yaml")?;
         it.until("konfidence upgrade status monday", |shown| shown.contains("(Approval)"))?;
 
-        let mut controllers = it.command("konfidence-controllers --listen=127.0.0.1:0")?;
+        it.await_signatures()?;
+        let mut controllers = it.command("konfidence-controllers --listen=127.0.0.1:0 --drain-period=1h")?;
+        controllers.arg("--domains=promotion,landscape,upgrade,assembly,delivery,deployer,pipeline");
         it.metrics_address = it.start(&mut controllers, r#""address":"([^"]+)""#)?;
         it.until(&it.scrape("/readyz"), |_| true)?;
         let status = r#"{"status":{"latestVector":"registry.example/bakery//menu:1.0.0"}}"#;
@@ -98,6 +116,8 @@ impl Session {
             fields(&printed, &format!("{command} "), 1, &mut it.of_changes);
         }
         it.await_approval("test-to-prod-1")?;
+        let served = "kubectl -n bakery-lab get stages -o jsonpath={..active.vector}";
+        it.until(served, |vectors| vectors.matches("menu:1.0.0").count() == 2)?;
         Ok(it)
     }
 
@@ -107,11 +127,13 @@ impl Session {
         for _ in 0..LOOKS {
             sleep(4 * POLL);
             promises.clone_from(&self.of_changes);
-            for command in OBJECTS {
+            for command in OBJECTS.into_iter().chain(registry::OBJECTS) {
                 fields(&self.json(command)?, &format!("{command} "), 1, &mut promises);
             }
-            fields(&self.json("upgrade preview ovens")?, "upgrade preview ovens ", usize::MAX, &mut promises);
-            for subject in EXPLAINED {
+            for command in ["upgrade preview ovens", "status"].into_iter().chain(registry::REPORTS) {
+                fields(&self.json(command)?, &format!("{command} "), usize::MAX, &mut promises);
+            }
+            for subject in EXPLAINED.into_iter().chain(registry::EXPLAINED) {
                 let command = format!("explain {subject}");
                 explanation(&self.json(&command)?, &command, &mut promises);
             }
@@ -123,18 +145,19 @@ impl Session {
         Ok(promises)
     }
 
-    /// Kills the programs, and writes their data directory and the objects that it held into `folder`.
+    /// Kills the programs, and writes their data directory, the objects that it held and the registry into `folder`.
     pub(super) fn store(mut self, folder: &Path) -> TaskResult {
         self.processes.truncate(1);
         sleep(4 * POLL);
         let kinds = self.run("kubectl api-resources --verbs=list -o name")?;
         let all = self.run(&format!("kubectl get {} -A -o json", kinds.trim().replace('\n', ",")))?;
+        self.copy_registry()?;
         self.processes.clear();
         files::write(&self.file("objects.json"), &all)?;
         fs::create_dir_all(folder).map_err(files::failed(folder))?;
         let mut tar = Command::new("tar");
         tar.current_dir(&self.folder).arg("-czf").arg(folder.join("data.tar.gz"));
-        program::succeed(tar.args(["data", "objects.json"]))
+        program::succeed(tar.args(["data", "objects.json", "registry", "vector.pub"]))
     }
 
     fn file(&self, name: &str) -> PathBuf {
@@ -145,7 +168,7 @@ impl Session {
     fn command(&self, line: &str) -> TaskResult<Command> {
         let mut words = line.split(' ');
         let name = words.next().unwrap_or_default();
-        let mut command = Command::new(if name == "kubectl" { name.into() } else { program::built(name)? });
+        let mut command = Command::new(if name.starts_with("konfidence") { program::built(name)? } else { name.into() });
         command.args(words).current_dir(&self.root).stdin(Stdio::null());
         command.env_clear().env("PATH", real_apiserver::tools::path());
         command.env("HOME", self.folder.path()).env("KUBECONFIG", self.file("kubeconfig"));
@@ -175,7 +198,7 @@ impl Session {
     }
 
     fn json(&self, command: &str) -> TaskResult<Value> {
-        let printed = self.run(&format!("konfidence {command} -n bakery -o json"))?;
+        let printed = self.run(&format!("konfidence -n bakery {command} -o json"))?;
         serde_json::from_str(&printed).map_err(|error| TaskError::new(format!("konfidence {command}: {error}")))
     }
 
