@@ -14,6 +14,7 @@
 //! | `cargo xtask sim --steps N --seed S [--domain D] [--world W]` | runs random worlds and checks every statement after every step |
 //! | `cargo xtask statements` | checks that every statement of the specification is named by a test |
 //! | `cargo xtask apiserver build\|up\|down` | builds, starts or stops a real kube-apiserver with etcd |
+//! | `cargo xtask cluster up\|shell\|down` | starts, enters or stops a one-node cluster with real pods |
 //! | `cargo xtask faults` | runs the tests with real processes and faults at their full sizes |
 //! | `cargo xtask explore [--steps N] [--scenario NAME]` | explores every interleaving of small worlds |
 //! | `cargo xtask bench [--rows R] [--shrink N]` | measures the cost of promotions on a real API server |
@@ -28,12 +29,14 @@
 //! | `cargo xtask release NAME` | records the work tree as a release in `tests/released/` |
 //! | `cargo xtask packages [--check] [--install]` | writes the copies that packages hold and checks their files; with `--install` builds from them |
 //! | `cargo xtask tools` | fetches the pinned tools, and prints a `PATH` that has them |
-//! | `cargo xtask test [--full]` | runs all checks, format, lints, docs, tests, the demo and the examples; with `--full` also the long searches and the builds from packages |
+//! | `cargo xtask test [--cluster] [--full]` | runs all checks, format, lints, docs, tests, the demo and the examples; with `--cluster` also the tests on real pods, and with `--full` all further parts |
+//! | `cargo xtask test --only PART,...` | runs only these further parts |
 
 mod ablation;
 mod api;
 mod apiserver;
 mod book;
+mod cluster;
 mod compat;
 mod crds;
 mod files;
@@ -147,6 +150,8 @@ enum Task {
         #[command(subcommand)]
         task: apiserver::Task,
     },
+    /// Start, enter or stop a one-node cluster with real pods, in namespaces of its own; needs root
+    Cluster(cluster::Arguments),
     /// Run the tests with real processes and faults at their full sizes
     Faults,
     /// Explore every interleaving of small worlds
@@ -189,11 +194,7 @@ enum Task {
     /// Fetch the pinned tools, and print a PATH that has them
     Tools,
     /// Run every check and every test
-    Test {
-        /// Also run the long searches, and build from the packages
-        #[arg(long)]
-        full: bool,
-    },
+    Test(test::Arguments),
 }
 
 fn main() -> ExitCode {
@@ -215,6 +216,7 @@ fn main() -> ExitCode {
         Task::Sim { arguments } => program::run(&root, "search", "worlds", &arguments),
         Task::Statements => statements::check(&root),
         Task::Apiserver { task } => apiserver::run(&task),
+        Task::Cluster(arguments) => cluster::run(&root, &arguments),
         Task::Faults => test::faults(&root),
         Task::Explore { arguments } => program::run(&root, "search", "exhaustive", &arguments),
         Task::Bench { arguments } => bench(&root, &arguments),
@@ -224,7 +226,7 @@ fn main() -> ExitCode {
             packages::run(&root, check).and_then(|()| if install { packages::install(&root) } else { Ok(()) })
         }
         Task::Tools => test::fetch().map(|()| println!("{}", real_apiserver::tools::path().display())),
-        Task::Test { full } => test::run(&root, full),
+        Task::Test(arguments) => test::run(&root, &arguments),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

@@ -61,9 +61,28 @@ impl ArgoCd {
     /// # Errors
     /// [`Error::Start`] when an object is refused or a program does not start.
     pub fn start(programs: &Programs, server: &Server, folder: &Path) -> Result<Self, Error> {
-        let kubeconfig = server.kubeconfig(Role::Admin).display().to_string();
+        Self::start_with(programs, &server.binaries().kubectl(), &server.kubeconfig(Role::Admin), folder, "")
+    }
+
+    /// As [`start`](Self::start), on the server of `kubeconfig` and for the Applications of every namespace. `kubectl`, and
+    /// for their sources `kustomize` and `helm`, have to be in `$PATH`.
+    ///
+    /// # Errors
+    /// As [`start`](Self::start).
+    pub fn start_for_all_namespaces(programs: &Programs, kubeconfig: &Path, folder: &Path) -> Result<Self, Error> {
+        Self::start_with(programs, Path::new("kubectl"), kubeconfig, folder, "*")
+    }
+
+    fn start_with(
+        programs: &Programs,
+        kubectl: &Path,
+        kubeconfig: &Path,
+        folder: &Path,
+        namespaces: &str,
+    ) -> Result<Self, Error> {
+        let kubeconfig = kubeconfig.display().to_string();
         let kubectl = |arguments: &[&str]| {
-            let mut command = Command::new(server.binaries().kubectl());
+            let mut command = Command::new(kubectl);
             run(command.args(["--kubeconfig", &kubeconfig, "--cache-dir"]).arg(folder.join("cache")).args(arguments))
         };
         let metadata =
@@ -90,6 +109,7 @@ impl ArgoCd {
         let scratch = scratch.display();
         let mut environment = vec![format!("KUBECONFIG={kubeconfig}"), format!("ARGOCD_ASK_PASS_SOCK={scratch}/pass")];
         environment.extend(["ARGOCD_FAKE_IN_CLUSTER=true", "ARGOCD_GPG_ENABLED=false"].map(str::to_owned));
+        environment.push(format!("ARGOCD_APPLICATION_NAMESPACES={namespaces}"));
         for name in ["TMPDIR", "ARGOCD_PLUGINSOCKFILEPATH", "ARGOCD_TLS_DATA_PATH", "ARGOCD_SSH_DATA_PATH"] {
             environment.push(format!("{name}={scratch}"));
         }

@@ -32,6 +32,8 @@ pub const FLUX_SOURCE: Definitions = Definitions {
     sum: "h1:nG534/bI6nVpyHra7ONAk6xDB3xPsVT+EOLHZHXPrrc=",
     within: "config/crd/bases/source.toolkit.fluxcd.io_ocirepositories.yaml",
 };
+/// All kinds of Flux's source-controller, which does not start without them.
+pub const FLUX_SOURCES: Definitions = Definitions { within: "config/crd/bases", ..FLUX_SOURCE };
 /// The `Kustomization` of Flux.
 pub const FLUX_KUSTOMIZE: Definitions = Definitions {
     module: "github.com/fluxcd/kustomize-controller@v1.9.6",
@@ -40,8 +42,8 @@ pub const FLUX_KUSTOMIZE: Definitions = Definitions {
 };
 /// The `HelmRelease` of Flux.
 pub const FLUX_HELM: Definitions = Definitions {
-    module: "github.com/fluxcd/helm-controller@v1.4.5",
-    sum: "h1:Dsh5Cc4TEzddoWB4dqgyEQo920aHKfNMZvb3dZwTgr0=",
+    module: "github.com/fluxcd/helm-controller@v1.6.0",
+    sum: "h1:jlS5X11SG26gspubB5aLrdVSCm0q0tA4ULsY+vwSkL0=",
     within: "config/crd/bases",
 };
 /// The `Application` of Argo CD.

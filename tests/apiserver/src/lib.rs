@@ -18,6 +18,7 @@ pub mod argocd;
 mod build;
 pub mod definitions;
 pub mod etcd;
+pub mod flux;
 pub mod network;
 mod process;
 pub mod registry;

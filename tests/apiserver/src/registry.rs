@@ -28,6 +28,11 @@ pub const PASSWORD: &str = "open-sesame";
 /// [`PASSWORD`] by bcrypt at its lowest cost.
 const HASH: &str = "$2b$04$konfidencekonfidencekeeyABhGx2xCaY4/ZN0FgIZXME8raE9BK";
 
+/// Returns the content of a password file that admits [`USER`].
+pub fn htpasswd() -> String {
+    format!("{USER}:{HASH}\n")
+}
+
 /// How a registry asks for a login.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Login {
@@ -93,8 +98,7 @@ impl Distribution {
             config["auth"] =
                 json!({"token": {"realm": service.url, "service": name, "issuer": name, "rootcertbundle": ca}});
         } else if options.login == Login::Password {
-            config["auth"] =
-                json!({"htpasswd": {"realm": "test", "path": write("htpasswd", &format!("{USER}:{HASH}\n"))?}});
+            config["auth"] = json!({"htpasswd": {"realm": "test", "path": write("htpasswd", &htpasswd())?}});
         }
         if let Some((address, token)) = &options.hook {
             config["notifications"] = json!({"endpoints": [{

@@ -45,6 +45,7 @@ pub const TOOLS: &[Tool] = &[
     tool("traefik", "version", " 3.7.1", Conda("traefik=3.7.1")),
     tool("cosign", "version", "v3.0.", Conda("cosign=3.0.4")),
     tool("oras", "version", " 1.2.", Conda("oras=1.2.3")),
+    tool("shellcheck", "--version", "version: 0.11.", Conda("shellcheck=0.11.0")),
     // Argo CD has an interpreter of this version of the language.
     tool("lua", "-e print(_VERSION)", "Lua 5.1", Conda("lua=5.1.5")),
     tool("promtool", "--version", "", System("prometheus")),
@@ -58,6 +59,7 @@ pub const TOOLS: &[Tool] = &[
     tool("curl", "--version", "", System("curl")),
     tool("ip", "-V", "", System("iproute2")),
     tool("unshare", "--version", "", System("util-linux")),
+    tool("nsenter", "--version", "", System("util-linux")),
     tool("prlimit", "--version", "", System("util-linux")),
 ];
 
@@ -150,7 +152,10 @@ pub(crate) fn installed(package: &str) -> Option<PathBuf> {
 const COMPLETE: &str = "complete";
 
 /// Installs a package of conda-forge unless it is in the cache, and returns the folder of its programs.
-pub(crate) fn install(package: &str) -> Result<PathBuf, Error> {
+///
+/// # Errors
+/// [`Error::Build`] with the output of micromamba, [`Error::File`] when it is missing or the cache cannot be written.
+pub fn install(package: &str) -> Result<PathBuf, Error> {
     let prefix = prefix(package)?;
     let _lock = lock(&cache("tools")?)?;
     if installed(package).is_none() {

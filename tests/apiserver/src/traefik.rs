@@ -72,7 +72,9 @@ pub fn manifests() -> Result<String, Error> {
         let path = format!("{}/../../docs/routing/{page}", env!("CARGO_MANIFEST_DIR"));
         let page = fs::read_to_string(&path).map_err(Error::file(format!("read {path}")))?;
         let blocks = page.split("```").filter_map(|block| block.strip_prefix("yaml\n"));
-        manifests.extend(blocks.filter(|block| block.starts_with("apiVersion:")).map(str::to_owned));
+        manifests.extend(
+            blocks.filter(|block| block.starts_with("apiVersion:") && !block.contains("AppProject")).map(str::to_owned),
+        );
     }
     Ok(manifests.join("---\n"))
 }

@@ -1,7 +1,7 @@
 //! All checks and tests in one command.
 //!
 //! ```text
-//!   tools -> quick checks -> build of the tests -+-> test binaries, several at a time -+-> --full: searches, packages
+//!   tools -> quick checks -> build of the tests -+-> test binaries, several at a time -+-> further parts
 //!                                                +-> doctests, lints, rustdoc          -+
 //! ```
 //!
@@ -9,6 +9,7 @@
 //! failure ends the command after its stage.
 
 mod binaries;
+mod parts;
 mod report;
 
 use std::num::NonZero;
@@ -17,24 +18,49 @@ use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
+use clap::{Args, ValueEnum};
 use real_apiserver::tools;
 
-use crate::program::{self, succeed};
+use crate::program;
 use crate::{TaskError, TaskResult, api, book, compat, crds, layering, manifests, packages, rbac, statements};
+use parts::Part;
+pub(crate) use parts::faults;
 use report::Report;
 
+#[derive(Args)]
+pub(crate) struct Arguments {
+    /// Also run the part `cluster`, which needs root
+    #[arg(long)]
+    cluster: bool,
+    /// Also run all parts that --only lists
+    #[arg(long)]
+    full: bool,
+    /// Run nothing but these parts
+    #[arg(long, value_name = "PART", value_delimiter = ',', conflicts_with_all = ["cluster", "full"])]
+    only: Vec<Part>,
+}
+
+impl Arguments {
+    fn has(&self, part: Part) -> bool {
+        self.full || self.only.contains(&part) || (self.cluster && part == Part::Cluster)
+    }
+}
+
 /// Runs all checks and tests, and prints how long each took and what was skipped.
-pub(crate) fn run(root: &Path, full: bool) -> TaskResult {
+pub(crate) fn run(root: &Path, arguments: &Arguments) -> TaskResult {
     let report = Report::new();
-    let done = stages(root, full, &report);
+    report.step("tools", fetch);
+    let done = if arguments.only.is_empty() { stages(root, &report) } else { report.verdict() };
+    for &part in Part::value_variants().iter().filter(|part| done.is_ok() && arguments.has(**part)) {
+        report.step(&format!("the part {part:?}").to_lowercase(), || part.run(root));
+    }
     report.print();
     done?;
     report.verdict()
 }
 
-fn stages(root: &Path, full: bool, report: &Report) -> TaskResult {
+fn stages(root: &Path, report: &Report) -> TaskResult {
     let cargo = |line: &str| program::cargo(root, &line.split(' ').collect::<Vec<_>>());
-    report.step("tools", fetch);
     report.step("layers", || layering::check(root));
     report.step("statements", || statements::check(root));
     report.step("book", || book::build(root, true));
@@ -45,6 +71,10 @@ fn stages(root: &Path, full: bool, report: &Report) -> TaskResult {
     report.step("compatibility of schemas", || compat::check_schemas(root));
     if has_component(root, "fmt", "rustfmt")? {
         report.command("format", &mut cargo("fmt --all --check"));
+    }
+    if program::has("shellcheck", "the lints of the node's scripts")? {
+        let scripts = "shellcheck tests/node/files/init.sh tests/node/files/bin/*";
+        report.command("shellcheck", program::command("sh", root).args(["-c", scripts]));
     }
     report.verdict()?;
 
@@ -72,16 +102,7 @@ fn stages(root: &Path, full: bool, report: &Report) -> TaskResult {
         }
         compile(root, report)
     })?;
-    report.verdict()?;
-
-    if full {
-        report.step("long searches", || search(root));
-        report.step("long simulations of assembly and pipelines", || surveys(root));
-        report.step("fault tests at full size", || faults(root));
-        report.step("the real Argo CD", || argocd(root));
-        report.step("builds from the packages", || packages::install(root));
-    }
-    Ok(())
+    report.verdict()
 }
 
 /// Runs the steps that need the compiler. They yield the processors to the tests, which have timeouts.
@@ -119,37 +140,6 @@ fn has_component(root: &Path, subcommand: &str, component: &str) -> TaskResult<b
         return Ok(true);
     }
     program::skip(&format!("cargo {subcommand}: run `rustup component add {component}`")).map(|()| false)
-}
-
-/// Builds and runs the simulator and the exploration with optimizations.
-fn search(root: &Path) -> TaskResult {
-    // In one build: alone they have different features, and their dependencies would be built twice.
-    succeed(&mut program::cargo(root, &["build", "--profile=search", "--package=worlds", "--package=exhaustive"]))?;
-    let built = program::target_directory()?.join("search");
-    let run = |program: &str, arguments: &[&str]| succeed(Command::new(built.join(program)).args(arguments));
-    run("worlds", &["--steps", "1000000"])?;
-    run("worlds", &["--domain", "upgrade", "--steps", "500000"])?;
-    run("exhaustive", &[])
-}
-
-/// Runs the long simulations of the domains whose plugs exist only in the tests of the SDK.
-fn surveys(root: &Path) -> TaskResult {
-    let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--lib", "--", "--ignored"]);
-    succeed(test.args(["sim::assembly", "sim::pipeline"]))
-}
-
-/// Runs the fault tests at their full sizes.
-pub(crate) fn faults(root: &Path) -> TaskResult {
-    fetch()?;
-    let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--test=faults", "--test=crash"]);
-    succeed(test.env("KONFIDENCE_FAULTS", "full"))?;
-    let mut chain = program::cargo(root, &["test", "--workspace", "--all-features", "--test=routing", "whole_chain"]);
-    succeed(chain.env("KONFIDENCE_FAULTS", "full"))
-}
-
-/// Runs the test of pipelines that builds and starts Argo CD.
-fn argocd(root: &Path) -> TaskResult {
-    succeed(&mut program::cargo(root, &["test", "--workspace", "--all-features", "--test=pipeline", "--", "--ignored"]))
 }
 
 /// Fetches the pinned tools and the real API server before the tests, so that no test waits minutes for them.

@@ -168,7 +168,8 @@ impl Session {
     fn command(&self, line: &str) -> TaskResult<Command> {
         let mut words = line.split(' ');
         let name = words.next().unwrap_or_default();
-        let mut command = Command::new(if name.starts_with("konfidence") { program::built(name)? } else { name.into() });
+        let mut command =
+            Command::new(if name.starts_with("konfidence") { program::built(name)? } else { name.into() });
         command.args(words).current_dir(&self.root).stdin(Stdio::null());
         command.env_clear().env("PATH", real_apiserver::tools::path());
         command.env("HOME", self.folder.path()).env("KUBECONFIG", self.file("kubeconfig"));
