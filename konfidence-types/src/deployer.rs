@@ -44,17 +44,21 @@ vocabulary! {
         InvalidVector,
         /// `False`: an object of another owner has the name of one of the template's.
         NameOccupied,
-        /// `False`: the API server refuses to create an object.
+        /// `False`: the API server refuses to create or change an object.
         WriteRefused,
         /// `False`: the template names components, and the vector cannot be read from its registry (R89).
         VectorUnreadable,
         /// `False`: the template names a component that the vector does not have (R89).
         ComponentNotFound,
+        /// `False`: Flux or Argo CD has given up on an object, and a user has to act.
+        DeploymentStalled,
+        /// `False`: the Stage asked for another vector before this one was ready (R94).
+        Superseded,
     }
 }
 
 vocabulary! {
-    /// Reasons of the deployer's events, which are all about a VectorDeployment.
+    /// Reasons of the deployer's events. All but one are about a VectorDeployment.
     DeployerEvent {
         /// An object of the template was created.
         ObjectCreated,
@@ -62,8 +66,14 @@ vocabulary! {
         VectorDeployed,
         /// Warning: the vector cannot be deployed, or is no longer ready.
         VectorNotDeployed,
-        /// Warning: the API server refuses the write of the status.
+        /// Warning: the API server refuses a write.
         WriteRefused,
+        /// An object was pinned to a digest, repaired, or changed as its template was (R92).
+        ObjectUpdated,
+        /// Warning: an object is suspended, so its workloads would outlast the vector (R93).
+        ObjectSuspended,
+        /// Warning, about the Stage: a vector was retired while an object was suspended (R93).
+        WorkloadsLeftBehind,
     }
 }
 
@@ -99,17 +109,32 @@ pub struct WorkloadStatus {
     pub sync: Assessment,
     /// Argo CD: the health of the deployed objects.
     pub health: Assessment,
+    /// Flux: what a source has fetched, with its `revision`.
+    #[serde(skip_serializing_if = "Value::is_null")]
+    pub artifact: Value,
+    /// Flux: the `entries` of all objects that it has applied.
+    #[serde(skip_serializing_if = "Value::is_null")]
+    pub inventory: Value,
+    /// Argo CD: the `phase` and the `message` of the last sync, which includes its hooks.
+    #[serde(skip_serializing_if = "Value::is_null")]
+    pub operation_state: Value,
 }
 
 /// A verdict of Argo CD.
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
-#[serde(default)]
+#[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
 pub struct Assessment {
     /// A word such as `Synced`, `Healthy` or `Degraded`. Empty: there is no verdict yet.
     pub status: String,
     /// Details for users.
     pub message: String,
+    /// Of a sync: the digest that the source was resolved to.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub revision: String,
+    /// Of a sync: the `source` that the verdict is about. It lags behind the spec.
+    #[serde(skip_serializing_if = "Value::is_null")]
+    pub compared_to: Value,
 }
 
 /// Defines a kind whose objects are [`Workload`]s.

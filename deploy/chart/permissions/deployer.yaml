@@ -17,6 +17,7 @@ rules:
   - list
   - watch
   - create
+  - patch
 - apiGroups:
   - helm.toolkit.fluxcd.io
   resources:
@@ -26,6 +27,7 @@ rules:
   - list
   - watch
   - create
+  - patch
 - apiGroups:
   - konfidence.cloud
   resources:
@@ -56,6 +58,7 @@ rules:
   - list
   - watch
   - create
+  - patch
 - apiGroups:
   - source.toolkit.fluxcd.io
   resources:
@@ -65,6 +68,7 @@ rules:
   - list
   - watch
   - create
+  - patch
 local:
 - apiGroups:
   - ""
@@ -74,3 +78,6 @@ local:
   - get
   - list
   - watch
+  - create
+  - patch
+  - delete

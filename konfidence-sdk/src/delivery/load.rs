@@ -14,6 +14,7 @@ use super::decide::Reference;
 use super::snapshot::{GatewayView, LiveReads, Snapshot, StageView, Subject};
 use super::{DeliveryStore, Settings, Unit, route_name, vector_id};
 use crate::kernel::{Reader, Seen, controller_of};
+use crate::naming::{VECTOR_ID_HASH, split_vector_id};
 use crate::store::{Index, Key, Listed, Object, ObjectStore, Query, StoreError};
 
 type Read<'a> = Reader<'a, dyn DeliveryStore>;
@@ -95,6 +96,9 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredSta
     let vector = &view.stage.spec.vector;
     let current = (!vector.is_empty()).then(|| vector_id(name, vector, view.generation()));
     let active = view.record().map(|record| vector_id(name, &record.vector, record.stage_generation));
+    for id in view.versions.keys().filter(|id| ![&current, &active].contains(&&Some((*id).clone()))) {
+        view.deployments.insert(id.clone(), read.get(&Key::new(namespace, id)).await?);
+    }
     for id in current.into_iter().chain(active).collect::<BTreeSet<_>>() {
         view.versions.insert(id.clone(), read.get(&Key::new(namespace, &id)).await?);
         view.deployments.insert(id.clone(), read.get(&Key::new(namespace, &id)).await?);
@@ -161,12 +165,15 @@ pub(super) async fn complete(read: &Read<'_>, snapshot: &mut Snapshot, check: &C
 
 async fn complete_stage(read: &Read<'_>, view: &mut StageView, check: &Check) -> Result<(), StoreError> {
     let stage = Key::of(&*view.stage);
+    let id = view.current().map(|current| current.id).unwrap_or_default();
     let (namespace, live) = (stage.namespace(), &mut view.live);
     match check {
         Check::Service(name) => _ = live.services.insert(name.clone(), read.get(&Key::new(namespace, name)).await?),
         Check::Endpoints(name) => {
             let slices = read.list(&Query::within(namespace).by(SLICES_OF_SERVICE, name)).await?;
             live.has_endpoint.insert(name.clone(), slices.items.iter().any(|slice| slice.has_ready_endpoint()));
+            let foreign = foreign_pod(read, &Key::new(namespace, name), &id, &slices.items).await?;
+            live.foreign_pods.extend(foreign.map(|pod| (name.clone(), pod)));
         }
         Check::Artifacts => live.artifacts = read.optional().list(&Query::within(namespace)).await?,
         Check::Migration(id) => {
@@ -179,4 +186,27 @@ async fn complete_stage(read: &Read<'_>, view: &mut StageView, check: &Check) ->
         Check::Results => {}
     }
     Ok(())
+}
+
+/// Returns a pod of `service` that belongs to another vector than `id`, and the id of that vector (R96). A deployer keeps
+/// two vectors apart by putting the hash of the id into the names of their workloads, and so of their pods.
+async fn foreign_pod(
+    read: &Read<'_>,
+    service: &Key<Service>,
+    id: &str,
+    slices: &[Arc<EndpointSlice>],
+) -> Result<Option<(String, String)>, StoreError> {
+    let endpoints = slices.iter().flat_map(|slice| slice.endpoints.iter().flatten());
+    let pods = endpoints.filter_map(|endpoint| endpoint.target_ref["name"].as_str());
+    let parts = pods.flat_map(|pod| pod.split('-').map(move |part| (part, pod)));
+    // A Service with another vector's hash in its own name is one that the deployer shares on purpose.
+    let is_other_hash =
+        |part: &str| part.len() == VECTOR_ID_HASH && !id.ends_with(part) && !service.name().contains(part);
+    let pods_by_hash: BTreeMap<_, _> = parts.filter(|(part, _)| is_other_hash(part)).collect();
+    if pods_by_hash.is_empty() {
+        return Ok(None);
+    }
+    let deployments = read.list(&Query::<VectorDeployment>::within(service.namespace())).await?;
+    let mut others = deployments.items.iter().map(|deployment| deployment.name_any());
+    Ok(others.find_map(|other| Some(((*pods_by_hash.get(split_vector_id(&other)?.1)?).to_owned(), other))))
 }

@@ -63,6 +63,8 @@ pub(super) struct GatewayView {
 pub(super) struct LiveReads {
     pub(super) services: BTreeMap<String, Seen<Service>>,
     pub(super) has_endpoint: BTreeMap<String, bool>,
+    /// By the name of a Service: one of its pods that belongs to another vector, and the id of that vector (R96).
+    pub(super) foreign_pods: BTreeMap<String, (String, String)>,
     pub(super) artifacts: Listed<ArtifactDeployment>,
     pub(super) migration: Option<Arc<VectorMigration>>,
 }

@@ -70,6 +70,8 @@ pub enum Action {
     ReportResults,
     /// Writes `Ready` of a DeploymentTarget (R23).
     ReportTarget,
+    /// Tells the deployer of a VectorDeployment that nothing waits for it any more (R94).
+    ReportSuperseded,
 }
 
 /// Purpose of a write of the route.
@@ -125,7 +127,7 @@ impl fmt::Display for Action {
             Self::Retire => "retire a StageVersion",
             Self::ReportVersion => "update the status of the StageVersion",
             Self::ReportStage => "update the status of the Stage",
-            Self::ReportResults => "update the status of the VectorDeployment",
+            Self::ReportResults | Self::ReportSuperseded => "update the status of the VectorDeployment",
             Self::ReportTarget => "update the status of a DeploymentTarget",
         })
     }

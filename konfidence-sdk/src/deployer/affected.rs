@@ -2,17 +2,18 @@
 
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::ConfigMap;
+use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
 use konfidence_types::delivery::{DeploymentTarget, VectorDeployment};
-use konfidence_types::deployer::{Application, HelmRelease, Kustomization, OciRepository};
-use konfidence_types::label;
+use konfidence_types::deployer::{Application, DeployerReason, HelmRelease, Kustomization, OciRepository};
+use konfidence_types::{Conditions, label};
 use kube::core::{ObjectMeta, ResourceExt};
 use serde::Deserialize;
-use serde_json::Value;
 
 use super::load::Read;
+use super::record::Record;
 use super::workload::Tool;
 use super::{Deployer, MANAGER, template};
-use crate::kernel::ApiVerb::{Create, Get};
+use crate::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use crate::kernel::{self, CacheScope, Changed, KindUse, KindVisitor, keys};
 use crate::store::{Index, Key, Namespace, Object, Query, StoreError};
 
@@ -28,11 +29,11 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Deployer>) {
     kinds.kind(deployment.verbs([Get]).writing_status());
     let target = Row::<DeploymentTarget>::watched(|read, it| Box::pin(deployments_in(read, it.key.namespace())));
     kinds.kind(target.indexed([TARGETS_BY_TEMPLATE]));
-    let template = Row::<ConfigMap>::watched(|read, it| Box::pin(by_template(read, it)))
+    let template = Row::<ConfigMap>::watched(|read, it| Box::pin(by_config_map(read, it)))
         .reading(&["/data"])
         .scoped(|deployer| CacheScope::Namespace(deployer.settings.namespace.clone()))
         .only_in(|deployer| &deployer.settings.namespace);
-    kinds.kind(template.trimmed(keep_templates));
+    kinds.kind(template.trimmed(keep_templates_and_records).verbs([Create, Patch, Delete]));
     kinds.kind(Row::<Namespace>::live());
     kinds.kind(workloads::<OciRepository>());
     kinds.kind(workloads::<Kustomization>());
@@ -44,14 +45,14 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Deployer>) {
 fn workloads<K: Tool>() -> Row<K> {
     Row::<K>::watched(by_workload)
         .scoped(|_| CacheScope::Labels([(label::MANAGED_BY, MANAGER)].into_iter().collect()))
-        .trimmed(|object| (object.as_mut().spec, object.as_mut().metadata.managed_fields) = (Value::Null, None))
+        .trimmed(|object| object.as_mut().metadata.managed_fields = None)
         .optional()
-        .verbs([Create])
+        .verbs([Create, Patch])
 }
 
-fn keep_templates(map: &mut ConfigMap) {
+fn keep_templates_and_records(map: &mut ConfigMap) {
     (map.binary_data, map.metadata.annotations, map.metadata.managed_fields) = (None, None, None);
-    if !template::is_template(map) {
+    if !template::is_template(map) && Record::deployment_of(map).is_none() {
         map.data = None;
     }
 }
@@ -59,11 +60,15 @@ fn keep_templates(map: &mut ConfigMap) {
 /// Skips a VectorDeployment of another deployer, so that its changes cost no pass.
 async fn by_deployment(read: &Read<'_>, changed: &Changed<VectorDeployment>) -> Found {
     let targets = read.list(&Query::<DeploymentTarget>::within(changed.key.namespace())).await?;
-    Ok(targets.items.iter().any(|it| it.spec.template.is_some()).then(|| changed.key.clone()).into_iter().collect())
+    // The target may have been deleted first, and the record still has to go.
+    let reported = changed.readable().and_then(|deployment| deployment.condition(VECTOR_DEPLOYED));
+    let is_ours = targets.items.iter().any(|it| it.spec.template.is_some())
+        || reported.is_some_and(|condition| condition.reason.parse::<DeployerReason>().is_ok());
+    Ok(is_ours.then(|| changed.key.clone()).into_iter().collect())
 }
 
-async fn by_template(read: &Read<'_>, changed: &Changed<ConfigMap>) -> Found {
-    let mut deployments = Keys::new();
+async fn by_config_map(read: &Read<'_>, changed: &Changed<ConfigMap>) -> Found {
+    let mut deployments = Keys::from_iter(changed.readable().and_then(|map| Record::deployment_of(map)));
     for target in read.list(&Query::all().by(TARGETS_BY_TEMPLATE, changed.key.name())).await?.items {
         deployments.extend(deployments_in(read, &target.namespace().unwrap_or_default()).await?);
     }

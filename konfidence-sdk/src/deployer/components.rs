@@ -1,6 +1,6 @@
-//! The components of an assembled vector, for templates that name them (R89).
+//! The components and the config of an assembled vector, for templates that name them (R89).
 //!
-//! The vector is read only while an object is missing. A restart therefore asks no registry about running vectors, and
+//! The vector is read only until its objects are recorded. A restart therefore asks no registry about running vectors, and
 //! an outage of the registry turns none of them back.
 
 use std::fmt;
@@ -11,15 +11,15 @@ use konfidence_types::delivery::VectorDeployment;
 
 use crate::condition::foreign;
 use crate::kernel::{BackOff, Job, JobState};
-use crate::registry::vector::{self, Component};
+use crate::registry::vector::{self, Content};
 use crate::registry::{HostPolicy, Keyring, Prefix, Reference, Registry};
 use crate::store::Key;
 
 /// Delay before a vector that could not be read is read again.
 const RETRIES: BackOff = BackOff::new(SignedDuration::from_secs(5), SignedDuration::from_mins(5));
 
-/// The components of a vector, or why it cannot be read.
-pub(super) type Outcome = Result<Arc<[Component]>, String>;
+/// The content of a vector, or why it cannot be read.
+pub(super) type Outcome = Result<Arc<Content>, String>;
 
 type Keyrings = dyn Fn(&str) -> Result<Keyring, String> + Send + Sync;
 
@@ -79,7 +79,7 @@ impl ReadVector {
         let keyring = (source.keyrings)(self.deployment.namespace())?;
         let stored =
             vector::read(&*source.registry, &keyring, reference).await.map_err(|it| foreign(&it.with_flag_remedy()))?;
-        Ok(stored.vector.content.components.into())
+        Ok(stored.vector.content.into())
     }
 }
 

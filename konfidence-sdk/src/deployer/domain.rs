@@ -1,17 +1,14 @@
-//! The domain as the kernel drives it, and what a process remembers between passes.
+//! The domain as the kernel drives it.
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_types::delivery::{DeploymentTarget, VectorDeployment};
-use konfidence_types::deployer::{Application, DeployerEvent, HelmRelease, Kustomization, OciRepository};
+use konfidence_types::deployer::{Application, HelmRelease, Kustomization, OciRepository};
 
-use super::components::Attempts;
-use super::steps::{STYLE, write_id};
-use super::{Action, Deployer, ReadVector, Snapshot, affected, decide, load};
-use crate::event::{Event, Severity};
+use super::{Action, Deployer, Memory, ReadVector, Snapshot, affected, decide, load};
+use crate::event::Event;
 use crate::kernel::{
-    Background, CheckResult, Decision, Domain, Facts, Failure, KindVisitor, NoCheck, Reader, RefusedWrites, Report,
-    Task, WriteId, domain_store,
+    Background, CheckResult, Decision, Domain, Facts, Failure, KindVisitor, NoCheck, Reader, Report, domain_store,
 };
 use crate::store::{Key, Namespace, StoreError};
 
@@ -19,13 +16,6 @@ domain_store! {
     /// The kinds that this domain reads and writes.
     pub trait DeployerStore:
         VectorDeployment, DeploymentTarget, ConfigMap, Namespace, OciRepository, Kustomization, HelmRelease, Application
-}
-
-/// What a process remembers of a VectorDeployment between passes. It paces requests; safety does not rest on it.
-#[derive(Debug, Default)]
-pub struct Memory {
-    pub(super) refused: RefusedWrites<WriteId>,
-    pub(super) attempts: Attempts,
 }
 
 impl Domain for Deployer {
@@ -73,19 +63,11 @@ impl Domain for Deployer {
     }
 
     fn decided(memory: &mut Memory, snapshot: &Snapshot, now: Timestamp) {
-        match snapshot.vector() {
-            Some(load::Reading::Started(state)) => memory.attempts.note(state, now),
-            Some(load::Reading::Wanted(_)) => {}
-            None => memory.attempts = Attempts::default(),
-        }
+        memory.read(snapshot, now);
     }
 
-    fn note(memory: &mut Memory, _: &Snapshot, report: &Report<Self>) -> Vec<Event> {
-        let Task::Write(write) = &report.step.task else { return Vec::new() };
-        // A refused create is reported by the condition and its event.
-        let refusal = memory.refused.note(write_id(write), report).filter(|_| report.step.action == Action::Report);
-        let reason = DeployerEvent::WriteRefused.as_str();
-        Vec::from_iter(refusal.map(|it| STYLE.event((&write.target).into(), Severity::Warning, reason, it)))
+    fn note(memory: &mut Memory, snapshot: &Snapshot, report: &Report<Self>) -> Vec<Event> {
+        memory.note(snapshot, report).into_iter().collect()
     }
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {

@@ -1,16 +1,17 @@
 //! Explanation of a VectorDeployment: its template, each of its objects, and the next step.
 
-use konfidence_types::Conditions;
 use konfidence_types::condition_type::READY;
+use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
 use konfidence_types::delivery::{DeploymentReason, VectorDeployment};
-use konfidence_types::deployer::DeployerReason::{self, Deploying, VectorDeployed, WriteRefused};
+use konfidence_types::deployer::DeployerReason::{self, Deploying, Superseded, VectorDeployed, WriteRefused};
+use konfidence_types::{Condition, Conditions};
 
-use super::decide::{judge, obstacle, readiness, reported};
-use super::load::{Slot, Subject, View};
-use super::workload::Readiness;
-use super::{Action, Deployer};
+use super::decide::{judge, obstacle};
+use super::readiness::Readiness;
+use super::snapshot::{Origin, Slot, Subject, View};
+use super::{Action, Deployer, spec};
 use crate::kernel::FactState::{self, Blocked, Done, Failed, Note, Waiting};
-use crate::kernel::{Explain, Fact, Facts, Plan};
+use crate::kernel::{Explain, Fact, Facts, Plan, Task};
 use crate::store::ObjectRef;
 
 impl Explain for Deployer {
@@ -24,18 +25,25 @@ impl Explain for Deployer {
                 let (_, (reason, message)) = judge(facts, view);
                 let template = Fact::new("template", Note, format!("template: {}", view.template));
                 let verdict = Fact::new("verdict", state_of(reason), format!("{reason}: {message}"));
-                // Only the controller remembers a refusal, and only it has read the vector.
+                // Only the controller remembers a refusal and Flux's last failure, and only it has read the vector.
+                let is_retried =
+                    reason == Deploying && view.slots().any(|it| matches!(it.readiness(view), Readiness::Pending(_)));
                 let is_refused = reported(&view.deployment).is_some_and(|it| it.reason == WriteRefused.as_str());
-                let is_known = !is_refused && view.vector.is_none();
+                let is_known = !is_refused && !is_retried && view.vector.is_none();
+                let record = matches!(view.origin, Origin::Record(_)).then(|| {
+                    let text = format!("the objects are recorded in the ConfigMap {}", view.record_key);
+                    Fact::new("record", Note, text).object(ObjectRef::named(&view.record_key))
+                });
                 let verdict = reported(&view.deployment)
                     .filter(|_| !is_known)
                     .map(Fact::reported)
                     .unwrap_or(verdict.reason(reason.as_str()));
                 root(verdict.state, &view.deployment)
                     .with([template.object(ObjectRef::named(&view.template)), verdict])
-                    .with(view.objects.iter().flatten().map(|slot| object(slot, view)))
+                    .with(view.slots().map(|slot| object(slot, view)))
+                    .with(record)
                     .with(results(&view.deployment))
-                    .with(next(plan))
+                    .with(next(plan, is_known))
             }
             Subject::Withheld(deployment, refusal) => {
                 root(Note, deployment).with(reported(deployment).map(Fact::reported)).with([Fact::withheld(refusal)])
@@ -46,9 +54,13 @@ impl Explain for Deployer {
                     Fact::new("wait", Waiting, "no deployer has answered; check that one runs for this landscape");
                 without_template(facts).with(reported).with(deployment.conditions().is_empty().then_some(silent))
             }
-            Subject::Nothing => without_template(facts),
+            Subject::Nothing | Subject::Retired(_) => without_template(facts),
         }
     }
+}
+
+fn reported(deployment: &VectorDeployment) -> Option<&Condition> {
+    deployment.condition(VECTOR_DEPLOYED)
 }
 
 fn without_template(facts: &Facts<'_, Deployer>) -> Fact {
@@ -60,19 +72,21 @@ fn state_of(reason: DeployerReason) -> FactState {
     match reason {
         VectorDeployed => Done,
         Deploying => Waiting,
+        Superseded => Note,
         _ => Blocked,
     }
 }
 
 fn object(slot: &Slot, view: &View) -> Fact {
-    let (state, text) = match readiness(slot) {
+    let (state, text) = match slot.readiness(view) {
         _ if obstacle(slot, view).is_some() => (Blocked, "cannot be created".into()),
         _ if slot.is_missing() => (Waiting, "does not exist".into()),
         Readiness::Ready => (Done, "is ready".into()),
-        Readiness::Pending(why) => (Waiting, why),
-        Readiness::Failing(why) => (Failed, why),
+        Readiness::Unreported(why) | Readiness::Pending(why) => (Waiting, why),
+        Readiness::Failing(why) | Readiness::Stalled(why) => (Failed, why),
     };
-    Fact::new("object", state, format!("{} {} {text}", slot.kind, slot.name()))
+    let suspended = if slot.present().is_some_and(spec::is_suspended) { "; it is suspended" } else { "" };
+    Fact::new("object", state, format!("{} {text}{suspended}", slot.title()))
         .object(slot.object())
         .detail("manifest", serde_json::to_value(&slot.wanted).ok())
 }
@@ -85,6 +99,8 @@ fn results(deployment: &VectorDeployment) -> Option<Fact> {
     is_own.then(|| Fact::new("results", state, format!("{}: {}", ready.reason, ready.message)))
 }
 
-fn next(plan: &Plan<Deployer>) -> Option<Fact> {
-    Fact::next_steps(plan.actions().into_iter().filter(|action| *action != Action::ConfirmDeployment))
+/// Unless the verdict `is_known` here, the status that this plan would write is not the controller's.
+fn next(plan: &Plan<Deployer>, is_known: bool) -> Option<Fact> {
+    let actions = plan.steps.iter().filter(|step| !matches!(step.task, Task::Guard(_))).map(|step| &step.action);
+    Fact::next_steps(actions.filter(|action| is_known || **action != Action::Report))
 }

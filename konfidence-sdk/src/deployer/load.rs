@@ -1,85 +1,25 @@
-//! All that a decision reads: the VectorDeployment, its template, and the objects that the template names.
+//! The reads of a decision, and the choice between the template and the record (R91).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_types::delivery::{ASSISTED_TYPE, DeploymentTarget, VectorDeployment};
-use konfidence_types::deployer::DeployerReason::{self, InvalidTemplate, InvalidVector, TemplateNotFound};
-use konfidence_types::deployer::{TEMPLATE_LABEL, Workload};
+use konfidence_types::deployer::DeployerReason::{InvalidTemplate, InvalidVector, Superseded, TemplateNotFound};
+use konfidence_types::deployer::TEMPLATE_LABEL;
 use konfidence_types::label;
 use kube::core::ResourceExt;
 
-use super::components::Outcome;
-use super::placeholders::{Placeholders, find_components};
-use super::template::{self, Template};
-use super::{DeployerStore, Memory, ReadVector, Settings, WorkloadKind};
-use crate::kernel::{Job, JobState, Reader, Seen, controller_of};
-use crate::naming::split_vector_id;
+use super::placeholders::{Needs, Placeholders};
+use super::record::Record;
+use super::snapshot::{Origin, Reading, Slot, Subject, Verdict, View, is_given_up, is_owned, keeps_its_objects};
+use super::template::{self, Objects, Template};
+use super::{DeployerStore, Memory, ReadVector, Settings, Snapshot, WorkloadKind, spec};
+use crate::kernel::{Job, Reader, Seen, controller_of};
+use crate::naming::{fnv, split_vector_id};
 use crate::registry::Reference;
-use crate::store::{Key, Listed, Namespace, ObjectRef, Query, StoreError};
+use crate::store::{Key, Listed, Namespace, Query, StoreError};
 
 pub(super) type Read<'a> = Reader<'a, dyn DeployerStore>;
-
-/// A reason of `VectorDeployed`, and its message.
-pub(super) type Verdict = (DeployerReason, String);
-
-/// All that one decision reads from the store.
-pub struct Snapshot(pub(super) Subject);
-
-impl Snapshot {
-    pub(super) fn vector(&self) -> Option<&Reading> {
-        if let Subject::Templated(view) = &self.0 { view.vector.as_ref() } else { None }
-    }
-}
-
-pub(super) enum Subject {
-    /// The VectorDeployment is gone, or no template applies to it.
-    Nothing,
-    /// No template deploys it, so another deployer has to.
-    Foreign(Arc<VectorDeployment>),
-    /// The user who asks for an explanation may not read all of it; the text is the server's refusal.
-    Withheld(Arc<VectorDeployment>, String),
-    Templated(Box<View>),
-}
-
-pub(super) struct View {
-    pub(super) deployment: Arc<VectorDeployment>,
-    pub(super) template: Key<ConfigMap>,
-    /// The objects in the order of the template, or why it gives none.
-    pub(super) objects: Result<Vec<Slot>, Verdict>,
-    /// The components that the objects name. Their placeholders are still in the objects.
-    pub(super) components: BTreeSet<String>,
-    /// Set if an object is missing and there are such components.
-    pub(super) vector: Option<Reading>,
-}
-
-/// The read of the vector from its registry (R89).
-pub(super) enum Reading {
-    Wanted(ReadVector),
-    Started(JobState<Outcome>),
-}
-
-/// One object of the template, and what is stored under its name.
-pub(super) struct Slot {
-    pub(super) kind: WorkloadKind,
-    pub(super) wanted: Workload,
-    pub(super) stored: Seen<Workload>,
-}
-
-impl Slot {
-    pub(super) fn is_missing(&self) -> bool {
-        matches!(self.stored, Seen::Absent)
-    }
-
-    pub(super) fn name(&self) -> &str {
-        self.wanted.metadata.name.as_deref().unwrap_or_default()
-    }
-
-    pub(super) fn object(&self) -> ObjectRef {
-        self.kind.object(self.wanted.metadata.namespace.as_deref().unwrap_or_default(), self.name())
-    }
-}
 
 pub(super) async fn load(
     read: &Read<'_>,
@@ -87,10 +27,16 @@ pub(super) async fn load(
     key: &Key<VectorDeployment>,
     memory: &Memory,
 ) -> Result<Snapshot, StoreError> {
+    let stored = read.get(key).await?;
+    if stored.is_absent() && !read.is_dry_run() {
+        let record = read.get(&Record::key(&settings.namespace, key)).await?;
+        let record = record.present().filter(|map| Record::deployment_of(map).is_some());
+        return Ok(Snapshot(record.cloned().map_or(Subject::Nothing, Subject::Retired)));
+    }
     let is_of_a_stage = |it: &VectorDeployment| {
         controller_of(it).is_some_and(|owner| owner.kind == "StageVersion") && split_vector_id(key.name()).is_some()
     };
-    let Some(deployment) = read.get(key).await?.present().filter(|it| is_of_a_stage(it)).cloned() else {
+    let Some(deployment) = stored.present().filter(|it| is_of_a_stage(it)).cloned() else {
         return Ok(Snapshot(Subject::Nothing));
     };
     let targets = read.list(&Query::within(key.namespace())).await?;
@@ -119,25 +65,82 @@ async fn view(
     deployment: Arc<VectorDeployment>,
     memory: &Memory,
 ) -> Result<View, StoreError> {
-    let objects = slots(read, &template, &deployment).await?;
-    let mut view = View { deployment, template, objects, components: BTreeSet::new(), vector: None };
-    for slot in view.objects.iter().flatten() {
-        find_components(&serde_json::to_value(&slot.wanted).unwrap_or_default(), &mut view.components);
-    }
-    if view.components.is_empty() || !view.objects.iter().flatten().any(Slot::is_missing) {
+    let key = Key::of(&*deployment);
+    let record_key = Record::key(template.namespace(), &key);
+    let stored_record = read.get(&record_key).await?.found().cloned();
+    let record = stored_record.as_deref().and_then(Record::parse).filter(|it| it.vector == deployment.spec.vector);
+    let (origin, wanted) = wanted(read, &template, &deployment, record).await?;
+    let objects = match wanted {
+        Ok(objects) => Ok(slots(read, key.namespace(), objects).await?),
+        Err(verdict) => Err(verdict),
+    };
+    let mut view = View { deployment, template, record_key, stored_record, origin, objects, vector: None };
+    if !matches!(view.origin, Origin::Template(_)) || Needs::of(view.slots().map(|slot| &slot.wanted)).is_nothing() {
         return Ok(view);
     }
     match (plain_vector(&view.deployment.spec.vector), memory.attempts.job.as_ref().map(Job::state)) {
-        (Err(why), _) => view.objects = Err((InvalidVector, format!("the template names components, but {why}"))),
+        (Err(why), _) => {
+            view.objects = Err((InvalidVector, format!("the template names the content of the vector, but {why}")));
+        }
         (Ok(_), Some(state)) => view.vector = Some(Reading::Started(state)),
         (Ok(reference), None) => {
-            let deployment = Key::of(&*view.deployment);
-            let namespace = read.get(&Key::<Namespace>::cluster(deployment.namespace())).await?;
+            let namespace = read.get(&Key::<Namespace>::cluster(key.namespace())).await?;
             let project = namespace.found().and_then(|it| it.labels().get(label::PROJECT)).cloned().unwrap_or_default();
-            view.vector = Some(Reading::Wanted(ReadVector { reference, deployment, project }));
+            view.vector = Some(Reading::Wanted(ReadVector { reference, deployment: key, project }));
         }
     }
     Ok(view)
+}
+
+/// Returns the objects that `deployment` is to have, and where they come from.
+async fn wanted(
+    read: &Read<'_>,
+    template: &Key<ConfigMap>,
+    deployment: &VectorDeployment,
+    record: Option<Record>,
+) -> Result<(Origin, Result<Objects, Verdict>), StoreError> {
+    let recorded = record.and_then(|record| Some((template::adopt(&record.objects, deployment).ok()?, record)));
+    match recorded {
+        // With another uid, the VectorDeployment of the active vector was deleted and created again.
+        Some((objects, record))
+            if keeps_its_objects(deployment) || deployment.metadata.uid.as_ref() != Some(&record.deployment_uid) =>
+        {
+            return Ok((Origin::Record(record), Ok(objects)));
+        }
+        None if keeps_its_objects(deployment) => match running(read, deployment).await? {
+            Some(objects) => return Ok((Origin::Running, Ok(objects))),
+            None if is_given_up(deployment) => return Ok((Origin::Running, Err((Superseded, String::new())))),
+            None => {}
+        },
+        _ => {}
+    }
+    let filled = from_template(template, &read.get(template).await?, deployment);
+    let hash = filled.as_ref().map(hash_of).unwrap_or_default();
+    // A corrected template reaches a vector that has not run yet. One with other objects would leave the old ones behind.
+    let is_corrected =
+        |record: &Record| hash != record.template_hash && filled.as_ref().is_ok_and(|it| record.has_names_of(it));
+    Ok(match recorded {
+        Some((objects, record)) if !is_corrected(&record) => (Origin::Record(record), Ok(objects)),
+        _ => (Origin::Template(hash), filled),
+    })
+}
+
+fn hash_of(objects: &Objects) -> String {
+    let objects: Vec<_> = objects.iter().map(|(_, object)| object).collect();
+    fnv(&serde_json::to_string(&objects).unwrap_or_default(), 25)
+}
+
+/// Returns the objects that `deployment` owns, if it has any.
+async fn running(read: &Read<'_>, deployment: &VectorDeployment) -> Result<Option<Objects>, StoreError> {
+    let mut owned = Vec::new();
+    for kind in WorkloadKind::ALL {
+        let listed = kind.list(read, &deployment.namespace().unwrap_or_default()).await?;
+        owned.extend(listed.into_iter().filter(|object| is_owned(object, deployment)));
+    }
+    for object in &mut owned {
+        object.spec = spec::without_suspension(object.spec.take());
+    }
+    Ok(template::adopt(&owned, deployment).ok().filter(|objects| !objects.is_empty()))
 }
 
 fn plain_vector(vector: &str) -> Result<Reference, String> {
@@ -148,28 +151,20 @@ fn plain_vector(vector: &str) -> Result<Reference, String> {
     }
 }
 
-async fn slots(
-    read: &Read<'_>,
-    template: &Key<ConfigMap>,
-    deployment: &VectorDeployment,
-) -> Result<Result<Vec<Slot>, Verdict>, StoreError> {
-    let objects = match wanted(template, &read.get(template).await?, deployment) {
-        Ok(objects) => objects,
-        Err(verdict) => return Ok(Err(verdict)),
-    };
-    let (namespace, mut slots) = (deployment.namespace().unwrap_or_default(), Vec::new());
+async fn slots(read: &Read<'_>, namespace: &str, objects: Objects) -> Result<Vec<Slot>, StoreError> {
+    let mut slots = Vec::new();
     for (kind, wanted) in objects {
-        let stored = kind.get(read, &namespace, wanted.metadata.name.as_deref().unwrap_or_default()).await?;
+        let stored = kind.get(read, namespace, wanted.metadata.name.as_deref().unwrap_or_default()).await?;
         slots.push(Slot { kind, wanted, stored });
     }
-    Ok(Ok(slots))
+    Ok(slots)
 }
 
-fn wanted(
+fn from_template(
     key: &Key<ConfigMap>,
     stored: &Seen<ConfigMap>,
     deployment: &VectorDeployment,
-) -> Result<Vec<(WorkloadKind, Workload)>, Verdict> {
+) -> Result<Objects, Verdict> {
     let Some(map) = stored.found().filter(|map| template::is_template(map)) else {
         // A ConfigMap without the label gets the same message, so that tenants cannot probe for names.
         let remedy = "ask the cluster's admin for it, or correct spec.template of the DeploymentTarget";

@@ -5,13 +5,15 @@
 //!
 //! ```text
 //!   DeploymentTarget ── spec.template ──► ConfigMap: one to eight objects with placeholders
-//!                                              │ created once for each vector id
+//!                                              │ filled in once for each vector id
+//!                                           ConfigMap: the record, with the digests that the tool has fetched
+//!                                              │ created, and repaired after an edit
 //!   VectorDeployment ──────── owns ──────► OCIRepository, Kustomization, HelmRelease or Application
 //!          ▲                                   │
 //!          └────────── VectorDeployed ─────────┘ ready
 //! ```
 //!
-//! Objects are created and never changed or deleted: they go with their VectorDeployment. The rules are R80 to R83 and R89 of
+//! Objects are never deleted here: they go with their VectorDeployment. The rules are in section 10 of
 //! `docs/spec/routing.md`. A pass decides for one VectorDeployment.
 
 use std::sync::Arc;
@@ -29,7 +31,12 @@ mod decide;
 mod domain;
 mod explain;
 mod load;
+mod memory;
 mod placeholders;
+mod readiness;
+mod record;
+mod snapshot;
+mod spec;
 mod steps;
 mod template;
 #[cfg(test)]
@@ -37,8 +44,9 @@ mod tests;
 mod workload;
 
 pub use components::{ReadVector, VectorSource};
-pub use domain::{DeployerStore, Memory};
-pub use load::Snapshot;
+pub use domain::DeployerStore;
+pub use memory::Memory;
+pub use snapshot::Snapshot;
 pub use steps::Action;
 pub use workload::WorkloadKind;
 
@@ -73,7 +81,7 @@ impl Deployer {
         Self { settings, ..Self::default() }
     }
 
-    /// Lets templates name the components of a vector, which is then read from `source` (R89).
+    /// Lets templates name the components and the config of a vector, which is then read from `source` (R89).
     #[must_use]
     pub fn with_vectors(self, source: VectorSource) -> Self {
         Self { vectors: Some(source), ..self }

@@ -6,15 +6,19 @@ use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::deployer::DeployerReason::{ComponentNotFound, InvalidVector};
 use konfidence_types::deployer::Workload;
 use kube::core::ResourceExt;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::load::Verdict;
+use super::snapshot::Verdict;
 use crate::condition::foreign;
 use crate::naming::split_vector_id;
-use crate::registry::vector::Component;
+use crate::registry::vector::{Config, Content};
 
 /// What a placeholder `${component.NAME.FIELD}` can ask for.
 const FIELDS: [&str; 3] = ["repository", "version", "digest"];
+/// The vector's config as JSON. Tenants choose its characters, so it can only be a whole string value.
+const CONFIG: &str = "vector.config";
+/// The same as a quoted string, which is safe inside a value that is itself YAML, such as a patch.
+const QUOTED_CONFIG: &str = "vector.config.quoted";
 
 /// The values of placeholders, by the text between `${` and `}`.
 pub(super) struct Placeholders(BTreeMap<String, String>);
@@ -37,11 +41,12 @@ impl Placeholders {
         Ok(Self(values.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()))
     }
 
-    /// Returns the values of the components with these names.
-    pub(super) fn of_components(names: &BTreeSet<String>, components: &[Component]) -> Result<Self, Verdict> {
-        let mut values = BTreeMap::new();
-        for name in names {
-            let Some(component) = components.iter().find(|component| component.name == *name) else {
+    /// Returns the values that come from the content of a vector.
+    pub(super) fn of_content(needs: &Needs, content: &Content) -> Result<Self, Verdict> {
+        let config = plain_json(content.config.as_ref().map_or(&json!({}), Config::value));
+        let mut values = BTreeMap::from([(QUOTED_CONFIG.into(), json!(config).to_string()), (CONFIG.into(), config)]);
+        for name in &needs.components {
+            let Some(component) = content.component(name) else {
                 let remedy = "add it to the VectorTemplate, or choose another template";
                 return Err((ComponentNotFound, format!("the vector has no component {}; {remedy}", foreign(name))));
             };
@@ -89,18 +94,63 @@ impl Placeholders {
     }
 }
 
-/// Adds the components that placeholders in `value` name to `names`.
-pub(super) fn find_components(value: &Value, names: &mut BTreeSet<String>) {
-    match value {
-        Value::String(text) => {
-            let placeholders = text.split("${").skip(1).filter_map(|piece| Some(piece.split_once('}')?.0));
-            let found = placeholders.filter_map(|placeholder| placeholder.strip_prefix("component.")?.rsplit_once('.'));
-            names.extend(found.filter(|(_, field)| FIELDS.contains(field)).map(|(name, _)| name.to_owned()));
+/// The parts of a vector's content that objects name.
+#[derive(Default)]
+pub(super) struct Needs {
+    components: BTreeSet<String>,
+    config: bool,
+}
+
+impl Needs {
+    pub(super) fn of<'a>(objects: impl IntoIterator<Item = &'a Workload>) -> Self {
+        let mut needs = Self::default();
+        for object in objects {
+            let object = serde_json::to_value(object).unwrap_or_default();
+            for placeholder in strings(&object).into_iter().flat_map(placeholders_in) {
+                let component = placeholder.strip_prefix("component.").and_then(|rest| rest.rsplit_once('.'));
+                needs
+                    .components
+                    .extend(component.filter(|(_, field)| FIELDS.contains(field)).map(|(name, _)| name.into()));
+                needs.config |= [CONFIG, QUOTED_CONFIG].contains(&placeholder);
+            }
         }
-        Value::Array(items) => items.iter().for_each(|item| find_components(item, names)),
-        Value::Object(fields) => fields.values().for_each(|field| find_components(field, names)),
-        _ => {}
+        needs
     }
+
+    pub(super) fn is_nothing(&self) -> bool {
+        self.components.is_empty() && !self.config
+    }
+}
+
+/// Fails if an object of a template has the unquoted config inside a longer string.
+pub(super) fn check_places(object: &Value) -> Result<(), String> {
+    let whole = format!("${{{CONFIG}}}");
+    if strings(object).into_iter().any(|text| text != whole && text.contains(&whole)) {
+        return Err(format!("has {whole} inside a longer string, where it needs ${{{QUOTED_CONFIG}}}"));
+    }
+    Ok(())
+}
+
+fn strings(value: &Value) -> Vec<&str> {
+    match value {
+        Value::String(text) => vec![text],
+        Value::Array(items) => items.iter().flat_map(strings).collect(),
+        Value::Object(fields) => fields.values().flat_map(strings).collect(),
+        _ => Vec::new(),
+    }
+}
+
+fn placeholders_in(text: &str) -> impl Iterator<Item = &str> {
+    text.split("${").skip(1).filter_map(|piece| Some(piece.split_once('}')?.0))
+}
+
+/// Returns JSON in printable ASCII without `$`, which no reader of YAML and no substitution of Flux changes.
+fn plain_json(value: &Value) -> String {
+    let escape = |unit: u16| match u8::try_from(unit) {
+        Ok(byte @ b' '..=b'~') if byte != b'$' => char::from(byte).to_string(),
+        _ => format!("\\u{unit:04x}"),
+    };
+    value.to_string().encode_utf16().map(escape).collect()
 }
 
 /// Fails unless `value` is safe in any string of a template, which may itself be YAML or a list of Helm values (R82).

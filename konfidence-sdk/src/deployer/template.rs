@@ -8,7 +8,7 @@ use kube::core::{ObjectMeta, ResourceExt};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::placeholders::Placeholders;
+use super::placeholders::{self, Placeholders};
 use super::{MANAGER, WorkloadKind};
 use crate::condition::foreign;
 use crate::kernel::controller_reference;
@@ -20,6 +20,18 @@ const MAX_NAME: usize = 253;
 
 pub(super) fn is_template(map: &ConfigMap) -> bool {
     map.labels().get(TEMPLATE_LABEL).is_some_and(|value| value == "true")
+}
+
+/// Objects for one VectorDeployment, in its namespace and with it as their owner.
+pub(super) type Objects = Vec<(WorkloadKind, Workload)>;
+
+/// Returns recorded or running objects as they are created for `deployment`.
+pub(super) fn adopt(objects: &[Workload], deployment: &VectorDeployment) -> Result<Objects, String> {
+    let adopt = |object: &Workload| {
+        let object = serde_json::to_value(object).unwrap_or_default();
+        Ok((kind_of(&object)?, owned(object, deployment)?))
+    };
+    objects.iter().map(adopt).collect()
 }
 
 /// The objects of a template, with their placeholders.
@@ -38,17 +50,16 @@ impl Template {
         if !(1..=MAX_OBJECTS).contains(&documents.len()) {
             return Err(format!("has {} objects, and may have 1 to {MAX_OBJECTS}", documents.len()));
         }
-        let checked = |(number, object)| Ok((kind_of(&object).map_err(|why| in_object(number, &why))?, object));
+        let checked = |(number, object)| {
+            let kind = placeholders::check_places(&object).and_then(|()| kind_of(&object));
+            Ok((kind.map_err(|why| in_object(number, &why))?, object))
+        };
         (1..).zip(documents).map(checked).collect::<Result<_, _>>().map(Self)
     }
 
     /// Returns the objects to create for `deployment`. An error is as for [`parse`](Self::parse).
-    pub(super) fn fill(
-        &self,
-        placeholders: &Placeholders,
-        deployment: &VectorDeployment,
-    ) -> Result<Vec<(WorkloadKind, Workload)>, String> {
-        let mut objects: Vec<(WorkloadKind, Workload)> = Vec::new();
+    pub(super) fn fill(&self, placeholders: &Placeholders, deployment: &VectorDeployment) -> Result<Objects, String> {
+        let mut objects = Objects::new();
         for (number, (kind, object)) in (1..).zip(&self.0) {
             let object = owned(placeholders.fill(object), deployment).map_err(|why| in_object(number, &why))?;
             if objects.iter().any(|(other, it)| other == kind && it.metadata.name == object.metadata.name) {

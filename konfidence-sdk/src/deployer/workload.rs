@@ -1,18 +1,16 @@
-//! The four kinds of Flux and Argo CD behind one type, and what their statuses mean (R82).
+//! The four kinds of Flux and Argo CD behind one type.
 
 use std::fmt;
 use std::sync::Arc;
 
-use konfidence_types::condition_type::READY;
-use konfidence_types::deployer::{Application, HelmRelease, Kustomization, OciRepository, Workload, WorkloadStatus};
+use konfidence_types::deployer::{Application, HelmRelease, Kustomization, OciRepository, Workload};
 use kube::core::ApiResource;
 
 use super::DeployerStore;
 use super::load::Read;
 use super::steps::Write;
-use crate::condition::foreign;
 use crate::kernel::Seen;
-use crate::store::{Key, Object, ObjectRef, ObjectStore, StoreError};
+use crate::store::{Key, Object, ObjectRef, ObjectStore, Query, StoreError};
 
 /// The type of a kind whose objects are [`Workload`]s.
 pub(super) trait Tool: Object + From<Workload> + AsRef<Workload> + AsMut<Workload> {}
@@ -64,6 +62,19 @@ impl WorkloadKind {
         typed!(self, K => Write::create(&K::from(object)))
     }
 
+    pub(super) fn edit(self, stored: &Workload, change: impl FnOnce(&mut Workload)) -> Write {
+        typed!(self, K => Write::edit(&K::from(stored.clone()), |object| change(object.as_mut())))
+    }
+
+    /// Returns the objects of a namespace, each with its kind, which the items of a list may lack.
+    pub(super) async fn list(self, read: &Read<'_>, namespace: &str) -> Result<Vec<Workload>, StoreError> {
+        let mut objects = typed!(self, K => list::<K>(read, namespace).await?);
+        for object in &mut objects {
+            ApiResource { api_version: object.api_version, kind: object.kind, .. } = self.resource();
+        }
+        Ok(objects)
+    }
+
     pub(super) async fn get(self, read: &Read<'_>, namespace: &str, name: &str) -> Result<Seen<Workload>, StoreError> {
         typed!(self, K => get::<K>(read, Key::new(namespace, name)).await)
     }
@@ -71,21 +82,6 @@ impl WorkloadKind {
     /// Returns the name of the tool that defines the kind.
     pub(super) fn tool(self) -> &'static str {
         if self == Self::Application { "Argo CD" } else { "Flux" }
-    }
-
-    /// Returns what the tool reports about `object`.
-    pub(super) fn readiness(self, object: &Workload) -> Readiness {
-        let reported = object.status.as_ref().and_then(|status| match self {
-            Self::Application => argo_cd(status),
-            _ => flux(status, object.metadata.generation),
-        });
-        reported.unwrap_or_else(|| self.unreported())
-    }
-
-    /// Returns the readiness of an object that its tool has not seen.
-    pub(super) fn unreported(self) -> Readiness {
-        let tool = self.tool();
-        Readiness::Pending(format!("has no status yet; if that lasts, check that {tool} watches this namespace"))
     }
 }
 
@@ -108,41 +104,10 @@ where
     })
 }
 
-/// The state of one object. The texts continue a sentence that begins with its name.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Readiness {
-    Ready,
-    /// The tool is working on it, which it also does routinely on a running vector.
-    Pending(String),
-    Failing(String),
-}
-
-fn flux(status: &WorkloadStatus, generation: Option<i64>) -> Option<Readiness> {
-    let ready = status.conditions.iter().find(|condition| condition.type_ == READY)?;
-    let says =
-        format!("is not ready: {}", foreign(format!("{}: {}", ready.reason, ready.message).trim_matches([':', ' '])));
-    Some(match &*ready.status {
-        "True" if ready.observed_generation.or(status.observed_generation) == generation => Readiness::Ready,
-        "True" => Readiness::Pending("has changed since Flux reported on it".into()),
-        "False" => Readiness::Failing(says),
-        _ => Readiness::Pending(says),
-    })
-}
-
-fn argo_cd(status: &WorkloadStatus) -> Option<Readiness> {
-    let (sync, health) = (&*status.sync.status, &*status.health.status);
-    // Argo CD reports an unknown project or an unreadable source only as a condition.
-    let errors = status.conditions.iter().filter(|it| it.type_.ends_with("Error")).map(|it| &*it.message);
-    let cause = errors.chain([&*status.health.message]).find(|message| !message.is_empty());
-    if sync.is_empty() && health.is_empty() && cause.is_none() {
-        return None;
-    }
-    let [sync_word, health_word] = [sync, health].map(|word| if word.is_empty() { "Unknown" } else { word });
-    let cause = cause.map(|cause| format!(": {cause}")).unwrap_or_default();
-    let says = foreign(&format!("is not ready: sync {sync_word}, health {health_word}{cause}"));
-    Some(match (sync, health) {
-        ("Synced", "Healthy") => Readiness::Ready,
-        (_, "Degraded" | "Missing") => Readiness::Failing(says),
-        _ => Readiness::Pending(says),
-    })
+async fn list<K: Tool>(read: &Read<'_>, namespace: &str) -> Result<Vec<Workload>, StoreError>
+where
+    dyn DeployerStore: ObjectStore<K>,
+{
+    let listed = read.optional().list(&Query::<K>::within(namespace)).await?;
+    Ok(listed.items.iter().map(|object| K::as_ref(object).clone()).collect())
 }

@@ -72,6 +72,8 @@ pub mod condition_type {
     pub const VECTOR_ACTIVATED: &str = "VectorActivated";
     /// VectorDeployment: the workloads are running.
     pub const VECTOR_DEPLOYED: &str = "VectorDeployed";
+    /// VectorDeployment: its vector never became active, and the Stage asks for another one (R94).
+    pub const SUPERSEDED: &str = "Superseded";
     /// VectorActivation: the Gateway has programmed the planned route.
     pub const ROUTE_PROGRAMMED: &str = "RouteProgrammed";
     /// `VectorMigration`: the migration has finished.

@@ -76,6 +76,8 @@ vocabulary! {
         Programmed,
         /// `RouteProgrammed=True`: the vector exposes nothing, so there is no route.
         NotExposed,
+        /// `InProgress`: a planned Service also selects pods of another vector (R96).
+        BackendOfAnotherVector,
     }
 }
 

@@ -92,11 +92,14 @@ impl EndpointSlice {
 
 /// One endpoint of an [`EndpointSlice`].
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
-#[serde(default)]
+#[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
 pub struct Endpoint {
     /// The state of the endpoint.
     pub conditions: EndpointConditions,
+    /// The pod behind it, by its `name`.
+    #[serde(skip_serializing_if = "Value::is_null")]
+    pub target_ref: Value,
 }
 
 /// The state of an [`Endpoint`].

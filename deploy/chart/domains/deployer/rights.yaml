@@ -8,15 +8,19 @@ roles:
   - {apiGroups: [argoproj.io], resources: [applications], verbs: [get, list, watch]}
 
 policies:
-  # RBAC cannot limit `create` to the namespaces of landscapes, and in its own namespace Flux is usually a cluster admin.
+  # RBAC cannot limit writes to the namespaces of landscapes, and in its own namespace Flux is usually a cluster admin.
   # Argo CD makes this check itself, with the sourceNamespaces of a project.
   deployer-objects:
     group: "*"
     resources: [ocirepositories, kustomizations, helmreleases]
-    operations: [CREATE]
+    operations: [CREATE, UPDATE]
     limitsControllers: true
     rules:
     - expression: >-
         namespaceObject.metadata.?labels['konfidence.cloud/type'].orValue('') == 'landscape'
         && object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'VectorDeployment')
       message: the Konfidence controllers create objects of Flux only for a VectorDeployment in the namespace of a Landscape
+    - expression: >-
+        oldObject == null
+        || oldObject.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'VectorDeployment')
+      message: the Konfidence controllers change only those objects of Flux that belong to a VectorDeployment

@@ -2,8 +2,8 @@
 
 use konfidence_types::delivery::ActivationPhase::{self, Failed, InProgress, Skipped, Succeeded};
 use konfidence_types::delivery::ActivationReason::{
-    self, Activated, AlreadyActive, BackendNotFound, BackendNotReady, GatewayAPIMissing, NotExposed,
-    PreviousRouteTerminating, Programmed, RouteConflict, RouteRejected, StageNameCollision, Superseded,
+    self, Activated, AlreadyActive, BackendNotFound, BackendNotReady, BackendOfAnotherVector, GatewayAPIMissing,
+    NotExposed, PreviousRouteTerminating, Programmed, RouteConflict, RouteRejected, StageNameCollision, Superseded,
 };
 use konfidence_types::delivery::{ActivationPlan, DeliveryEvent, VectorActivation, WarmRoute, condition_type};
 use konfidence_types::{RefusedActivation, StageReason};
@@ -27,7 +27,15 @@ fn is_unfinished(activation: &VectorActivation) -> bool {
 
 /// Returns whether the end of a wait for `reason` may come without a change of a watched object of the stage.
 pub(super) fn is_unwatched(reason: ActivationReason) -> bool {
-    matches!(reason, BackendNotFound | BackendNotReady | RouteConflict | PreviousRouteTerminating | StageNameCollision)
+    matches!(
+        reason,
+        BackendNotFound
+            | BackendNotReady
+            | BackendOfAnotherVector
+            | RouteConflict
+            | PreviousRouteTerminating
+            | StageNameCollision
+    )
 }
 
 impl<'a> Rules<'a> {

@@ -115,6 +115,7 @@ impl<'a> Rules<'a> {
             || self.create_children()?
             || self.move_record()
             || self.activate()?
+            || self.report_superseded()
             || self.report_version())
     }
 }

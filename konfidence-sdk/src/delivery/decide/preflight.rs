@@ -2,8 +2,8 @@
 
 use konfidence_types::RouteRule;
 use konfidence_types::delivery::ActivationReason::{
-    BackendNotFound, BackendNotReady, DeploymentNotReady, GatewayAPIMissing, GatewayRefConflict, NoExposedResults,
-    PreviousRouteTerminating, RemoteTargetUnsupported, RouteConflict,
+    BackendNotFound, BackendNotReady, BackendOfAnotherVector, DeploymentNotReady, GatewayAPIMissing,
+    GatewayRefConflict, NoExposedResults, PreviousRouteTerminating, RemoteTargetUnsupported, RouteConflict,
 };
 use konfidence_types::delivery::{ActivationPlan, Service, VectorDeployment, annotation};
 use konfidence_types::gateway::HttpRoute;
@@ -85,7 +85,7 @@ impl Rules<'_> {
         Some(Wait::new(reason, format!("{route} {why}")).on(route))
     }
 
-    /// Returns the first backend of `rules` that could not take requests (R45).
+    /// Returns the first backend of `rules` that could not take requests (R45), or would pass them to another vector (R96).
     pub(super) fn backend_obstacle(&self, rules: &[RouteRule]) -> Checked<Option<Wait>> {
         let service =
             |rule: &RouteRule| ObjectRef::named(&Key::<Service>::new(self.view.namespace_name(), &rule.service));
@@ -96,10 +96,21 @@ impl Rules<'_> {
                 return Ok(Some(Wait::new(BackendNotFound, message).on(service(rule))));
             }
         }
+        self.draft.read(rules.iter().map(|rule| Check::Endpoints(rule.service.clone())))?;
+        if let Some((rule, (pod, other))) =
+            rules.iter().find_map(|it| Some((it, self.view.live.foreign_pods.get(&it.service)?)))
+        {
+            let message = format!(
+                "{} of /{} also selects the pod {pod} of the vector {other}; have the deployer add the vector id to \
+                 selectors and pod labels, as the shipped templates do, and promote another vector",
+                service(rule),
+                rule.name
+            );
+            return Ok(Some(Wait::new(BackendOfAnotherVector, message).on(service(rule))));
+        }
         if !self.view.settings.require_endpoints {
             return Ok(None);
         }
-        self.draft.read(rules.iter().map(|rule| Check::Endpoints(rule.service.clone())))?;
         Ok(rules.iter().find(|rule| self.view.live.has_endpoint.get(&rule.service) != Some(&true)).map(|rule| {
             let message =
                 format!("{} of /{} has no ready endpoint; check its pods and its selector", service(rule), rule.name);

@@ -136,3 +136,19 @@ fn r59_a_stage_that_is_deleted_in_mid_flip_leaves_nothing() {
     assert!(children.iter().flatten().chain([&world.get::<HttpRoute>(ROUTE)]).all(Value::is_null));
     assert_unaffected(world, &other);
 }
+
+#[test]
+fn r96_a_service_must_not_have_pods_of_another_vector() {
+    let world = World::serving();
+    let (active, id) = (world.active(), world.promote("menu:2"));
+    world.deploy(&id);
+    // The second pod has a part that only looks like the hash of a vector.
+    for (pod, expected) in
+        [(&*active, "InProgress/BackendOfAnotherVector"), ("web-bbbbbbbbbbbbb", "InProgress/WarmingUp")]
+    {
+        let endpoints = [&id, pod].map(|name| json!({"targetRef": {"name": format!("{name}-5d5c6bdd5b-cgwkc")}}));
+        world.patch::<EndpointSlice>(&id, json!({"endpoints": endpoints}));
+        assert!(world.pass().wake_up.is_some());
+        assert_eq!(world.phase(&id), expected);
+    }
+}

@@ -31,7 +31,7 @@ fn world(registry: &MemoryRegistry, vector: &str, objects: &[&str]) -> World {
 }
 
 #[test]
-fn r89_the_vector_is_read_only_to_create_an_object() {
+fn r89_the_vector_is_read_only_until_it_is_recorded() {
     let registry = MemoryRegistry::new();
     publish(&registry, "2.1.0+rye");
     let world = world(&registry, VECTOR, &[&chart("shop.chart")]);
@@ -44,7 +44,7 @@ fn r89_the_vector_is_read_only_to_create_an_object() {
     assert_eq!((world.state(), registry.take_requests().len()), ("True/VectorDeployed".into(), 0));
     world.delete::<OciRepository>(ID);
     world.pass();
-    assert!(!registry.take_requests().is_empty() && world.get::<OciRepository>(ID)["spec"]["url"] == expected);
+    assert!(registry.take_requests().is_empty() && world.get::<OciRepository>(ID)["spec"]["url"] == expected);
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn r89_an_unreadable_vector_is_tried_again_with_back_off() {
     assert!(world.written().is_empty());
     publish(&registry, "2.1.0");
     world.after(20);
-    assert_eq!(world.written(), ["VectorDeployment", "Kustomization", "OCIRepository"]);
+    assert_eq!(world.written(), ["VectorDeployment", "ConfigMap", "Kustomization", "OCIRepository"]);
 }
 
 #[test]

@@ -2,5 +2,6 @@
 
 mod components;
 mod objects;
+mod records;
 mod templates;
 mod world;

@@ -2,31 +2,9 @@
 
 use super::world::*;
 
-fn deployed() -> World {
-    let world = World::with(&[SOURCE, APPLY]);
-    world.pass();
-    world.flux_says::<OciRepository>("True");
-    world.flux_says::<Kustomization>("True");
-    assert_eq!(world.state(), "True/VectorDeployed");
-    assert_eq!(world.events.reasons(), ["ObjectCreated", "ObjectCreated", "VectorDeployed"]);
-    assert_eq!(world.written(), ["VectorDeployment", "OCIRepository", "Kustomization", "VectorDeployment"]);
-    world.events.take();
-    world
-}
-
-#[test]
-fn r81_an_object_is_added_but_never_updated() {
-    let world = deployed();
-    world.set_template(&[&SOURCE.replace("url: a", "url: b"), APPLY]);
-    assert_eq!((world.pass().wake_up, world.written()), (None, vec![]));
-    world.set_template(&[SOURCE, APPLY, APPLICATION]);
-    world.pass();
-    assert_eq!(world.written(), ["VectorDeployment", "Application"]);
-}
-
 #[test]
 fn r81_r82_a_deleted_object_has_to_become_ready_again() {
-    let world = deployed();
+    let world = World::running();
     world.delete::<Kustomization>(ID);
     assert_eq!(world.state(), "False/Deploying");
     assert_eq!(world.written(), ["VectorDeployment", "Kustomization"]);
@@ -37,7 +15,7 @@ fn r81_r82_a_deleted_object_has_to_become_ready_again() {
 
 #[test]
 fn r82_flux_turns_a_vector_back_only_by_ready_false() {
-    let world = deployed();
+    let world = World::running();
     for (ready, expected) in [("Unknown", "True"), ("False", "False"), ("Unknown", "False"), ("True", "True")] {
         world.flux_says::<Kustomization>(ready);
         assert!(world.state().starts_with(expected), "{ready}");
@@ -49,8 +27,82 @@ fn r82_flux_turns_a_vector_back_only_by_ready_false() {
 
     world.flux_says::<OciRepository>("True");
     world.flux_says::<Kustomization>("True");
-    world.patch::<Kustomization>(ID, json!({"spec": {"prune": true}}));
+    world.patch::<Kustomization>(ID, json!({"spec": {"suspend": false}}));
     assert_eq!(world.state(), "False/Deploying", "Ready is that of an earlier generation");
+}
+
+#[test]
+fn r82_a_source_that_has_its_artifact_outlasts_an_outage() {
+    let world = World::running();
+    world.patch::<OciRepository>(ID, json!({"status": {"artifact": {}}}));
+    world.flux_says::<OciRepository>("False");
+    let waits = json!({"type": "Ready", "status": "False", "reason": "SourceNotReady"});
+    world.patch::<Kustomization>(ID, json!({"status": {"conditions": [waits]}}));
+    assert_eq!((world.state(), world.written()), ("True/VectorDeployed".into(), vec![]));
+}
+
+#[test]
+fn r82_a_failure_stays_in_the_message_during_the_next_attempt() {
+    let world = World::with(&[APPLY]);
+    world.pass();
+    world.flux_says::<Kustomization>("False");
+    world.pass();
+    world.written();
+    world.patch::<Kustomization>(ID, json!({"status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}}));
+    world.pass();
+    assert!(
+        world.written().is_empty() && world.deployed("message").contains("Seen: so it is; see its pods with `kubectl")
+    );
+}
+
+#[test]
+fn r82_argo_cd_waits_for_its_hooks_and_stalls_if_they_fail() {
+    let world = World::with(&[APPLICATION]);
+    world.pass();
+    for (phase, expected) in [
+        ("Running", "False/Deploying"),
+        ("Failed", "False/DeploymentStalled"),
+        ("Succeeded", "True/VectorDeployed"),
+        ("Failed", "True/VectorDeployed"),
+    ] {
+        let status =
+            json!({"sync": {"status": "Synced"}, "health": {"status": "Healthy"}, "operationState": {"phase": phase}});
+        world.patch::<Application>(ID, json!({"status": status}));
+        assert_eq!(world.state(), expected, "{phase}");
+    }
+}
+
+#[test]
+fn r94_flux_stops_waiting_for_a_superseded_vector() {
+    let release = "{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, metadata: {name: '${id}'}, spec: {}}";
+    let world = World::with(&[SOURCE, &APPLY.replace("spec: {}", "spec: {wait: true, prune: true}"), release]);
+    world.pass();
+    let mut status = world.get::<VectorDeployment>(ID)["status"].take();
+    let mut superseded = status["conditions"][0].clone();
+    (superseded["type"], superseded["status"]) = (json!("Superseded"), json!("True"));
+    status["conditions"].as_array_mut().unwrap().push(superseded);
+    world.patch::<VectorDeployment>(ID, json!({"status": status}));
+    world.delete::<OciRepository>(ID);
+    world.pass();
+    assert_eq!(world.get::<Kustomization>(ID)["spec"], json!({"prune": true}));
+    assert_eq!(world.get::<HelmRelease>(ID)["spec"]["upgrade"]["disableWait"], true);
+    assert!(world.get::<OciRepository>(ID).is_null(), "what a user has deleted stays so");
+    world.flux_says::<Kustomization>("True");
+    world.flux_says::<HelmRelease>("True");
+    assert_eq!(world.state(), "False/Superseded");
+}
+
+#[test]
+fn r95_a_failing_source_is_tried_every_30_seconds() {
+    let world = World::with(&[SOURCE]);
+    world.pass();
+    world.flux_says::<OciRepository>("False");
+    world.pass();
+    world.written();
+    for (seconds, writes) in [(29, 0), (1, 1), (29, 0), (1, 1)] {
+        assert!(world.after(seconds).wake_up.is_some());
+        assert_eq!(world.written(), vec!["OCIRepository"; writes]);
+    }
 }
 
 #[test]
@@ -60,7 +112,7 @@ fn r82_argo_cd_has_to_be_synced_and_healthy() {
     let error = json!({"type": "InvalidSpecError", "message": "project bakery does not exist"});
     world.patch::<Application>(ID, json!({"status": {"conditions": [error]}}));
     world.pass();
-    assert!(world.deployed("message").ends_with("sync Unknown, health Unknown: project bakery does not exist"));
+    assert!(world.deployed("message").contains("sync Unknown, health Unknown: project bakery does not exist;"));
     for (sync, health, expected) in [
         ("OutOfSync", "Healthy", "False"),
         ("Synced", "Progressing", "False"),
@@ -100,7 +152,7 @@ fn r82_a_refused_create_is_reported_and_backs_off() {
 
 #[test]
 fn explain_lists_the_objects_or_the_stored_condition() {
-    let world = deployed();
+    let world = World::running();
     world.delete::<Kustomization>(ID);
     let lines: Vec<_> = world.explain().facts.into_iter().map(|fact| fact.text.replace(ID, "ID")).collect();
     assert_eq!(lines[0], "template: konfidence-system/web");
@@ -109,6 +161,7 @@ fn explain_lists_the_objects_or_the_stored_condition() {
         [
             "OCIRepository ID is ready",
             "Kustomization ID does not exist",
+            "the objects are recorded in the ConfigMap konfidence-system/eu.ID",
             "next: update the status of the VectorDeployment, create the Kustomization"
         ]
     );

@@ -39,6 +39,7 @@ fn r80_r82_an_invalid_template_creates_nothing() {
         (changed("name:", "namespace: kube-system, name:"), "names a namespace"),
         (changed("name:", "labels: {a: 1}, name:"), "has invalid metadata"),
         (changed("${id}", "${ID}"), r#"has the name "${ID}""#),
+        (changed("spec: {}", "spec: {patch: 'a: ${vector.config}'}"), "where it needs ${vector.config.quoted}"),
         (SOURCE.into(), "the kind and the name of an earlier one"),
         ("a text".into(), r#"has the kind """#),
         ("{password: rye".into(), "is not YAML"),

@@ -7,7 +7,7 @@ use futures::executor::block_on;
 use jiff::SignedDuration;
 pub(super) use k8s_openapi::api::core::v1::ConfigMap;
 pub(super) use konfidence_types::delivery::{DeploymentTarget, VectorDeployment};
-pub(super) use konfidence_types::deployer::{Application, Kustomization, OciRepository};
+pub(super) use konfidence_types::deployer::{Application, HelmRelease, Kustomization, OciRepository};
 pub(super) use serde_json::{Value, json};
 
 use crate::clock::ManualClock;
@@ -19,6 +19,7 @@ pub(super) use crate::store::{Fault, Verb};
 use crate::store::{FaultyStore, Key, MemoryStore, Object, ObjectStore, Patch, Precondition, RecordingStore, Version};
 
 pub(super) const ID: &str = "dev-454d9sd667v7z";
+pub(super) const RECORD: &str = "eu.dev-454d9sd667v7z";
 pub(super) const SOURCE: &str =
     "{apiVersion: source.toolkit.fluxcd.io/v1, kind: OCIRepository, metadata: {name: '${id}'}, spec: {url: a}}";
 pub(super) const APPLY: &str =
@@ -65,6 +66,20 @@ impl World {
             json!({"metadata": {"labels": {"konfidence.cloud/deployer-template": "true"}}}),
         );
         world.set_template(objects);
+        world
+    }
+
+    /// Returns a world whose source and Kustomization are ready, and forgets the writes and events.
+    pub(super) fn running() -> Self {
+        let world = Self::with(&[SOURCE, APPLY]);
+        world.pass();
+        world.flux_says::<OciRepository>("True");
+        world.flux_says::<Kustomization>("True");
+        assert_eq!(world.state(), "True/VectorDeployed");
+        assert_eq!(world.events.reasons(), ["ObjectCreated", "ObjectCreated", "VectorDeployed"]);
+        let written = ["VectorDeployment", "ConfigMap", "OCIRepository", "Kustomization", "VectorDeployment"];
+        assert_eq!(world.written(), written);
+        world.events.take();
         world
     }
 
@@ -133,9 +148,10 @@ impl World {
         written
     }
 
-    /// Lets Flux report `Ready` on the first generation of an object.
+    /// Lets Flux report `Ready` on the current generation of an object.
     pub(super) fn flux_says<K: Object>(&self, status: &str) {
-        let ready = json!({"type": "Ready", "status": status, "reason": "Seen", "message": "so it is", "observedGeneration": 1});
+        let generation = &self.get::<K>(ID)["metadata"]["generation"];
+        let ready = json!({"type": "Ready", "status": status, "reason": "Seen", "message": "so\nit is\n", "observedGeneration": generation});
         self.patch::<K>(ID, json!({"status": {"conditions": [ready]}}));
     }
 

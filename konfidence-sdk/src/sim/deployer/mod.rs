@@ -1,4 +1,4 @@
-//! The deployer in the simulator: vectors come and go, Flux takes its time, and users delete or occupy objects.
+//! The deployer in the simulator: vectors come and go, Flux takes its time, and users delete, edit or occupy objects.
 
 use std::collections::BTreeSet;
 
@@ -26,6 +26,8 @@ enum DeployerAction {
     Occupy,
     /// The template loses or regains its label.
     ToggleTemplate,
+    /// A user changes the spec of the object.
+    EditObject,
 }
 
 #[derive(Clone, Debug)]
@@ -82,17 +84,20 @@ impl Plug for Templates {
             DeployerAction::Redeploy => cluster.delete(&key::<VectorDeployment>()).and_then(|_| deploy(cluster)),
             DeployerAction::DeleteObject => cluster.delete(&key::<Kustomization>()),
             DeployerAction::Occupy => cluster.create(&key::<Kustomization>(), json!({"spec": {}})),
+            DeployerAction::EditObject => cluster.patch(&key::<Kustomization>(), &json!({"spec": {"prune": true}})),
             DeployerAction::ToggleTemplate => label_template(cluster, !pick.is_multiple_of(3)),
         }
     }
 
     fn next_tick(&self, cluster: &Cluster) -> Option<Timestamp> {
-        cluster.get(&key::<Kustomization>()).filter(|it| it.json()["status"].is_null()).map(|_| cluster.now())
+        let is_new = |it: &Value| it["status"]["observedGeneration"] != it["metadata"]["generation"];
+        cluster.get(&key::<Kustomization>()).filter(|it| is_new(it.json())).map(|_| cluster.now())
     }
 
     fn tick(&mut self, cluster: &Cluster, _: usize) -> Option<String> {
-        let ready = json!({"type": "Ready", "status": "True", "observedGeneration": 1});
-        cluster.patch(&key::<Kustomization>(), &json!({"status": {"conditions": [ready]}}))
+        let generation = cluster.get(&key::<Kustomization>())?.json()["metadata"]["generation"].clone();
+        let status = json!({"conditions": [{"type": "Ready", "status": "True"}], "observedGeneration": generation});
+        cluster.patch(&key::<Kustomization>(), &json!({"status": status}))
     }
 
     fn heal(&mut self, _: &Scenario<Self>, cluster: &Cluster) {
@@ -113,8 +118,13 @@ impl Checker for DeployerChecker {
     fn changed(&mut self, write: &Observed<'_>) -> Result<(), Violation> {
         let object = write.event.object.json();
         match (write.pass, write.kind) {
-            (Some(_), "Kustomization") if write.event.change != ChangeType::Added => {
-                return violates("R81", "an object is changed or deleted");
+            (Some(_), "Kustomization") if write.event.change == ChangeType::Deleted => {
+                return violates("R81", "an object is deleted");
+            }
+            (Some(_), "Kustomization")
+                if object["spec"] != json!({}) || object["metadata"]["ownerReferences"].is_null() =>
+            {
+                return violates("R92", "an object gets another spec than the recorded one, or is not ours");
             }
             (None, "Kustomization") if !object["status"].is_null() => {
                 self.ready.insert(object["metadata"]["ownerReferences"][0]["uid"].to_string());
@@ -131,7 +141,8 @@ impl Checker for DeployerChecker {
 
     fn at_rest(&mut self, store: &MemoryStore, _: Timestamp) -> Result<(), Violation> {
         let deployment = store.collection::<VectorDeployment>().get("eu", ID).map(|it| it.json().clone());
-        if deployment.as_ref().is_some_and(is_deployed) && store.collection::<Kustomization>().get("eu", ID).is_some() {
+        let object = store.collection::<Kustomization>().get("eu", ID);
+        if deployment.as_ref().is_some_and(is_deployed) && object.is_some_and(|it| it.json()["spec"] == json!({})) {
             return Ok(());
         }
         violates("R82", format!("the vector is not deployed at rest: {deployment:?}"))
@@ -139,9 +150,9 @@ impl Checker for DeployerChecker {
 }
 
 #[test]
-fn r81_r82_hold_in_random_worlds() {
-    use DeployerAction::{DeleteObject, Occupy, Redeploy, ToggleTemplate};
-    let actions = [(Redeploy, 2), (DeleteObject, 3), (Occupy, 2), (ToggleTemplate, 1)];
+fn r81_r82_r92_hold_in_random_worlds() {
+    use DeployerAction::{DeleteObject, EditObject, Occupy, Redeploy, ToggleTemplate};
+    let actions = [(Redeploy, 2), (DeleteObject, 3), (Occupy, 2), (ToggleTemplate, 1), (EditObject, 2)];
     let scenario = |seed: u64| {
         let scenario = Scenario::new("templates", Templates).with(&actions).randomized(seed);
         Scenario { resyncs: seed.is_multiple_of(2), ..scenario }
