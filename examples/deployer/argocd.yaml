@@ -27,9 +27,23 @@ data:
           # These labels also extend the selectors.
           commonLabels:
             konfidence.cloud/vector-deployment-name: ${id}
+          # These annotations also reach the pods.
+          commonAnnotations:
+            konfidence.cloud/name-suffix: -${hash}
+          patches:
+          # A claim outlasts its vector.
+          - target: {kind: PersistentVolumeClaim}
+            patch: |
+              kind: Any
+              metadata: {name: any, annotations: {argocd.argoproj.io/sync-options: Delete=false}}
       destination:
         server: https://kubernetes.default.svc
         namespace: ${namespace}
       syncPolicy:
         automated:
           selfHeal: true
+        # A failed sync is repeated for ten minutes, so that a corrected quota or right takes effect. Argo CD deletes no
+        # Application while it retries, so keep a limit.
+        retry:
+          limit: 20
+          backoff: {duration: 5s, factor: 2, maxDuration: 30s}

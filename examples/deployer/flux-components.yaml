@@ -21,6 +21,10 @@ data:
       layerSelector:
         mediaType: application/vnd.cncf.helm.chart.content.v1.tar+gzip
         operation: copy
+      # Flux logs in with the imagePullSecrets of this account.
+      serviceAccountName: deployer
+      # For a private authority: a Secret of the landscape with the key ca.crt.
+      # certSecretRef: {name: registry-ca}
     ---
     apiVersion: helm.toolkit.fluxcd.io/v2
     kind: HelmRelease
@@ -28,6 +32,13 @@ data:
       name: ${id}
     spec:
       interval: 10m
+      # Flux has four workers, and each waits with one vector for this long. Raise it for a chart with slower hooks.
+      timeout: 1m
+      # By default Flux never repeats a failed installation. These fields need Flux 2.7.
+      install:
+        strategy: {name: RetryOnFailure, retryInterval: 15s}
+      upgrade:
+        strategy: {name: RetryOnFailure, retryInterval: 15s}
       chartRef:
         kind: OCIRepository
         name: ${id}
@@ -38,4 +49,36 @@ data:
         labels:
           konfidence.cloud/vector-deployment-name: ${id}
       values:
-        image: ${component.web.repository}@${component.web.digest}
+        # The values of a chart from `helm create`. With a digest, the tag before it has no effect.
+        image:
+          repository: ${component.web.repository}
+          tag: pinned@${component.web.digest}
+      postRenderers:
+      - kustomize:
+          patches:
+          # Two vectors run side by side, so pods get the vector id as a label, and selectors require it.
+          - target: {kind: Deployment|StatefulSet|DaemonSet|Job}
+            patch: |
+              kind: Any
+              metadata: {name: any}
+              spec:
+                template:
+                  metadata:
+                    labels: {konfidence.cloud/vector-deployment-name: "${id}"}
+                    annotations:
+                      konfidence.cloud/vector-config: ${vector.config.quoted}
+          - target: {kind: Deployment|StatefulSet|DaemonSet|PodDisruptionBudget}
+            patch: |
+              kind: Any
+              metadata: {name: any}
+              spec: {selector: {matchLabels: {konfidence.cloud/vector-deployment-name: "${id}"}}}
+          - target: {kind: Service}
+            patch: |
+              kind: Any
+              metadata: {name: any}
+              spec: {selector: {konfidence.cloud/vector-deployment-name: "${id}"}}
+          # A claim outlasts its vector.
+          - target: {kind: PersistentVolumeClaim}
+            patch: |
+              kind: Any
+              metadata: {name: any, annotations: {helm.sh/resource-policy: keep}}

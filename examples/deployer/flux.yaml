@@ -17,6 +17,10 @@ data:
       url: oci://${repository}
       ref:
         tag: ${version}
+      # Flux logs in with the imagePullSecrets of this account.
+      serviceAccountName: deployer
+      # For a private authority: a Secret of the landscape with the key ca.crt.
+      # certSecretRef: {name: registry-ca}
     ---
     apiVersion: kustomize.toolkit.fluxcd.io/v1
     kind: Kustomization
@@ -24,6 +28,9 @@ data:
       name: ${id}
     spec:
       interval: 10m
+      # Flux has four workers, and each waits with one vector for this long. Pods that need longer are found by a later attempt.
+      timeout: 30s
+      retryInterval: 15s
       sourceRef:
         kind: OCIRepository
         name: ${id}
@@ -36,7 +43,30 @@ data:
       commonMetadata:
         labels:
           konfidence.cloud/vector-deployment-name: ${id}
-      # The suffix leaves selectors as they are, so the manifests use this variable in selectors and pod labels.
-      postBuild:
-        substitute:
-          VECTOR_ID: ${id}
+      patches:
+      # Two vectors run side by side, so pods get the vector id as a label, and selectors require it.
+      - target: {kind: Deployment|StatefulSet|DaemonSet|Job}
+        patch: |
+          kind: Any
+          metadata: {name: any}
+          spec:
+            template:
+              metadata:
+                labels: {konfidence.cloud/vector-deployment-name: "${id}"}
+                annotations:
+                  konfidence.cloud/name-suffix: "-${hash}"
+      - target: {kind: Deployment|StatefulSet|DaemonSet|PodDisruptionBudget}
+        patch: |
+          kind: Any
+          metadata: {name: any}
+          spec: {selector: {matchLabels: {konfidence.cloud/vector-deployment-name: "${id}"}}}
+      - target: {kind: Service}
+        patch: |
+          kind: Any
+          metadata: {name: any}
+          spec: {selector: {konfidence.cloud/vector-deployment-name: "${id}"}}
+      # A claim outlasts its vector.
+      - target: {kind: PersistentVolumeClaim}
+        patch: |
+          kind: Any
+          metadata: {name: any, annotations: {kustomize.toolkit.fluxcd.io/prune: disabled}}

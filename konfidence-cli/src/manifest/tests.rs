@@ -43,7 +43,7 @@ async fn manifests_of_the_repository_are_valid_and_defaulted() {
 #[test]
 fn every_folder_with_manifests_is_tested() {
     // examples/assembly is tested with its guide, in tests/book.rs.
-    // examples/deployer is tested in the tests of real traffic of konfidence-controllers.
+    // examples/deployer and examples/two-services are tested on a real node, in tests/node.
     // examples/local and examples/promotion-pipeline are tested in tests/pipeline.
     // examples/fleet-upgrade is tested in tests/upgrade.rs, and examples/routing in tests/routing.rs.
     let known = [
@@ -58,6 +58,8 @@ fn every_folder_with_manifests_is_tested() {
         "examples/promotion-pipeline/platform",
         "examples/routing",
         "examples/three-stages",
+        "examples/two-services",
+        "examples/two-services/manifests",
     ];
     let mut found = Vec::new();
     let mut folders = vec![repository().join("examples")];

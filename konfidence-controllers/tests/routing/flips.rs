@@ -1,4 +1,4 @@
-//! Twenty flips under load, with the controllers killed between the writes of the route.
+//! Flips under load, with the controllers killed between the writes of the route.
 
 use std::collections::BTreeSet;
 
@@ -14,10 +14,11 @@ use crate::tripwire::{After, Tripwire};
 use crate::world::{World, until};
 use crate::{cluster, templates};
 
-const FLIPS: usize = 20;
+/// One for each kill, and one for the metrics of a process that was not killed.
+const FLIPS: usize = KILLS.len() + 1;
 const CLIENTS: usize = 8;
 
-/// The write after which the controllers are killed in the first flips: each one of the route, and each that the next
+/// The write after which the controllers are killed in each flip: each one of the route, and each that the next
 /// write of the route depends on.
 const KILLS: [After; 6] = [
     After { resource: "vectoractivations", text: "deploymentUid", nth: 1 },
@@ -48,14 +49,9 @@ pub(crate) async fn run(mut world: World) {
         // Traefik reports a route as programmed before it applies it.
         dev.until_all_see(number).await;
         until_route_is_clean(&world, number).await;
-        // The drain begins anew with each write of the route, so vectors are retired only in a pause.
-        if number == KILLS.len() {
-            templates::fit_the_definitions_of_their_tools(&world).await;
-        }
-        if number == KILLS.len() || number == FLIPS {
-            flux.until_only_one_runs("dev").await;
-        }
     }
+    templates::fit_argo_cd_and_the_policies(&world).await;
+    flux.until_only_one_runs("dev").await;
     // A few more answers, now that all other backends have stopped.
     dev.until_all_see(FLIPS).await;
 

@@ -1,4 +1,6 @@
 //! A stand-in for Flux and the kubelet: each workload gets a Service and a web server, until it is deleted.
+//!
+//! It serves the tests that stop the controllers after a chosen write or restart the API server. `tests/node` has the real Flux.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -91,7 +93,8 @@ impl Workload {
         let Self::HelmRelease(logins) = self else {
             return Ok((source.name_any(), source.as_ref().spec["ref"]["tag"].as_str().unwrap().to_owned()));
         };
-        let image: Reference = format!("http://{}", spec["values"]["image"].as_str().unwrap()).parse()?;
+        let [repository, tag] = ["repository", "tag"].map(|field| spec["values"]["image"][field].as_str().unwrap());
+        let image: Reference = format!("http://{repository}@{}", tag.split_once('@').unwrap().1).parse()?;
         let (registry, at) = (HttpRegistry::default(), logins.location(&image));
         let (_, manifest) = registry.read_manifest(&at, &image.digest().unwrap().into()).await?;
         Ok((source.name_any(), String::from_utf8(registry.read_blob(&at, &manifest.layers[0]).await?.into())?))

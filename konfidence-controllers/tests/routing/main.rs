@@ -35,7 +35,7 @@ const DEFINITIONS: &str = "KONFIDENCE_TEST_DEFINITIONS";
 
 /// C4, R83, R84, R88
 #[test]
-fn twenty_flips_lose_no_request() {
+fn kills_within_a_flip_lose_no_request() {
     in_a_network_namespace(flips::run);
 }
 

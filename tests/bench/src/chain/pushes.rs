@@ -128,7 +128,7 @@ async fn next(watch: &mut Watch, texts: &[&str]) -> BenchResult<Value> {
 /// Starts a backend that answers with the image of `release`, and reports it as ready. Returns the time at which the last
 /// report was sent.
 async fn deploy(api: &mut Connection, release: &Value, port: u16) -> BenchResult<Instant> {
-    let (id, image) = (text(release, "/metadata/name"), text(release, "/spec/values/image").to_owned());
+    let (id, image) = (text(release, "/metadata/name"), text(release, "/spec/values/image/tag").to_owned());
     let backend = axum::Router::new().fallback(async move || image.clone());
     tokio::spawn(axum::serve(TcpListener::bind((ADDRESS, port)).await?, backend).into_future());
 
