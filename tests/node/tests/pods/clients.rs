@@ -1,0 +1,115 @@
+//! Eight clients of the sample application, which judge every response.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use crate::shell::overview;
+
+const CLIENTS: usize = 8;
+const PAUSE: Duration = Duration::from_millis(100);
+/// Maximum number of pauses until a version answers.
+const ATTEMPTS: usize = 1800;
+
+/// Sends a request with a forged id. Returns the version that answers, if both services and the header name one vector.
+fn request(port: u16) -> Result<String, String> {
+    let mut response = String::new();
+    let exchange = TcpStream::connect(("node", port)).and_then(|mut stream| {
+        stream.set_read_timeout(Some(Duration::from_secs(30)))?;
+        stream
+            .write_all(b"GET /web HTTP/1.0\r\nHost: node\r\nx-konfidence-stage: dev\r\nx-vector-id: forged\r\n\r\n")?;
+        stream.read_to_string(&mut response)
+    });
+    exchange.map_err(|error| error.to_string())?;
+    let (head, body) = response.split_once("\r\n\r\n").unwrap_or_default();
+    let line = |name: &str| body.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
+    match line("web").and_then(|web| web.split_once(" of ")) {
+        Some((version, id))
+            if head.contains(" 200 ") && line("cart") == line("web") && line("x-vector-id") == Some(id) =>
+        {
+            Ok(version.to_owned())
+        }
+        _ => Err(response.clone()),
+    }
+}
+
+#[track_caller]
+fn wait(what: &str, holds: impl Fn() -> bool) {
+    for _ in 0..ATTEMPTS {
+        if holds() {
+            return;
+        }
+        thread::sleep(PAUSE);
+    }
+    panic!("never: {what}\n{}", overview());
+}
+
+/// Waits until `version` answers on the Gateway of `port`.
+#[track_caller]
+pub(crate) fn until_served(port: u16, version: &str) {
+    wait(&format!("{version} answers on port {port}"), || request(port).is_ok_and(|it| it == version));
+}
+
+/// The versions that have answered one client, in their order.
+type Versions = Arc<Mutex<Vec<String>>>;
+
+pub(crate) struct Clients {
+    clients: Vec<(JoinHandle<()>, Versions)>,
+    stop: Arc<AtomicBool>,
+}
+
+impl Clients {
+    pub(crate) fn start(port: u16) -> Self {
+        let stop = Arc::<AtomicBool>::default();
+        let client = |_| {
+            let (stop, versions) = (stop.clone(), Versions::default());
+            let seen = versions.clone();
+            let requests = move || {
+                while !stop.load(Ordering::Relaxed) {
+                    let version = request(port).unwrap_or_else(|response| panic!("a request failed: {response}"));
+                    seen.lock().unwrap().push(version);
+                    thread::sleep(PAUSE);
+                }
+            };
+            (thread::spawn(requests), versions)
+        };
+        Self { clients: (0..CLIENTS).map(client).collect(), stop }
+    }
+
+    /// Waits until `version` has answered a request that each client began after this call.
+    #[track_caller]
+    pub(crate) fn until_all_see(&self, version: &str) {
+        let counts: Vec<_> = self.clients.iter().map(|(_, seen)| seen.lock().unwrap().len()).collect();
+        wait(&format!("all clients see {version}"), || {
+            assert!(!self.clients.iter().any(|(thread, _)| thread.is_finished()), "a request has failed");
+            let mut clients = self.clients.iter().zip(&counts);
+            clients.all(|((_, seen), count)| seen.lock().unwrap().iter().skip(count + 1).any(|it| it == version))
+        });
+    }
+
+    /// Stops the clients. Each must have got these versions in this order, and the last one until now.
+    #[track_caller]
+    pub(crate) fn finish(mut self, expected: &[impl AsRef<str>]) {
+        let expected: Vec<_> = expected.iter().map(AsRef::as_ref).collect();
+        self.until_all_see(expected.last().unwrap());
+        self.stop.store(true, Ordering::Relaxed);
+        let mut requests = 0;
+        for (thread, seen) in self.clients.drain(..) {
+            thread.join().unwrap();
+            let mut versions = seen.lock().unwrap();
+            requests += versions.len();
+            versions.dedup();
+            assert_eq!(*versions, expected);
+        }
+        eprintln!("{requests} requests over {} flips; none failed or reached another vector", expected.len() - 1);
+    }
+}
+
+impl Drop for Clients {
+    fn drop(&mut self) {
+        self.stop.store(true, Ordering::Relaxed);
+    }
+}

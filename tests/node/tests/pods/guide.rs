@@ -1,0 +1,32 @@
+//! The commands of `docs/routing/first-release.md`.
+
+use std::sync::LazyLock;
+
+use crate::shell::{attempt, run};
+
+const PAGE: &str = include_str!("../../../../docs/routing/first-release.md");
+
+/// Returns the blocks in `language` of the section whose heading begins with `heading`.
+pub(crate) fn blocks(heading: &str, language: &str) -> Vec<&'static str> {
+    let section = PAGE.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
+    let blocks = section.split("```").skip(1).step_by(2);
+    blocks.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).collect()
+}
+
+/// Returns the commands of a section, for a shell that knows the guide's function.
+pub(crate) fn commands(heading: &str) -> String {
+    [blocks("1.", "sh")[0], &blocks(heading, "sh").concat()].concat()
+}
+
+/// Installs Konfidence, once for all tests.
+pub(crate) fn install() {
+    static INSTALLED: LazyLock<Result<String, String>> = LazyLock::new(|| attempt(&commands("1.")));
+    INSTALLED.as_ref().unwrap();
+}
+
+#[test]
+#[ignore = "runs on a node, after the tests of `flux`"]
+fn the_last_commands_remove_everything() {
+    run(&commands("Next steps"));
+    assert_eq!(run("kubectl get namespaces shop shop-lab konfidence-system --ignore-not-found"), "");
+}

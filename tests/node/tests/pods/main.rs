@@ -1,0 +1,79 @@
+//! Konfidence on real pods. The two tests of this file start a node, and run the tests of a module inside it.
+//!
+//! To work on one of those, keep a node up: `docs/testing.md` has the commands.
+
+#![allow(clippy::unwrap_used, clippy::panic, reason = "what fails in a helper fails its test")]
+
+mod clients;
+mod flux;
+mod guide;
+mod image;
+mod project;
+mod shell;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::process::Command;
+use std::{env, fs};
+
+use real_node::{Lifetime, Node};
+
+#[test]
+#[ignore = "needs root; `cargo xtask test --cluster` runs it"]
+fn the_chain_runs_on_real_pods() {
+    on_a_node(&["flux::", "guide::the_last_commands_remove_everything"]);
+}
+
+#[test]
+#[ignore = "needs root and the image; `cargo xtask test --only image` runs it"]
+fn the_image_runs_on_real_pods() {
+    on_a_node(&["image::"]);
+}
+
+/// Runs the tests that each filter selects, side by side, and checks that the node leaves the machine as it was.
+fn on_a_node(filters: &[&str]) {
+    let (folder, before, other_nodes) = (node_folder(), settings_of_the_machine(), Node::processes());
+    let node = Node::up(&folder, Lifetime::Supervised).unwrap();
+    let this = env::current_exe().unwrap();
+    node.equip(this.ancestors().nth(2).unwrap()).unwrap();
+    for filter in filters {
+        let mut tests = node.command(&this);
+        let output = tests.args(["--ignored", "--show-output", "--test-threads=8", filter]).output().unwrap();
+        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        eprintln!("{printed}");
+        assert!(
+            output.status.success() && !printed.contains(" 0 passed"),
+            "the node's logs stay in {}",
+            folder.display()
+        );
+    }
+
+    let inside = node.command("ip").args(["-oneline", "link"]).output().unwrap();
+    let links = String::from_utf8(inside.stdout).unwrap();
+    assert!(links.contains("node0@node1"), "the default route's link ends in the node: {links}");
+    assert_eq!(settings_of_the_machine(), before);
+    let cgroups = |process: &u32| fs::read_to_string(format!("/proc/{process}/cgroup")).ok();
+    // The processes of two nodes have the same users.
+    let own = || Node::processes().into_iter().filter(|_| other_nodes.is_empty());
+    let in_use: BTreeSet<_> = own().filter_map(|process| cgroups(&process)).collect();
+    assert!(in_use.iter().all(|it| Some(it) == cgroups(&std::process::id()).as_ref()), "{in_use:?}");
+
+    drop(node);
+    assert_eq!(own().count(), 0, "a process has outlived the node");
+    Node::down(&folder).unwrap();
+    assert!(!fs::read_to_string("/proc/mounts").unwrap().contains(folder.to_str().unwrap()));
+}
+
+fn node_folder() -> PathBuf {
+    env::temp_dir().join(format!("konfidence-node-{}", std::process::id()))
+}
+
+/// Returns the sysctls that a kubelet or a kube-proxy sets when it may, and the machine's cgroups and interfaces.
+fn settings_of_the_machine() -> String {
+    let script = "cd /proc/sys
+        grep -H . vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oops kernel/keys/root_max* \
+            net/ipv4/ip_forward net/netfilter/nf_conntrack_max
+        find /sys/fs/cgroup -name 'kubepods*' -o -name 'k8s.io'
+        ls /sys/class/net";
+    String::from_utf8(Command::new("sh").args(["-c", script]).output().unwrap().stdout).unwrap()
+}
