@@ -101,6 +101,12 @@ spec:
                       description: The image as the rendered manifests name it.
                       maxLength: 1024
                       type: string
+                    unknownField:
+                      description: >-
+                        The field that has it, if that only looks like an image. Such a one is neither
+                        resolved nor pinned.
+                      maxLength: 1024
+                      type: string
                   required:
                   - name
                   - ref

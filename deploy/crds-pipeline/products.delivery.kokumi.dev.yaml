@@ -44,6 +44,33 @@ spec:
               images:
                 description: What is done with the images that the manifests name.
                 properties:
+                  paths:
+                    description: The fields outside of pod specs that name an image, or only seem to.
+                    items:
+                      description: A field of all rendered objects of one kind (K87).
+                      properties:
+                        ignore:
+                          default: false
+                          description: Whether the field, and all below it, is declared not to be an image.
+                          type: boolean
+                        kind:
+                          description: The kind.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        path:
+                          description: >-
+                            The field, such as `spec.sidecars.image`. A list on the way stands for all its
+                            items.
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                      required:
+                      - kind
+                      - path
+                      type: object
+                    maxItems: 64
+                    type: array
                   policy:
                     default: Record
                     description: "`Record` lists the images with their digests, and `Pin` also writes the digests into the manifests."

@@ -207,12 +207,16 @@ spec:
                       format: date-time
                       type: string
                     longestHealthySeconds:
-                      description: The longest soak before a pause of more than five minutes.
+                      description: The longest soak before its pauses came to more than five minutes.
                       format: int64
                       type: integer
                     ociRef:
                       description: "`oci://`, the repository, `@` and that digest."
                       type: string
+                    pausedSeconds:
+                      description: How long the pauses since `healthySince` have lasted together.
+                      format: int64
+                      type: integer
                     pausedSince:
                       description: Since when the stage is neither healthy nor degraded.
                       format: date-time
@@ -314,12 +318,16 @@ spec:
                         format: date-time
                         type: string
                       longestHealthySeconds:
-                        description: The longest soak before a pause of more than five minutes.
+                        description: The longest soak before its pauses came to more than five minutes.
                         format: int64
                         type: integer
                       ociRef:
                         description: "`oci://`, the repository, `@` and that digest."
                         type: string
+                      pausedSeconds:
+                        description: How long the pauses since `healthySince` have lasted together.
+                        format: int64
+                        type: integer
                       pausedSince:
                         description: Since when the stage is neither healthy nor degraded.
                         format: date-time

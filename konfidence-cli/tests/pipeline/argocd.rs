@@ -37,7 +37,7 @@ fn k80_the_simulated_argo_cd_shows_every_row() {
 #[test]
 #[ignore = "Argo CD takes minutes to build; `cargo xtask test --full` runs it"]
 fn k80_the_real_argo_cd_shows_every_row() {
-    with_real_argocd("k80_the_real_argo_cd", |world| Story { world, is_real: true }.tell());
+    with_real_argocd("k80_the_real_argo_cd_shows", |world| Story { world, is_real: true }.tell());
 }
 
 /// The checks of `deploy/argocd`, on a Registry whose Secret is missing, then wrong, then right.
@@ -71,6 +71,20 @@ END"#);
             let application = "/apis/argoproj.io/v1alpha1/namespaces/argocd/applications/mill";
             eventually(health, || world.read(application)["status"]["health"]["status"] == health);
         }
+    });
+}
+
+#[test]
+#[ignore = "Argo CD takes minutes to build; `cargo xtask test --full` runs it"]
+fn k80_the_real_argo_cd_refuses_objects_that_another_stage_has() {
+    with_real_argocd("k80_the_real_argo_cd_refuses", |world| {
+        world.apply_example();
+        world.until_entry("till-dev", 1, "digest");
+        let story = Story { world, is_real: true };
+        story.edit("product till", &json!({"render": {"helm": {"releaseName": "till-dev"}}}));
+        story.roll_out("till-dev", 2, "1.0.0", "healthy");
+        story.until_target("till-staging", "Degraded", "own targetNamespace");
+        assert_eq!(world.read("/apis/apps/v1/namespaces/shop/deployments/till-dev")["spec"]["replicas"], 1);
     });
 }
 
@@ -160,6 +174,7 @@ impl Story<'_> {
         self.one_change_passes_three_stages(2, "1.1.0");
         self.a_degraded_stage_is_rolled_back();
         self.a_failed_sync_degrades();
+        self.a_failed_sync_is_tried_again();
         self.errors_of_argo_cd_are_not_health();
         let rows = rows.lock().unwrap().iter().copied().filter(|row| *row != "other").collect::<Vec<_>>();
         assert_eq!(
@@ -210,6 +225,17 @@ impl Story<'_> {
         self.script("till-dev", "0s fails");
         assert_eq!(self.world.until_entry("till-dev", 3, "endReason")["endReason"], "Degraded");
         self.until_target("till-dev", "Degraded", "the sync failed");
+    }
+
+    fn a_failed_sync_is_tried_again(&self) {
+        self.edit("order till-dev", &json!({"promotion": {"mode": "Manual"}}));
+        self.world.sh("konfidence pipeline promote till-dev r2");
+        self.roll_out("till-dev", 2, "1.1.0", "healthy");
+        self.world.until_entry("till-dev", 2, "healthyTime");
+        self.script("till-dev", "1h fails");
+        self.world.sh("konfidence pipeline promote till-dev r3");
+        self.until_row("till-dev", 3, "syncing");
+        assert!(self.world.until_entry("till-dev", 3, "digest")["endedTime"].is_null());
     }
 
     fn errors_of_argo_cd_are_not_health(&self) {

@@ -11,7 +11,7 @@ use konfidence_types::pipeline::{EndReason, HealthyCluster, HistoryEntry, MAX_HI
 use crate::clock::after;
 use crate::condition::to_the_second;
 
-/// A soak continues after a pause of at most this many seconds, and starts again after a longer one (K55).
+/// The pauses of one soak may last this many seconds together. After that it starts again (K55).
 const MAX_PAUSE: i64 = 300;
 
 /// The state of a stage as a whole (K52).
@@ -41,7 +41,7 @@ pub(super) struct Moment {
     pub(super) latest: Timestamp,
 }
 
-/// Returns for how many seconds the entry has been healthy without a long pause (K53).
+/// Returns for how many seconds the entry has been healthy since its soak last started (K53).
 pub(super) fn healthy_seconds(entry: &HistoryEntry, now: Timestamp) -> i64 {
     ablate!(PausesCount => return entry.healthy_since.as_ref().map_or(0, |it| now.as_second() - it.0.as_second()));
     let end = entry.paused_since.as_ref().or(entry.ended_time.as_ref()).map_or(now, |end| end.0);
@@ -77,7 +77,7 @@ pub(super) fn observe(history: &mut Vec<HistoryEntry>, health: &Health, now: Mom
             let mut recovered = entry.clone();
             recovered.started_time = Time(to_the_second(now.latest));
             (recovered.ended_time, recovered.end_reason, recovered.deployment_record) = (None, None, None);
-            (recovered.paused_since, recovered.longest_healthy_seconds) = (None, None);
+            (recovered.paused_since, recovered.paused_seconds, recovered.longest_healthy_seconds) = (None, None, None);
             begin_soak(&mut recovered, clusters, now.latest);
             add(history, recovered);
             Some(Change::Recovered)
@@ -93,10 +93,12 @@ pub(super) fn observe(history: &mut Vec<HistoryEntry>, health: &Health, now: Mom
         }
         Health::Healthy(_) => {
             let pause = start.as_second() - entry.paused_since.as_ref()?.0.as_second();
-            if pause > MAX_PAUSE {
+            let total = entry.paused_seconds.unwrap_or(0).saturating_add(pause.max(0));
+            entry.paused_seconds = Some(total).filter(|total| *total <= MAX_PAUSE);
+            if total > MAX_PAUSE {
                 entry.longest_healthy_seconds = Some(healthy_seconds(entry, now.before));
             }
-            let since = entry.healthy_since.as_ref().filter(|_| pause <= MAX_PAUSE);
+            let since = entry.healthy_since.as_ref().filter(|_| total <= MAX_PAUSE);
             let moved = since.map(|since| after(since.0, SignedDuration::from_secs(pause.max(0))));
             entry.healthy_since = Some(Time(moved.map_or(start, |moved| moved.min(start))));
             entry.paused_since = None;

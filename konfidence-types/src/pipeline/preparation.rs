@@ -125,12 +125,16 @@ pub struct Image {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 135))]
     pub digest: Option<String>,
+    /// The field that has it, if that only looks like an image. Such a one is neither resolved nor pinned.
+    #[serde(rename = "unknownField", default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub unknown_field: Option<String>,
 }
 
 impl Image {
     /// Describes the image `reference` of the repository `name`.
     pub fn new(reference: impl Into<String>, name: impl Into<String>, digest: Option<String>) -> Self {
-        Self { reference: reference.into(), name: name.into(), digest }
+        Self { reference: reference.into(), name: name.into(), digest, unknown_field: None }
     }
 }
 

@@ -134,6 +134,25 @@ pub struct Images {
     #[serde(default)]
     #[schemars(schema_with = "unsupported::image_policy")]
     pub policy: ImagePolicy,
+    /// The fields outside of pod specs that name an image, or only seem to.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    pub paths: Vec<ImagePath>,
+}
+
+/// A field of all rendered objects of one kind (K87).
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct ImagePath {
+    /// The kind.
+    #[schemars(length(min = 1, max = 253))]
+    pub kind: String,
+    /// The field, such as `spec.sidecars.image`. A list on the way stands for all its items.
+    #[schemars(length(min = 1, max = 512))]
+    pub path: String,
+    /// Whether the field, and all below it, is declared not to be an image.
+    #[serde(default)]
+    pub ignore: bool,
 }
 
 /// What is done with an image (K87).

@@ -133,7 +133,7 @@ vocabulary! {
     TargetReason {
         /// `Unknown`: Argo CD has no verdict yet.
         Progressing,
-        /// `False`: the sync failed, or the workloads are degraded.
+        /// `False`: the sync failed, the workloads are degraded, or another Application has the same objects.
         Degraded,
         /// `False`: the Cluster is not Ready, and is left out.
         ClusterNotReady,
@@ -299,5 +299,7 @@ vocabulary! {
         UpstreamOutpacesSoak,
         /// Kitchen: a signing key was generated.
         SigningKeyCreated,
+        /// Order, warning: a hook that would run when the Order is deleted was left out.
+        HookDropped,
     }
 }

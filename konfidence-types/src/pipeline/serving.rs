@@ -222,7 +222,10 @@ pub struct HistoryEntry {
     /// Since when the stage is neither healthy nor degraded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused_since: Option<Time>,
-    /// The longest soak before a pause of more than five minutes.
+    /// How long the pauses since `healthySince` have lasted together.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused_seconds: Option<i64>,
+    /// The longest soak before its pauses came to more than five minutes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub longest_healthy_seconds: Option<i64>,
     /// The Clusters that were healthy at `healthyTime`, until the deployment record is stored.
@@ -250,6 +253,7 @@ impl HistoryEntry {
             deployment_record: None,
             healthy_since: None,
             paused_since: None,
+            paused_seconds: None,
             longest_healthy_seconds: None,
             healthy_clusters: Vec::new(),
         }

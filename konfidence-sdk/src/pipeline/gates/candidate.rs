@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use konfidence_types::pipeline::{Conditions, HistoryEntry, Mode, Order, Preparation, QueuedReason};
+use konfidence_types::pipeline::{
+    After, ApprovalPolicy, Conditions, HistoryEntry, Mode, Order, Preparation, QueuedReason,
+};
 use kube::core::ResourceExt;
 
 use super::Gate;
@@ -20,6 +22,27 @@ pub(crate) fn newest<'a>(order: &Order, preparations: &'a [Arc<Preparation>]) ->
     own.filter(|it| it.is_ready()).max_by_key(|it| it.spec.sequence)
 }
 
+/// Names the gates that `order` has now and `preparation` was rendered without, as the end of a sentence about it (K35).
+pub(crate) fn lacking(order: &Order, preparation: &Preparation) -> Option<String> {
+    let (now, then) = (order.gates(), &preparation.spec.promotion);
+    let is_covered =
+        |it: &&After| then.after.iter().any(|old| old.order == it.order && old.soak_seconds >= it.soak_seconds);
+    let stages = now.after.iter().filter(|it| !is_covered(it));
+    let mut gates: Vec<_> = stages.map(|it| format!("a soak of {}s in {}", it.soak_seconds, it.order)).collect();
+    if now.checks.as_ref().is_some_and(|checks| checks.vulnerabilities.is_some()) && now.checks != then.checks {
+        gates.push("the vulnerability check".to_owned());
+    }
+    let is_weaker = |policy: &ApprovalPolicy| {
+        then.approvals.as_ref().is_none_or(|old| {
+            old.required_approvals < policy.required_approvals
+                || old.allowed_groups.iter().any(|group| !policy.allowed_groups.contains(group))
+        })
+    };
+    gates
+        .extend(now.approvals.filter(is_weaker).map(|it| format!("approvals from {}", it.allowed_groups.join(" or "))));
+    (!gates.is_empty()).then(|| format!("was rendered before its Order asked for {}", gates.join(" and for ")))
+}
+
 /// Returns the candidate, which under `Manual` need not be Ready, or the condition `Queued` of a stage without one.
 ///
 /// `preparations` include those of the Order and the requested one.
@@ -32,7 +55,9 @@ pub(crate) fn candidate<'a>(
     let nothing = |message: &str| Gate::closed(QueuedReason::NothingQueued, message);
     if order.mode() == Mode::Automatic {
         let newer = newest(order, preparations).filter(|it| deployed.is_none_or(|old| it.spec.sequence > old.sequence));
-        return newer.ok_or_else(|| nothing("no newer Preparation is Ready"));
+        let newer = newer.ok_or_else(|| nothing("no newer Preparation is Ready"))?;
+        let outdated = |gates| nothing(&format!("{} {gates}, so the stage waits for a new one", newer.name_any()));
+        return lacking(order, newer).map(outdated).map_or(Ok(newer), Err);
     }
     let name = requested.filter(|name| deployed.is_none_or(|deployed| deployed.preparation_name != *name));
     let name = name.ok_or_else(|| nothing("no other Preparation is promoted"))?;

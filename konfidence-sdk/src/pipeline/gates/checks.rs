@@ -43,6 +43,7 @@ pub(crate) fn evaluate(case: &Case<'_>, witness: &dyn Witness) -> Checks {
         Some(first) => {
             Gate { message: list(&held.iter().map(|it| &it.message).collect::<Vec<_>>(), "; "), ..first.clone() }
         }
+        None if images.is_empty() => Gate::open(ChecksReason::Passed, "no image was found in the manifests"),
         None => {
             Gate::open(ChecksReason::Passed, format!("no image has a finding of {:?} or above", check.max_severity))
         }
@@ -57,6 +58,13 @@ fn expiry(report: &Report, check: &VulnerabilityCheck) -> Timestamp {
 
 fn scan(case: &Case<'_>, check: &VulnerabilityCheck, image: &Image, witness: &dyn Witness) -> Result<Report, Gate> {
     let name = &image.reference;
+    if let Some(field) = &image.unknown_field {
+        let remedy = "name that field in the Product's images.paths, with `ignore` if it is no whole image";
+        return Err(Gate::closed(
+            ChecksReason::ScanMissing,
+            format!("{field} seems to name the image {name}: {remedy}"),
+        ));
+    }
     // A tag could move after the scan, to an image that no gate has seen.
     let Some(digest) = image.digest.as_ref().filter(|digest| name.ends_with(&format!("@{digest}"))) else {
         let message = format!("{name} is not fixed by a digest: set the Product's images.policy to Pin");

@@ -121,7 +121,13 @@ fn passage<'a>(case: &Case<'a>, after: &'a After) -> Passage<'a> {
         let text = format!("belongs to another Product, {product}: remove it from promotion.after");
         return closed(UpstreamReason::InvalidPipeline, text);
     }
-    let matching: Vec<_> = stage.history().iter().filter(|entry| entry.product_revision == *revision).collect();
+    let mut matching: Vec<&HistoryEntry> = Vec::new();
+    for entry in stage.history().iter().filter(|entry| entry.product_revision == *revision) {
+        // A later degradation of the same Preparation overrules an earlier soak (K46).
+        if !matching.iter().any(|it| it.preparation_name == entry.preparation_name && it.ended(EndReason::Degraded)) {
+            matching.push(entry);
+        }
+    }
     let qualifying: Vec<_> = matching.iter().copied().filter(|entry| qualifies(entry, soak, case.now)).collect();
     let soaking =
         matching.iter().find(|it| it.is_open() && it.healthy_time.is_some() && !qualifies(it, soak, case.now));

@@ -316,6 +316,11 @@ fn create(loaded: &Loaded, wanted: &Wanted, rendered: &Rendered, notes: &Notes) 
         let (kind, name) = (&target.kind, &target.name);
         notes.warn(PipelineEvent::PatchUnmatched, format!("{about} has no {kind} {name}: correct or remove its patch"));
     }
+    if !rendered.hooks.is_empty() {
+        let hooks = crate::text::list(&rendered.hooks, ", ");
+        let text = format!("{about} does not run {hooks} on deletion, because deleting an Order keeps its workloads");
+        notes.warn(PipelineEvent::HookDropped, text);
+    }
     let preparation = Preparation { metadata: owned(order, name), spec, status: None };
     let step = Step::write(Action::CreatePreparation, Write::create(&preparation));
     step.on_failure(OnFailure { refused: Then::DecideAgain, ..OnFailure::STRICT }).with_events(notes.events)

@@ -5,9 +5,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use futures::{StreamExt, stream};
-use konfidence_types::pipeline::{Image, ImagePolicy};
+use konfidence_types::pipeline::{Image, ImagePolicy, Images};
 
+use super::fields::Rule;
 use super::manifests::Manifests;
+use crate::condition::cut;
 use crate::pipeline::access::Routes;
 use crate::pipeline::attempt::Problem;
 use crate::registry::{Digest, Reference, Registry, RegistryExt, Repository};
@@ -22,10 +24,11 @@ const CONCURRENCY: usize = 8;
 pub(super) async fn resolve(
     resolver: &Resolver<'_>,
     manifests: &mut Manifests,
-    policy: ImagePolicy,
+    settings: &Images,
 ) -> Result<Vec<Image>, Problem> {
-    let named = manifests.images();
-    if named.len() > MAX_IMAGES || named.iter().any(|image| image.len() > MAX_LENGTH) {
+    let (policy, rules) = (settings.policy, settings.paths.iter().map(Rule::parse).collect::<Result<Vec<_>, _>>()?);
+    let (named, unknown) = manifests.images(&rules);
+    if named.len() + unknown.len() > MAX_IMAGES || named.iter().any(|image| image.len() > MAX_LENGTH) {
         return Err(format!("a Product may have {MAX_IMAGES} images of {MAX_LENGTH} characters each: split it").into());
     }
     let resolving: Vec<_> = named.iter().map(|image| resolver.digest_of(image)).collect();
@@ -51,7 +54,12 @@ pub(super) async fn resolve(
             images.push(Image::new(image, name, digest.ok().map(|digest| digest.to_string())));
         }
     }
-    manifests.pin(&pinned);
+    manifests.pin(&pinned, &rules);
+    for (text, field) in unknown {
+        let mut image = Image::new(cut(&text, MAX_LENGTH), cut(&text, MAX_LENGTH), None);
+        image.unknown_field = Some(cut(&field, MAX_LENGTH).to_owned());
+        images.push(image);
+    }
     Ok(images)
 }
 

@@ -1,6 +1,6 @@
 //! The Product revision and the intent of an Order: all that rendering depends on, and its hashes (K12 to K17).
 
-use konfidence_types::pipeline::{Gates, ImagePolicy, Order, Patch, Product, ProductSpec};
+use konfidence_types::pipeline::{Gates, Order, Patch, Product, ProductSpec};
 use kube::core::ResourceExt;
 use serde_json::{Map, Value, json};
 
@@ -11,17 +11,13 @@ fn hash(line: &str, members: &Value) -> String {
     Digest::of(format!("{line}\n{canonical}").as_bytes()).to_string()
 }
 
-pub(super) fn image_policy(product: &ProductSpec) -> ImagePolicy {
-    product.images.as_ref().map(|images| images.policy).unwrap_or_default()
-}
-
 /// Returns the Product revision of `product`, whose source has the digest `source_digest`.
 pub fn product_revision(product: &ProductSpec, source_digest: &str) -> String {
     let mut render = product.render.clone();
     if let Some(helm) = render.as_mut().and_then(|render| render.helm.as_mut()) {
         helm.values.get_or_insert_default();
     }
-    let images = json!({"policy": image_policy(product)});
+    let images = product.images.clone().unwrap_or_default();
     let members =
         json!({"images": images, "patches": product.patches, "render": render, "sourceDigest": source_digest});
     hash("kokumi.dev/product-revision/v1", &members)

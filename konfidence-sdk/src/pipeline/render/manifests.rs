@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_types::pipeline::{Layout, Patch, PatchTarget};
 
-use super::MAX_BYTES;
 use super::archive::Files;
+use super::fields::{Fields, Rule};
 use super::path::{Element, Path};
 use super::yaml::{self, Budget, Node, Scalar};
+use super::{MAX_BYTES, hooks};
 
 /// The file of the layout `Single`.
 const SINGLE: &str = "manifest.yaml";
@@ -26,6 +27,7 @@ impl Manifests {
     pub(super) fn parse(files: &Files) -> Result<Self, String> {
         let (mut documents, mut budget) = (Vec::new(), Budget::default());
         for (file, text) in files {
+            refuse_skipping(file, text)?;
             let within = |message| format!("{file}, {message}");
             for (line, text) in yaml::split(text).map_err(within)? {
                 let Some(mut root) = yaml::parse(&text, line, &mut budget).map_err(within)? else { continue };
@@ -36,14 +38,6 @@ impl Manifests {
                 }
                 documents.push(Document { file: file.clone(), text: Some(text), root });
             }
-        }
-        // Argo CD would take an empty artifact for the wish to delete everything.
-        if documents.iter_mut().all(|document| objects(&mut document.root).is_empty()) {
-            return Err(
-                "the result has no object: a chart has to render one, and plain manifests have to be in *.yaml \
-                        or *.yml files at the top of the archive"
-                    .into(),
-            );
         }
         Ok(Self(documents))
     }
@@ -72,16 +66,34 @@ impl Manifests {
         Ok(matched)
     }
 
-    /// Returns the images as they are named.
-    pub(super) fn images(&mut self) -> BTreeSet<String> {
-        let named = self.0.iter_mut().flat_map(|document| objects(&mut document.root)).flat_map(images);
-        named.filter_map(|image| image.text(&[]).filter(|text| !text.is_empty()).map(str::to_owned)).collect()
+    /// Leaves out what would run when the Application is deleted, and returns the names of those hooks.
+    pub(super) fn drop_hooks(&mut self) -> Vec<String> {
+        let mut dropped = Vec::new();
+        self.0.retain_mut(|document| {
+            let before = dropped.len();
+            let stays = hooks::drop_on_delete(&mut document.root, &mut dropped);
+            document.text.take_if(|_| dropped.len() > before);
+            stays
+        });
+        dropped
+    }
+
+    /// Returns the images as they are named, and the text and the place of each field that only looks like one.
+    pub(super) fn images(&mut self, rules: &[Rule]) -> (BTreeSet<String>, BTreeSet<(String, String)>) {
+        let mut fields = Fields::default();
+        self.0.iter_mut().flat_map(|document| objects(&mut document.root)).for_each(|it| fields.add(it, rules));
+        let named = fields.images.iter().filter_map(|image| image.text(&[]).filter(|text| !text.is_empty()));
+        (named.map(str::to_owned).collect(), fields.unknown.into_iter().collect())
     }
 
     /// Replaces each image that is a key of `pinned`.
-    pub(super) fn pin(&mut self, pinned: &BTreeMap<String, String>) {
-        for document in &mut self.0 {
-            for image in objects(&mut document.root).into_iter().flat_map(images) {
+    pub(super) fn pin(&mut self, pinned: &BTreeMap<String, String>, rules: &[Rule]) {
+        for document in self.0.iter_mut().filter(|_| !pinned.is_empty()) {
+            let mut fields = Fields::default();
+            for object in objects(&mut document.root) {
+                fields.add(object, rules);
+            }
+            for image in fields.images {
                 if let Some(pinned) = image.text(&[]).and_then(|named| pinned.get(named)) {
                     (*image, document.text) = (Node::Scalar(Scalar::string(pinned)), None);
                 }
@@ -90,7 +102,15 @@ impl Manifests {
     }
 
     /// Returns the files of the artifact.
-    pub(super) fn into_files(self, layout: Layout) -> Result<Files, String> {
+    pub(super) fn into_files(mut self, layout: Layout) -> Result<Files, String> {
+        // Argo CD would take an empty artifact for the wish to delete everything.
+        if self.0.iter_mut().all(|document| objects(&mut document.root).is_empty()) {
+            return Err(
+                "the result has no object: a chart has to render one, and plain manifests have to be in *.yaml \
+                        or *.yml files at the top of the archive"
+                    .into(),
+            );
+        }
         let mut files = Files::new();
         for Document { file, text, root } in self.0 {
             let out = files.entry(if layout == Layout::Multi { file } else { SINGLE.to_owned() }).or_default();
@@ -104,13 +124,16 @@ impl Manifests {
         if files.values().map(String::len).sum::<usize>() > MAX_BYTES {
             return Err(format!("the manifests have more than {} MiB: split the Product", MAX_BYTES >> 20));
         }
+        files.values().try_for_each(|text| refuse_skipping("a patch", text))?;
         Ok(files)
     }
 }
 
 /// Returns the object of a document, or the items if it is a list. As for Argo CD, that is whatever has `items`.
 fn objects(root: &mut Node) -> Vec<&mut Node> {
-    if matches!(root.get("items"), Some(Node::List(_))) {
+    let is_empty_list = root.text(&["kind"]).is_some_and(|kind| kind.ends_with("List")) && root.get("spec").is_none();
+    if matches!(root.get("items"), Some(Node::List(_))) || is_empty_list && root.get("items").is_none_or(Node::is_null)
+    {
         items(root.get_mut("items")).flat_map(objects).collect()
     } else {
         vec![root]
@@ -121,29 +144,15 @@ fn items(list: Option<&mut Node>) -> impl Iterator<Item = &mut Node> {
     list.into_iter().filter_map(|node| if let Node::List(items) = node { Some(items) } else { None }).flatten()
 }
 
-/// Returns the fields of `object` that name an image.
-fn images(object: &mut Node) -> Vec<&mut Node> {
-    let group = object.text(&["apiVersion"]).and_then(|it| it.split_once('/')).map_or("", |(group, _)| group);
-    let path: &[&str] = match (group, object.text(&["kind"]).unwrap_or_default()) {
-        ("", "Pod") => &["spec"],
-        ("", "PodTemplate") => &["template", "spec"],
-        ("", "ReplicationController")
-        | ("apps", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet")
-        | ("batch", "Job") => &["spec", "template", "spec"],
-        ("batch", "CronJob") => &["spec", "jobTemplate", "spec", "template", "spec"],
-        _ => return Vec::new(),
-    };
-    let Some(Node::Map(pod)) = path.iter().try_fold(object, |node, key| node.get_mut(key)) else { return Vec::new() };
-    let mut found = Vec::new();
-    for (key, list) in pod {
-        let images = items(Some(list)).filter_map(|item| item.get_mut("image"));
-        match &*key.text {
-            "containers" | "initContainers" => found.extend(images),
-            "volumes" => found.extend(images.filter_map(|image| image.get_mut("reference"))),
-            _ => {}
-        }
+/// Refuses the text that makes Argo CD skip a whole file, wherever it stands.
+fn refuse_skipping(file: &str, text: &str) -> Result<(), String> {
+    const MARKER: &str = "+argocd:skip-file-rendering";
+    if text.contains(MARKER) {
+        return Err(format!(
+            "{file} has {MARKER}, for which Argo CD would skip other objects too: remove it, or the file"
+        ));
     }
-    found
+    Ok(())
 }
 
 /// Returns the value of a patch: a number or a boolean if it is one in JSON, and else a string. The field may take only

@@ -7,6 +7,8 @@
 //! Sources, values and patches are tenants' input, so every step is bounded.
 
 mod archive;
+mod fields;
+mod hooks;
 mod images;
 mod intent;
 mod manifests;
@@ -98,6 +100,8 @@ pub struct Rendered {
     pub(super) images: Vec<Image>,
     /// The targets of the patches that matched no object.
     pub(super) unmatched: Vec<PatchTarget>,
+    /// The hooks that would have run when the Order is deleted.
+    pub(super) hooks: Vec<String>,
 }
 
 impl Render {
@@ -121,14 +125,21 @@ impl Render {
                 unmatched.push(patch.target.clone());
             }
         }
-        let images = images::resolve(&resolver, &mut manifests, intent::image_policy(spec)).await?;
+        let hooks = manifests.drop_hooks();
+        let images = images::resolve(&resolver, &mut manifests, &spec.images.clone().unwrap_or_default()).await?;
 
         let files = manifests.into_files(render.manifest.map_or(Layout::Single, |it| it.layout))?;
         let layer = archive::pack(&files).map_err(|error| format!("cannot pack the manifests: {error}"))?;
         let artifact = Artifact::single(RENDERED, media_type::LAYER, layer.into());
         let tag = format!("{}-{:.12}", self.tag, artifact.digest().hex());
         self.registry.push(&self.destination.at, &artifact, Some(&tag)).await?;
-        Ok(Rendered { digest: artifact.digest(), registry_ref: self.destination.registry_ref, images, unmatched })
+        Ok(Rendered {
+            digest: artifact.digest(),
+            registry_ref: self.destination.registry_ref,
+            images,
+            unmatched,
+            hooks,
+        })
     }
 
     async fn template(&self, helm: HelmRender, chart: Bytes) -> Result<Files, String> {

@@ -2,6 +2,7 @@ use konfidence_types::pipeline::{Layout, Order, Product};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use super::fields::Rule;
 use super::manifests::Manifests;
 use super::{Intent, overrides, product_revision};
 
@@ -140,11 +141,36 @@ fn yaml_that_is_broken_or_explodes_is_refused() {
 }
 
 #[test]
-fn k87_images_are_found_in_the_pod_specs_of_known_kinds() {
+fn k87_images_are_found_in_the_pod_specs_of_any_kind_and_at_named_paths() {
     let text = "
         {apiVersion: v1, kind: List, items: [{apiVersion: v1, kind: Pod, spec: {initContainers: [{image: init}]}}]}\n---
         {apiVersion: apps/v1, kind: DaemonSet, spec: {template: {spec: {volumes: [{image: {reference: volume}}]}}}}\n---
-        {apiVersion: batch/v1, kind: CronJob, spec: {jobTemplate: {spec: {template: {spec: {containers: [{image: job}]}}}}}}\n---
-        {apiVersion: bakery.example/v1, kind: Pod, spec: {containers: [{image: foreign}]}}";
-    assert_eq!(Vec::from_iter(parse(text).unwrap().images()), ["init", "job", "volume"]);
+        {apiVersion: v1, kind: ConfigMap, data: {image: logo.png}}\n---
+        {apiVersion: argoproj.io/v1alpha1, kind: Rollout, spec: {template: {spec: {containers: [{image: rollout}]}}}}\n---
+        {apiVersion: bakery.example/v1, kind: Oven, metadata: {labels: {image: label}}, spec: {
+         fans: [{runs: named}, {runs: {tag: 1}}], disk: {image: ignored}, baseImage: base, lamp: {image: {repository: split}},
+         containers: [{image: '{{input}}'}]}}";
+    let paths = [json!({"path": "spec.fans.runs"}), json!({"path": "spec.disk", "ignore": true})];
+    let rules = paths.map(|mut path| {
+        path["kind"] = "Oven".into();
+        Rule::parse(&typed(path)).unwrap()
+    });
+    let (images, unknown) = parse(text).unwrap().images(&rules);
+    assert_eq!(Vec::from_iter(images), ["init", "named", "rollout", "volume"]);
+    let unknown: Vec<_> = unknown.into_iter().map(|(_, field)| field).collect();
+    let paths = ["spec.fans.runs", "spec.baseImage", "spec.lamp.image", "spec.containers.image"];
+    assert_eq!(unknown, paths.map(|path| format!("{path} of Oven")));
+}
+
+#[test]
+fn k88_what_argo_cd_would_not_see_is_refused() {
+    for (text, cause) in [
+        ("# +argocd:skip-file-rendering\n---\n{apiVersion: v1, kind: Pod}", "it.yaml has +argocd:skip"),
+        ("{apiVersion: v1, kind: List, items: []}", "no object"),
+        ("{apiVersion: v1, kind: List, items: null}", "no object"),
+        ("{apiVersion: v1, kind: PodList}", "no object"),
+    ] {
+        let error = parse(text).and_then(|it| it.into_files(Layout::Single)).unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    }
 }

@@ -103,14 +103,14 @@ impl Site {
                 target.trouble = Some((TargetReason::ClusterConflict, message));
             } else {
                 let wanted = wanted(serving, entry, environment, &target, argocd);
-                self.judge(&mut target, serving, wanted, &entry.digest);
+                self.judge(&mut target, serving, wanted, entry);
             }
             targets.push(target);
         }
         targets
     }
 
-    fn judge(&self, target: &mut Target, serving: &Key<Serving>, wanted: Application, digest: &str) {
+    fn judge(&self, target: &mut Target, serving: &Key<Serving>, mut wanted: Application, entry: &HistoryEntry) {
         let name = wanted.name_any();
         let waiting = format!("Argo CD has not reported Application {name} as synced and healthy yet");
         let Some(stored) = self.applications.get(&name) else {
@@ -126,7 +126,7 @@ impl Site {
         let is_current = stored.spec == wanted.spec && includes(stored.annotations(), wanted.annotations());
         let is_present = stored.metadata.deletion_timestamp.is_none();
         let status = stored.status.as_ref().filter(|_| is_current && is_present);
-        target.trouble = match status.map_or(Err(None), |status| reported(stored, status, digest)) {
+        target.trouble = match status.map_or(Err(None), |status| reported(stored, status, entry)) {
             Ok(()) => None,
             Err(None) => Some((TargetReason::Progressing, waiting)),
             Err(Some((reason, complaint))) => {
@@ -134,6 +134,15 @@ impl Site {
                 Some((reason, format!("Argo CD reports of Application {name}: {}", foreign(&complaint))))
             }
         };
+        // Argo CD never repeats a failed sync by itself, and its old result would count for this promotion.
+        let is_new =
+            stored.annotations().get(annotation::DEPLOYMENT) != wanted.annotations().get(annotation::DEPLOYMENT);
+        if is_new
+            && stored.operation.is_none()
+            && stored.status.as_ref().is_some_and(|it| has_failed(it, &entry.digest))
+        {
+            wanted.operation = Some(sync(&wanted, &entry.digest));
+        }
         target.wanted = (is_present && !(is_current && includes(stored.labels(), wanted.labels()))).then_some(wanted);
     }
 }
@@ -142,11 +151,26 @@ fn includes(stored: &BTreeMap<String, String>, wanted: &BTreeMap<String, String>
     wanted.iter().all(|(key, value)| stored.get(key) == Some(value))
 }
 
+fn has_failed(status: &ApplicationStatus, digest: &str) -> bool {
+    let operation = status.operation_state.as_ref();
+    operation.is_some_and(|it| matches!(&*it.phase, "Failed" | "Error") && it.sync_result.revision == digest)
+}
+
+/// Returns the request for a sync of `digest`, with the options of an automatic one.
+fn sync(application: &Application, digest: &str) -> Value {
+    let policy = application.spec.get("syncPolicy").unwrap_or(&Value::Null);
+    json!({
+        "initiatedBy": {"username": "konfidence"},
+        "sync": {"revision": digest, "prune": true, "syncOptions": policy["syncOptions"]},
+        "retry": policy["retry"],
+    })
+}
+
 /// Applies the rows of K80 to an Application with the wanted spec. `Err(None)`: it is progressing without a complaint.
 fn reported(
     application: &Application,
     status: &ApplicationStatus,
-    digest: &str,
+    entry: &HistoryEntry,
 ) -> Result<(), Option<(TargetReason, String)>> {
     let complaint = |reason, text: &str| Err(Some((reason, text.to_owned())));
     if let Some(invalid) = status.conditions.iter().find(|condition| condition.type_ == "InvalidSpecError") {
@@ -158,24 +182,34 @@ fn reported(
         let wanted = application.spec.get(part).and_then(Value::as_object).into_iter().flatten();
         wanted.into_iter().any(|(field, value)| compared.get(part).and_then(|it| it.get(field)) != Some(value))
     };
-    let operation = status.operation_state.clone().unwrap_or_default();
-    if !compared.is_empty() && (is_stale("source") || is_stale("destination"))
-        || application.operation.is_some()
-        || matches!(&*operation.phase, "Running" | "Terminating")
-    {
+    if !compared.is_empty() && (is_stale("source") || is_stale("destination")) {
         return Err(None);
     }
-    if matches!(&*operation.phase, "Failed" | "Error") && operation.sync_result.revision == digest {
-        return complaint(TargetReason::Degraded, &format!("the sync failed: {}", operation.message));
+    if let Some(shared) = status.conditions.iter().find(|condition| condition.type_ == "SharedResourceWarning") {
+        let text = format!("give each Order its own targetNamespace, or its own names: {}", shared.message);
+        return complaint(TargetReason::Degraded, &text);
     }
-    let is_synced = status.sync.status == "Synced" && status.sync.revision == digest;
-    match &*status.health.status {
-        "Degraded" if is_synced => complaint(TargetReason::Degraded, "its workloads are degraded"),
+    let (health, sync) = (&*status.health.status, &*status.sync.status);
+    let operation = status.operation_state.clone().unwrap_or_default();
+    let is_syncing = application.operation.is_some() || matches!(&*operation.phase, "Running" | "Terminating");
+    let is_synced = !is_syncing && sync == "Synced" && status.sync.revision == entry.digest;
+    match health {
+        _ if !is_syncing && has_failed(status, &entry.digest) => {
+            complaint(TargetReason::Degraded, &format!("the sync failed: {}", operation.message))
+        }
+        // Before the entry was healthy, the health may still be that of the previous revision.
+        "Degraded" if is_synced || entry.healthy_time.is_some() => {
+            complaint(TargetReason::Degraded, "its workloads are degraded")
+        }
         "Healthy" if is_synced => Ok(()),
+        _ if is_syncing => Err(None),
         _ => {
             let errors = status.conditions.iter().filter(|condition| condition.type_.ends_with("Error"));
-            let errors: Vec<_> = errors.map(|error| format!("{}: {}", error.type_, error.message)).collect();
-            if errors.is_empty() { Err(None) } else { complaint(TargetReason::Progressing, &errors.join("; ")) }
+            let mut told: Vec<_> = errors.map(|error| format!("{}: {}", error.type_, error.message)).collect();
+            if sync == "OutOfSync" || matches!(health, "Suspended" | "Missing") {
+                told.push(format!("it is {sync} and {health}"));
+            }
+            if told.is_empty() { Err(None) } else { complaint(TargetReason::Progressing, &told.join("; ")) }
         }
     }
 }
@@ -206,7 +240,7 @@ fn wanted(
     };
     let policy = json!({
         "automated": {"prune": true, "selfHeal": true},
-        "syncOptions": ["ServerSideApply=true", "CreateNamespace=true"],
+        "syncOptions": ["ServerSideApply=true", "CreateNamespace=true", "FailOnSharedResource=true"],
         // A rollback waits until a failing sync gives up, which takes one minute with these limits.
         "retry": {"limit": 5, "backoff": {"maxDuration": "10s"}},
     });

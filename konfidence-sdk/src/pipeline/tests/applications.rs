@@ -4,7 +4,7 @@ use konfidence_types::pipeline::argocd::{AppProject, Application};
 use konfidence_types::pipeline::{Cluster, Environment, Order, Preparation, Serving};
 use serde_json::json;
 
-use super::world::{World, after};
+use super::world::{World, after, manual};
 use crate::pipeline::application_name;
 
 #[test]
@@ -36,11 +36,25 @@ fn k78_k64_the_application_follows_from_the_entry_alone() {
             "destination": {"server": "https://kubernetes.default.svc", "namespace": "bakery"},
             "syncPolicy": {
                 "automated": {"prune": true, "selfHeal": true},
-                "syncOptions": ["ServerSideApply=true", "CreateNamespace=true"],
+                "syncOptions": ["ServerSideApply=true", "CreateNamespace=true", "FailOnSharedResource=true"],
                 "retry": {"limit": 5, "backoff": {"maxDuration": "10s"}},
             },
         })
     );
+}
+
+#[test]
+fn k78_promoting_a_failed_artifact_again_requests_a_sync() {
+    let mut world = World::new();
+    world.stage("dev", after(&[]));
+    world.change();
+    world.stage("dev", manual(after(&[])));
+    world.argo_writes("dev", "here", "Healthy", &json!({"status": {"operationState": {"phase": "Failed"}}}));
+    world.promote("dev", 1);
+    assert_eq!(world.applications("dev")[0].operation, None);
+    world.promote("dev", 2);
+    let (operation, entry) = (world.applications("dev")[0].operation.clone().unwrap(), world.entry("dev"));
+    assert!(operation["sync"]["revision"] == entry.digest && entry.is_open());
 }
 
 #[test]

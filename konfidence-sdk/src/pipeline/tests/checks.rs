@@ -81,3 +81,16 @@ fn k36_an_image_with_a_tag_alone_never_passes() {
     scan(&mut world, image, "scanner", 0, &json!({"Results": []}));
     world.assert("dev", "ChecksPassed=False/ScanMissing", "set the Product's images.policy to Pin");
 }
+
+#[test]
+fn k36_a_field_that_may_be_an_image_holds_the_gate_until_the_product_names_it() {
+    let (mut world, image) = checking("Pin", &json!({"maxSeverity": "High"}));
+    let oven = format!("{{apiVersion: bakery.example/v1, kind: Oven, spec: {{image: '{IMAGE}:1'}}}}");
+    world.release(&[("oven.yaml", &oven)], json!({}));
+    world.settle();
+    scan(&mut world, image, "scanner", 0, &json!({"Results": []}));
+    world.assert("dev", "ChecksPassed=False/ScanMissing", "spec.image of Oven seems to name the image");
+    world.release(&[("oven.yaml", &oven)], json!({"images": {"paths": [{"kind": "Oven", "path": "spec.image"}]}}));
+    world.settle();
+    assert!(world.deployed("dev") == Some(3) && world.rendered("dev")[0].1.contains(&image.to_string()));
+}

@@ -27,8 +27,14 @@ fn k80_a_cluster_has_the_state_of_the_first_row_that_applies() {
     let (other, failed) =
         (json!({"revision": "sha256:old"}), json!({"phase": "Failed", "message": "invalid Deployment"}));
     for (health, more, reason, part) in [
-        ("Healthy", json!({}), "", ""),
+        ("Degraded", status(json!({"operationState": {"phase": "Terminating"}})), "Progressing", ""),
+        ("Degraded", status(json!({"sync": {"status": "OutOfSync"}})), "Progressing", "it is OutOfSync and Degraded"),
         ("Degraded", json!({}), "Degraded", "workloads are degraded"),
+        // From here on, the entry has been healthy.
+        ("Healthy", json!({}), "", ""),
+        ("Suspended", json!({}), "Progressing", "it is Synced and Suspended"),
+        ("Missing", json!({}), "Progressing", "it is Synced and Missing"),
+        ("Healthy", status(json!({"conditions": error("SharedResourceWarning")})), "Degraded", "own targetNamespace"),
         ("Healthy", status(json!({"conditions": error("InvalidSpecError")})), "Rejected", "no such host"),
         (
             "Healthy",
@@ -39,11 +45,11 @@ fn k80_a_cluster_has_the_state_of_the_first_row_that_applies() {
         ("Degraded", status(json!({"sync": {"comparedTo": {"destination": {"namespace": "old"}}}})), "Progressing", ""),
         ("Healthy", json!({"operation": {"sync": {}}}), "Progressing", ""),
         ("Healthy", status(json!({"operationState": {"phase": "Running"}})), "Progressing", ""),
-        ("Degraded", status(json!({"operationState": {"phase": "Terminating"}})), "Progressing", ""),
+        ("Degraded", status(json!({"operationState": {"phase": "Running"}})), "Degraded", ""),
         ("Healthy", status(json!({"operationState": failed})), "Degraded", "invalid Deployment"),
         ("Healthy", status(json!({"operationState": {"phase": "Error", "syncResult": other}})), "", ""),
         ("Healthy", status(json!({"sync": other})), "Progressing", ""),
-        ("Degraded", status(json!({"sync": {"status": "OutOfSync"}})), "Progressing", ""),
+        ("Degraded", status(json!({"sync": {"status": "OutOfSync"}})), "Degraded", ""),
         (
             "Healthy",
             status(json!({"sync": {"status": "Unknown"}, "conditions": error("ComparisonError")})),
@@ -94,6 +100,18 @@ fn k54_k55_i6_a_pause_neither_ends_a_soak_nor_counts() {
     assert_eq!((world.entry("dev").longest_healthy_seconds, world.status("dev").history.len()), (Some(90), 1));
     world.stage("prod", after(&[("dev", 90)]));
     assert_eq!(world.deployed("prod"), Some(2));
+}
+
+#[test]
+fn k55_the_pauses_of_a_soak_are_added_up() {
+    let mut world = World::with_soak(100);
+    for end in ["05:01:40Z", "05:04:10Z", "05:06:40Z", "05:09:40Z", "05:12:10Z"] {
+        world.healthy("dev");
+        world.assert("prod", "UpstreamDeployed=False/Soaking", end);
+        world.wait(10);
+        world.argo("dev", "Progressing");
+        world.wait(150);
+    }
 }
 
 #[test]

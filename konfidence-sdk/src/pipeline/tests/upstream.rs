@@ -103,6 +103,34 @@ fn k46_k33_a_degradation_undoes_a_soak_and_removes_nothing() {
 }
 
 #[test]
+fn k46_a_later_degradation_of_the_same_preparation_overrules_its_soak() {
+    let mut world = World::new();
+    world.stage("dev", after(&[]));
+    world.stage("prod", manual(after(&[("dev", 0)])));
+    world.healthy("dev");
+    world.change();
+    world.stage("dev", manual(after(&[])));
+    world.promote("dev", 1);
+    world.argo("dev", "Degraded");
+    world.promote("prod", 1);
+    world.assert("prod", "UpstreamDeployed=False/NotDeployedUpstream", "was degraded");
+}
+
+#[test]
+fn k25_k35_a_preparation_from_before_a_gate_is_not_taken_automatically_and_says_what_it_lacks() {
+    let mut world = World::new();
+    world.stage("prod", manual(after(&[])));
+    world.spec::<Product>("till", json!({"source": {"version": "absent"}}));
+    let mut gated = after(&[("dev", 60)]);
+    gated["approvals"] = json!({"requiredApprovals": 1, "allowedGroups": ["head-bakers"]});
+    world.stage("prod", gated);
+    let lacks = "before its Order asked for a soak of 60s in dev and for approvals from head-bakers";
+    world.assert("prod", "Queued=False/NothingQueued", lacks);
+    let explanation = world.pipelines().explain("prod", None, world.now()).unwrap().to_string();
+    assert!(world.deployed("prod").is_none() && explanation.contains(lacks), "{explanation}");
+}
+
+#[test]
 fn k43_k83_an_environment_demands_a_direct_stage_with_its_soak() {
     let mut world = World::with_soak(0);
     world.stage("qa", after(&[("dev", 600)]));

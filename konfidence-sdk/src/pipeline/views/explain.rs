@@ -15,7 +15,7 @@ use super::{Pipelines, named, waiting_with};
 use crate::kernel::{Fact, FactState};
 use crate::pipeline::Refusal;
 use crate::pipeline::backend::Barred;
-use crate::pipeline::gates::candidate::{candidate, is_own};
+use crate::pipeline::gates::candidate::{candidate, is_own, lacking, newest};
 use crate::pipeline::gates::{Case, Gate, Stage, State, Witness, approvals, checks, evidence, short, upstream};
 use crate::pipeline::records::{Found, Request};
 use crate::store::{Key, ObjectRef};
@@ -36,7 +36,7 @@ impl Pipelines {
     /// Describes what an Order runs, and the gates of `preparation`, also those behind a closed one.
     ///
     /// Without a name that is the candidate, or else the newest Ready Preparation unless it is deployed. The facts below
-    /// the root have the topics `order`, `deployed`, `signing`, `queue`, `upstream` (with a `stage` each), `checks`, `approvals`,
+    /// the root have the topics `order`, `deployed`, `signing`, `queue`, `outdated`, `upstream` (with a `stage` each), `checks`, `approvals`,
     /// `evidence`, `backend` and `starved`.
     ///
     /// # Errors
@@ -67,6 +67,9 @@ impl Pipelines {
             Fact::new("signing", FactState::Waiting, text).object(ObjectRef::of(unsigned))
         }));
         facts.push(self.queue(&stage, preparation));
+        let outdated =
+            preparation.and_then(|it| Some(format!("outdated: {} {}", it.name_any(), lacking(&stage.order, it)?)));
+        facts.extend(outdated.map(|text| Fact::new("outdated", FactState::Note, text)));
         facts.extend(preparation.map(|preparation| self.gates(&stage, preparation, now)).unwrap_or_default());
         let by_urgency = [FactState::Failed, FactState::Blocked, FactState::Waiting, FactState::Active];
         let worst = by_urgency.into_iter().find(|it| facts.iter().any(|fact| fact.state == *it));
@@ -93,12 +96,17 @@ impl Pipelines {
         };
         let queued = waiting_with(stage, preparation).and_then(|serving| serving.condition(QUEUED));
         let order = stage.order.name_any();
+        let is_newest =
+            newest(&stage.order, &self.preparations).is_some_and(|it| it.name_any() == preparation.name_any());
         let (progress, text) = match (candidate.map(|it| it.metadata.name == preparation.metadata.name), queued) {
             (Ok(true), Some(it)) if it.reason == QueuedReason::Recording.as_str() => {
                 (FactState::Active, format!("has passed its gates, and {}", it.message))
             }
             (Ok(true), _) if !preparation.is_ready() => (FactState::Waiting, "is queued, and is not Ready yet".into()),
             (Ok(true), _) => (FactState::Waiting, "is queued, and is deployed once its gates are open".into()),
+            _ if stage.order.mode() == Mode::Automatic && is_newest => {
+                (FactState::Note, "is not deployed automatically".into())
+            }
             _ if stage.order.mode() == Mode::Automatic => {
                 (FactState::Note, "is not the newest Ready Preparation".into())
             }

@@ -78,6 +78,12 @@ pub struct GraphStage {
     pub healthy_time: Option<Timestamp>,
     /// Whether the deployment has ended as degraded.
     pub is_degraded: bool,
+    /// Whether its Order cannot render, or its Serving is degraded or cannot deploy.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_failed: bool,
+    /// Whether the deployment has been healthy, and is neither healthy nor degraded now.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_paused: bool,
     /// Whether the deployed revision is the Product's current one.
     pub is_current: bool,
     /// The Preparation that is not deployed yet, and what holds it.
@@ -190,6 +196,11 @@ impl Pipelines {
             is_degraded: deployed.is_some_and(|entry| entry.ended(konfidence_types::pipeline::EndReason::Degraded)),
             is_current: deployed.is_some_and(|entry| Some(&*entry.product_revision) == current),
             next: self.line(stage),
+            has_failed: [stage.order.condition(READY), stage.serving().and_then(|it| it.condition(READY))]
+                .into_iter()
+                .flatten()
+                .any(|it| it.status == "False"),
+            is_paused: deployed.is_some_and(|entry| entry.is_open() && entry.paused_since.is_some()),
             troubles: self.troubles(stage),
         }
     }

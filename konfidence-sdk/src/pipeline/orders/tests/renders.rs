@@ -51,6 +51,23 @@ fn k86_patches_apply_in_order_and_an_unmatched_one_warns() {
 }
 
 #[test]
+fn k81_hooks_of_a_deletion_are_dropped_with_a_warning() {
+    let mut bakery = Bakery::new();
+    let job = |name, hook| {
+        format!("{{apiVersion: batch/v1, kind: Job, metadata: {{name: {name}, annotations: {{{hook}}}}}}}")
+    };
+    let (sweep, wipe) = (job("sweep", "helm.sh/hook: pre-delete"), job("wipe", "argocd.argoproj.io/hook: PostDelete"));
+    let heat = job("heat", "helm.sh/hook: 'pre-install, post-delete'");
+    let text = format!("{sweep}\n---\n{{apiVersion: v1, kind: List, items: [{wipe}, {heat}]}}");
+    bakery.release(&[("jobs.yaml", &text)], json!({}));
+    bakery.order("dev", json!({}));
+    let list: Value = serde_saphyr::from_str(&bakery.rendered("dev")[0].1).unwrap();
+    let kept = json!({"name": "heat", "annotations": {"helm.sh/hook": "pre-install"}});
+    assert_eq!(list["items"], json!([{"apiVersion": "batch/v1", "kind": "Job", "metadata": kept}]));
+    assert_eq!(bakery.events.reasons(), ["PreparationCreated", "HookDropped"]);
+}
+
+#[test]
 fn k87_images_are_recorded_or_pinned() {
     let mut bakery = Bakery::new();
     let push = |name: &str, tag| bakery.registry.insert_image(&name.parse().unwrap(), tag, name);

@@ -104,6 +104,7 @@ impl Draft<'_> {
                     application.labels_mut().extend(wanted.labels().clone());
                     application.annotations_mut().extend(wanted.annotations().clone());
                     application.spec = wanted.spec;
+                    application.operation = wanted.operation.or(application.operation.take());
                 }),
             };
             steps.push(
