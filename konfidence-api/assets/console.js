@@ -3,6 +3,8 @@
 
 /** Milliseconds without a connection after which the page says that it is out of date. */
 const PATIENCE = 2000;
+/** Milliseconds without an event after which the connection counts as lost. The server sends one every 4.5 s. */
+const SILENCE = 10000;
 /** Milliseconds between two attempts to connect. */
 const RETRY = 1000;
 /** Milliseconds after which a request for the page has failed. */
@@ -264,7 +266,7 @@ async function send(form, path) {
     }
     if (dialog && response.ok) {
       dismiss(dialog);
-      announce(done);
+      announce(done, form.dataset.next);
     } else if (dialog?.isConnected) {
       refuse(dialog, response.status, answer.detail);
     }
@@ -289,11 +291,15 @@ function refuse(dialog, status, detail) {
   else objection(why);
 }
 
-/** @param {string} text */
-function announce(text) {
+/**
+ * @param {string} text
+ * @param {string} [next] The address of the step that is still needed.
+ */
+function announce(text, next) {
   const message = element("p", "", text);
+  if (next) message.append(" ", Object.assign(element("a", "", "Review…"), { href: next }));
   part("toast").replaceChildren(message);
-  setTimeout(() => message.remove(), 5000);
+  setTimeout(() => message.remove(), next ? 30000 : 5000);
 }
 
 // Staying up to date
@@ -305,7 +311,7 @@ let outdatedSince;
 let isSignedOut = false;
 let isFetching = false;
 let isDueAgain = false;
-const timers = { outdated: 0, retry: 0, until: 0 };
+const timers = { outdated: 0, retry: 0, until: 0, silence: 0 };
 
 /** Notes a failure. The page is declared out of date unless a refresh succeeds soon. */
 function lost() {
@@ -396,13 +402,21 @@ function awaitUntil() {
   if (left < 2 ** 30) timers.until = setTimeout(refresh, Math.max(left, 0) + 250);
 }
 
+/** Notes a sign of life. A server that hangs keeps its connections open, so only silence shows it. */
+function heard() {
+  clearTimeout(timers.silence);
+  if (!document.hidden) timers.silence = setTimeout(lost, SILENCE);
+}
+
 /** Opens the stream, unless the tab is hidden: HTTP/1.1 allows six connections to a host. */
 function connect() {
   stream?.close();
   clearTimeout(timers.retry);
+  heard();
   if (document.hidden) return;
   stream = new EventSource(part("app").dataset.events ?? "");
   stream.addEventListener("changed", refresh);
+  for (const name of ["changed", "alive"]) stream.addEventListener(name, heard);
   stream.addEventListener("error", () => {
     lost();
     // Only the page's status tells an ended session from a server that is away.

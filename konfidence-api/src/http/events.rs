@@ -29,6 +29,10 @@ const LIFETIME: Duration = Duration::from_mins(10);
 /// Time after which a silent stream sends a comment, so that proxies keep it open.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 
+/// The same for a client that asks for the event `alive`. Browsers do not show comments to a script.
+const HEARTBEAT: Duration = Duration::from_secs(4);
+
+const ALIVE: &str = "event: alive\ndata: {}\n\n";
 const CHANGED: &str = "event: changed\ndata: {}\n\n";
 
 /// The number of open streams of each user.
@@ -94,7 +98,9 @@ impl Drop for Open {
 pub(crate) fn stream(call: &Call) -> Answer<Response> {
     let changes = stream::unfold(Open::new(call.clone())?, async |mut open| {
         sleep(PACE).await;
-        let text = timeout(KEEP_ALIVE, open.changed()).await.map_or(": waiting\n\n", |()| CHANGED);
+        let wants_alive = open.call.parameter("alive") == "true";
+        let (limit, filler) = if wants_alive { (HEARTBEAT, ALIVE) } else { (KEEP_ALIVE, ": waiting\n\n") };
+        let text = timeout(limit, open.changed()).await.map_or(filler, |()| CHANGED);
         Some((text, open))
     });
     let (call, end) = (call.clone(), Instant::now() + LIFETIME);

@@ -30,6 +30,8 @@ struct Submit {
     fixed: Value,
     /// What is announced afterwards.
     done: String,
+    /// The dialog of the step that is still needed then.
+    next: Option<String>,
     /// The folder of the page of the object that the action creates, or the page to go to.
     then: Option<String>,
 }
@@ -56,12 +58,26 @@ impl Dialog {
 
     pub(super) fn predicted(self, label: &str, action: &Action, tag: Option<String>, can: Can) -> Self {
         let done = format!("Done: {}", self.title);
-        let submit = Submit { label: label.to_owned(), path: action.path(), tag, fixed: json!({}), done, then: None };
+        let submit = Submit {
+            label: label.to_owned(),
+            path: action.path(),
+            tag,
+            fixed: json!({}),
+            done,
+            next: None,
+            then: None,
+        };
         Self { submit: Some(submit), refusal: can.because, ..self }
     }
 
     pub(super) fn fixed(mut self, fixed: Value) -> Self {
         self.submit = self.submit.map(|submit| Submit { fixed, ..submit });
+        self
+    }
+
+    /// Announces `done` afterwards, and offers the dialog at `next`.
+    pub(super) fn unfinished(mut self, done: String, next: String) -> Self {
+        self.submit = self.submit.map(|submit| Submit { done, next: Some(next), ..submit });
         self
     }
 
@@ -86,7 +102,7 @@ impl Dialog {
                 }
                 form #decision .stack tabindex="0" aria-label="Details" action=(call.path) data-post=[submit.map(|it| &it.path)]
                     data-fixed=[submit.map(|it| ascii(&it.fixed))] data-done=[submit.map(|it| &it.done)]
-                    data-then=[submit.and_then(|it| it.then.as_ref())] {
+                    data-next=[submit.and_then(|it| it.next.as_ref())] data-then=[submit.and_then(|it| it.then.as_ref())] {
                     (self.body)
                 }
                 div.outdated.connection data-own {}

@@ -19,7 +19,7 @@ use super::{Page, flow_dialogs};
 use crate::act::{Action, Can, Deed};
 use crate::call::Call;
 use crate::problem::Answer;
-use crate::read::Flow;
+use crate::read::{Flow, Standing};
 
 /// Maximum number of ended promotions on the page.
 const MAX_HISTORY: usize = 100;
@@ -118,6 +118,9 @@ fn summary(flow: &Flow, explanation: &Fact, now: Timestamp) -> Markup {
         FlowState::Failed => "The newest promotion has failed.".to_owned(),
         FlowState::Held => "The flow is held.".to_owned(),
         FlowState::Idle => "There is nothing to promote yet.".to_owned(),
+        FlowState::InSync if flow.standing >= Standing::Moving => {
+            format!("{} asks for the vector of {}.", end_name(&target), end_name(&source))
+        }
         FlowState::InSync => format!("{} has the vector of {}.", end_name(&target), end_name(&source)),
         _ => format!("{} does not have the vector of {}.", end_name(&target), end_name(&source)),
     };
@@ -125,6 +128,9 @@ fn summary(flow: &Flow, explanation: &Fact, now: Timestamp) -> Markup {
     let is_news = |fact: &&Fact| fact.state != FactState::Done && fact.reason != "Pinned";
     let facts: Vec<_> = about(explanation, &["drift", "refused", "next"]).into_iter().filter(is_news).collect();
     state(flow).0.callout(&html! {
+        @if let Some(end) = super::flows::failed_stage(flow) {
+            div.lead { a.text href=(end_link(flow.project(), &end)) { (end_name(&end)) } " has failed." }
+        }
         div.lead { (headline) }
         @for fact in &facts { div { @match flow.summary.hold.as_ref().filter(|_| fact.reason == "Held") {
             Some((_, overrule)) => {
@@ -219,14 +225,20 @@ fn ended_promotions(
                     _ => {},
                 }
             }
-            td { @match decided {
-                Some((author, _)) => (person(author)),
-                None => span.dim { (if needs_approval(promotion) { "–" } else { "automatic" }) },
+            td { @match (decided, Overrule::of(promotion)) {
+                (Some((author, _)), _) => (person(author)),
+                (None, Some(overrule)) if shows_authors => (person(&overrule.by)),
+                (None, None) if is_automatic(promotion) => span.dim { "automatic" },
+                _ => span.dim { "–" },
             } }
             td { @if let Some(ended) = ended { (at(ended.last_transition_time.0)) } }
         }
     } };
     table("Ended promotions", &["No.", "Vector", "Result", "Decided by", "Ended"], &rows)
+}
+
+fn is_automatic(promotion: &VectorPromotion) -> bool {
+    !needs_approval(promotion) && !promotion.annotations().contains_key(konfidence_sdk::types::annotation::RETRIES)
 }
 
 fn result(promotion: &VectorPromotion) -> (Look, String) {

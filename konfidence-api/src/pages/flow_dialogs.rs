@@ -12,7 +12,7 @@ use super::differences::Differences;
 use super::flow::marks;
 use super::flows::{end_name, end_state};
 use super::parts::{BLOCKED, FAILED, Look, NEXT, NOTE, PAUSED, SKIPPED, WAITING, here};
-use super::text::{at, listed, reference};
+use super::text::{at, listed, reference, sentence};
 use crate::act::{Action, Deed, tag};
 use crate::call::Call;
 use crate::problem::Answer;
@@ -47,7 +47,7 @@ fn target(promotion: &VectorPromotion) -> SourceRef {
 async fn vector(call: &Call, flow: &Flow, vector: &str, target: &SourceRef) -> Answer<Markup> {
     let differences = Differences::of(call).await?;
     let (source, replaced) = (&flow.config.spec.source, flow.stage(target).map_or("", |stage| &stage.spec.vector));
-    let (in_source, look, state) = end_state(flow, source, call.now());
+    let (in_source, (_, look, state)) = (flow.summary.source_vector.as_deref(), end_state(flow, source, call.now()));
     Ok(html! {
         section {
             h3 { "Vector" }
@@ -56,7 +56,7 @@ async fn vector(call: &Call, flow: &Flow, vector: &str, target: &SourceRef) -> A
                 dt { "Replaces" } dd { (marks(flow).vector(replaced)) }
                 dt { "Source" }
                 dd {
-                    @if in_source == vector { (look.line(&html! { (source.name) " has it. " (state) })) }
+                    @if in_source == Some(vector) { (look.line(&html! { (source.name) " has it. " (state) })) }
                     @else { (NOTE.line(&html! { (source.name) " has another vector" })) }
                 }
             }
@@ -209,9 +209,29 @@ async fn create(
         )
     });
     let shown = vector(call, flow, chosen, target).await?;
-    let body = html! { (shown) (consequences.unwrap_or_default()) };
+    let body = html! { (unconfirmed(call, chosen)) (shown) (consequences.unwrap_or_default()) };
+    let gated = can.creates.as_ref().filter(|created| created["spec"]["requireApproval"] == true).map(|created| {
+        let name = created["metadata"]["name"].as_str().unwrap_or_default();
+        let done = format!("#{} waits for approval.", created["spec"]["sequence"]);
+        (done, here(call, &[("dialog", "approve"), ("of", name)]))
+    });
     let dialog = Dialog::new(title, "This creates the flow's next promotion.").body(body);
-    Ok(dialog.predicted(label, action, Some(flow_tag(&flow.snapshot)), can))
+    let dialog = dialog.predicted(label, action, Some(flow_tag(&flow.snapshot)), can);
+    Ok(match gated {
+        Some((done, approval)) => dialog.unfinished(done, approval),
+        None => dialog,
+    })
+}
+
+/// Asks the user to confirm a vector that its registry has not shown. The form cannot be sent without that.
+fn unconfirmed(call: &Call, vector: &str) -> Markup {
+    html! { @if let Some(why) = call.service.registries.doubt(call, vector) {
+        div data-key="doubt" { (BLOCKED.callout(&html! {
+            div.lead { "This vector may not exist." }
+            div { (sentence(&why)) }
+            label.row.choice { input type="checkbox" name="confirm.vector" required; "Promote it anyway" }
+        })) }
+    } }
 }
 
 async fn steer(call: &Call, flow: &Flow, name: &str) -> Answer<Dialog> {

@@ -17,7 +17,7 @@ use super::text::{Marks, plural, sentence, since};
 use super::{Page, stages, templates};
 use crate::call::{Call, encode};
 use crate::problem::Answer;
-use crate::read::{Board, Flow, Set};
+use crate::read::{Board, Flow, Set, Standing, shown_vector, standing};
 
 /// Maximum number of nodes of a graph. A larger set is a table (W70).
 const MAX_NODES: usize = 60;
@@ -31,8 +31,8 @@ const GUTTER: i32 = 124;
 
 /// The tabs, the most urgent first: the value of `state` in the URL, the name and the look.
 const FILTERS: [(&str, &str, Look); 7] = [
-    ("approval", "Needs approval", BLOCKED),
     ("failed", "Failed or not ready", FAILED),
+    ("approval", "Needs approval", BLOCKED),
     ("progress", "In progress", ACTIVE),
     ("waiting", "Waiting", WAITING),
     ("held", "Held or suspended", PAUSED),
@@ -40,11 +40,13 @@ const FILTERS: [(&str, &str, Look); 7] = [
     ("sync", "In sync", DONE),
 ];
 
-/// Returns the position in [`FILTERS`] of a flow with this state, which has candidates to approve or not.
-fn filter_of(state: FlowState, needs_approval: bool) -> usize {
+/// Returns the position in [`FILTERS`] of a flow by the worst of its own state and that of its Stages.
+fn filter_of((state, needs_approval, standing): (FlowState, bool, Standing)) -> usize {
     match state {
-        FlowState::Waiting if needs_approval => 0,
-        FlowState::NotReady | FlowState::Blocked | FlowState::Failed => 1,
+        _ if standing == Standing::Failed => 0,
+        FlowState::NotReady | FlowState::Blocked | FlowState::Failed => 0,
+        FlowState::Waiting if needs_approval => 1,
+        FlowState::InSync if standing == Standing::Moving => 2,
         FlowState::InProgress | FlowState::Ready => 2,
         FlowState::Waiting => 3,
         FlowState::Held | FlowState::Suspended => 4,
@@ -54,13 +56,14 @@ fn filter_of(state: FlowState, needs_approval: bool) -> usize {
 }
 
 fn urgency(flow: &Flow) -> usize {
-    filter_of(flow.summary.state, flow.summary.waiting > 0)
+    filter_of((flow.summary.state, flow.summary.waiting > 0, flow.standing))
 }
 
 /// Returns the look and the word for the state of a flow.
 pub(super) fn state(flow: &Flow) -> (Look, &'static str) {
     let (_, name, look) = FILTERS[urgency(flow)];
     let word = match flow.summary.state {
+        _ if flow.standing == Standing::Failed => "Stage failed",
         FlowState::NotReady => "Not ready",
         FlowState::Ready => "Starting",
         FlowState::Waiting | FlowState::InProgress | FlowState::InSync => name,
@@ -83,7 +86,7 @@ pub(super) fn end_link(project: &str, end: &SourceRef) -> String {
 /// Returns the vector and the state of the source or the target of a flow.
 pub(super) fn end_state<'a>(flow: &'a Flow, end: &SourceRef, now: Timestamp) -> (&'a str, Look, Markup) {
     let found = match (flow.stage(end), flow.snapshot.template.present().filter(|_| end.landscape.is_none())) {
-        (Some(stage), _) => Some((&*stage.spec.vector, stages::state(stage, now))),
+        (Some(stage), _) => Some((shown_vector(stage), stages::state(stage, now))),
         (_, Some(template)) => Some((templates::latest(template), templates::state(template))),
         _ => None,
     };
@@ -125,8 +128,8 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
 
 fn filters(call: &Call, board: &Board, chosen: Option<usize>) -> Markup {
     let mut counts = [0; FILTERS.len()];
-    for ((state, needs_approval), count) in &board.counts {
-        counts[filter_of(*state, *needs_approval)] += count;
+    for (key, count) in &board.counts {
+        counts[filter_of(*key)] += count;
     }
     let used =
         FILTERS.iter().zip(counts).enumerate().filter(|(index, (_, count))| *count > 0 || chosen == Some(*index));
@@ -194,6 +197,8 @@ fn drawn(call: &Call, name: &str, flows: &[&Flow]) -> Markup {
 
 fn edge_label(flow: &Flow) -> Markup {
     let (look, word) = match (flow.summary.state, state(flow)) {
+        (_, (look, word)) if flow.standing == Standing::Failed => (look, word.to_owned()),
+        (FlowState::InSync, (look, _)) if look == ACTIVE => (ACTIVE, "Deploying".to_owned()),
         (FlowState::Waiting, (look, _)) if flow.summary.waiting > 0 => {
             (look, format!("{} waiting", flow.summary.waiting))
         }
@@ -230,11 +235,16 @@ pub(super) fn flow_table(name: &str, flows: &[&Flow]) -> Markup {
         tr data-key=(flow.name) {
             td { a href=(link(flow.project(), "flows", &flow.name)) { b { (flow.name) } } }
             @for end in &flow.ends() { td { a href=(end_link(flow.project(), end)) { (end_name(end)) } } }
-            td { (marks.vector(flow.summary.target_vector.as_deref().unwrap_or_default())) }
+            td { (marks.vector(flow.stage(&flow.ends()[1]).map_or("", |stage| shown_vector(stage)))) }
             td { (look.badge(word)) }
         }
     } };
     table(&format!("Flows of {name}"), &["Flow", "From", "To", "Target's vector", "State"], &rows)
+}
+
+/// Returns the target of a flow if that has failed, or else its source if that has.
+pub(super) fn failed_stage(flow: &Flow) -> Option<SourceRef> {
+    flow.ends().into_iter().rfind(|end| flow.stage(end).is_some_and(|stage| standing(stage).0 == Standing::Failed))
 }
 
 /// Names what a flow needs, unless it is at rest.
@@ -244,7 +254,12 @@ fn attention(call: &Call, flow: &Flow) -> Option<Markup> {
     let in_phase = |fits: fn(Phase) -> bool| newest.iter().find(|it| fits(Phase::of_promotion(it)));
     let message = |conditions, type_| condition(conditions, type_).map(|it| sentence(&it.message)).unwrap_or_default();
     let open = |text: Markup| (text, "Open", page.clone());
+    let failed = failed_stage(flow);
     let (text, step, href) = match summary.state {
+        _ if failed.is_some() => {
+            let end = failed?;
+            (html! { " has a Stage that has failed: " (end_name(&end)) "." }, "Open", end_link(flow.project(), &end))
+        }
         FlowState::Waiting if summary.waiting > 0 => {
             let first = flow.waiting().next()?;
             let age = since(first.creation_timestamp()?.0, call.now());
@@ -280,6 +295,6 @@ fn attention(call: &Call, flow: &Flow) -> Option<Markup> {
     Some(html! {
         (state(flow).0.shape())
         span.grow { b { (flow.name) } (text) }
-        a.button.primary[urgency(flow) == 0] href=(href) { (step) }
+        a.button.primary[urgency(flow) == 1] href=(href) { (step) }
     })
 }

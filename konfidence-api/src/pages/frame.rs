@@ -63,6 +63,7 @@ impl Navigation {
             !entries.is_empty()
         });
         let decisions = read::inbox(call, &projects).await.map_or(0, |decisions| decisions.len());
+        let decisions = decisions + read::failures(call, &projects).await.map_or(0, |failures| failures.len());
         Ok(Self { projects, project, decisions, groups })
     }
 
@@ -140,9 +141,9 @@ pub(super) async fn inside(call: &Call, head: &Parts, page: Page) -> Markup {
     let navigation = Navigation::load(call, cookie(&head.headers, PROJECT)).await.unwrap_or_default();
     let list = navigation.groups.iter().flat_map(|(_, entries)| entries).find(|entry| entry.0 == page.section);
     let scope = if call.path.starts_with("/upgrade/") { "Upgrades" } else { &call.project };
-    let events = if call.project.is_empty() { String::new() } else { format!("?project={}", encode(&call.project)) };
+    let events = if call.project.is_empty() { String::new() } else { format!("&project={}", encode(&call.project)) };
     let body = html! {
-        div #app .app data-events={ "/konfidence/v1/events" (events) } data-now=(format!("{:.3}", call.now()))
+        div #app .app data-events={ "/konfidence/v1/events?alive=true" (events) } data-now=(format!("{:.3}", call.now()))
             data-speed=(call.service.clock.speed()) data-until=[page.until.map(|until| format!("{until:.3}"))] {
             a.skip.button href="#content" { "Skip to content" }
             (navigation.show(call, page.section))

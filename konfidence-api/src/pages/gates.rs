@@ -18,7 +18,8 @@ use crate::read::named;
 pub(super) const QUEUE: Look = Look { tone: "active", icon: "waiting" };
 
 /// The gates in their order: the topic of each one's fact, and its name.
-const GATES: [(&str, &str); 6] = [
+const GATES: [(&str, &str); 7] = [
+    ("outdated", "Missing gates"),
     ("upstream", "Upstream"),
     ("checks", "Checks"),
     ("approvals", "Approvals"),
@@ -53,8 +54,10 @@ pub(super) fn queued(serving: &Serving) -> Option<(&str, String)> {
 /// Returns how the deployment of a stage is.
 pub(super) fn health(stage: &GraphStage) -> (Look, Markup) {
     match stage.healthy_time {
+        _ if stage.is_degraded => (FAILED, html! { "Degraded" }),
+        _ if stage.has_failed => (FAILED, html! { "Not ready" }),
+        _ if stage.is_paused => (ACTIVE, html! { "Not healthy now" }),
         Some(time) => (DONE, html! { "Healthy since " (at(time)) }),
-        None if stage.is_degraded => (FAILED, html! { "Degraded" }),
         None if stage.preparation.is_some() => (ACTIVE, html! { "Deploying" }),
         None => (NOTE, html! { "Not deployed" }),
     }

@@ -5,24 +5,33 @@ use maud::{Markup, html};
 
 use super::Page;
 use super::icons::icon;
-use super::parts::{BLOCKED, Look, empty, heading, paged};
-use super::text::{Marks, plural, since};
+use super::parts::{BLOCKED, FAILED, Look, card, empty, heading, paged};
+use super::text::{Marks, plural, sentence, since};
 use crate::call::Call;
 use crate::problem::Answer;
-use crate::read::{self, Decision, Hit};
+use crate::read::{self, Decision, Failure, Hit};
+
+/// Maximum number of failures that are listed.
+const MAX_FAILURES: usize = 50;
 
 pub(super) async fn inbox(call: &Call) -> Answer<Page> {
     let projects = read::projects(call).await?;
     let mut decisions = read::inbox(call, &projects).await?;
     decisions.sort_by_cached_key(Decision::order);
     let (shown, pager) = paged(call, &decisions);
+    let failures = read::failures(call, &projects).await?;
     let main = html! {
-        (heading("Needs you", "What you can decide now, in all projects, oldest first."))
+        (heading("Needs you", "What has failed and what you can decide now, in all projects."))
+        @if !failures.is_empty() {
+            (card("Failed", &failures.len().to_string(), &html! {
+                ol.items { @for failure in failures.iter().take(MAX_FAILURES) { (failed(failure)) } }
+            }))
+        }
         section.card aria-label="Decisions" {
             @if !shown.is_empty() {
                 ol.items { @for decision in shown { (item(call, decision)) } }
             } @else if let Some(project) = projects.first() {
-                (empty("done", "Nothing waits for you.", &html! {
+                (empty("done", if failures.is_empty() { "Nothing waits for you." } else { "No decision waits for you." }, &html! {
                     p { "Approvals that you may give appear here as soon as they are needed." }
                     a.button href=(read::home(call, project)) { "Open " (project) }
                 }))
@@ -38,6 +47,17 @@ pub(super) async fn inbox(call: &Call) -> Answer<Page> {
         (pager)
     };
     Ok(Page::list("Needs you", main))
+}
+
+fn failed(failure: &Failure) -> Markup {
+    html! { li.item data-key=(failure.page) {
+        (FAILED.shape())
+        div {
+            div.row.wrap { b { (failure.name) } span.tag { (failure.noun) } span.tag { (failure.project) } }
+            p { (sentence(&failure.message)) }
+        }
+        a.button href=(failure.page) { "Open" span.unseen { " " (failure.name) } }
+    } }
 }
 
 fn item(call: &Call, decision: &Decision) -> Markup {

@@ -30,10 +30,14 @@ const ROW: i32 = 92;
 /// Maximum number of stages that are drawn with their edges.
 const MAX_DRAWN: usize = 200;
 
-fn state(product: &Product) -> (Look, &'static str) {
+/// Returns the worst state of a Product and its stages.
+fn state(product: &Product, graph: Option<&Graph>) -> (Look, &'static str) {
+    let any = |look| graph.into_iter().flat_map(stages_of).any(|stage| health(stage).0 == look);
     match product.condition(condition_type::READY).map(|ready| &*ready.status) {
-        Some("True") => (DONE, "Ready"),
         Some("False") => (FAILED, "Not ready"),
+        _ if any(FAILED) => (FAILED, "Stage failed"),
+        Some("True") if any(ACTIVE) => (ACTIVE, "In progress"),
+        Some("True") => (DONE, "Ready"),
         _ => (ACTIVE, "Resolving"),
     }
 }
@@ -71,7 +75,7 @@ fn node(project: &str, stage: &GraphStage, marks: &Marks, names_environment: boo
             @if stage.is_current { span.tag.current { "current" } }
             @if names_environment { span.small.end { (stage.environment) } }
         }
-        @match stage.next.as_ref().filter(|_| !stage.is_degraded) {
+        @match stage.next.as_ref().filter(|_| look != FAILED) {
             Some(next) => span class={ "small toned " (look_of(next).tone) } title=(capital(&next.message)) {
                 (look_of(next).line(&html! { (next.line) }))
             },
@@ -90,8 +94,9 @@ pub(super) async fn list(call: &Call) -> Answer<Page> {
     let main = html! {
         (heading("Products", "Which revision each stage runs, and what holds its next one."))
         @for product in shown {
-            @let (name, (look, word)) = (product.name_any(), state(product));
+            @let name = product.name_any();
             @let graph = all.graph(&name);
+            @let (look, word) = state(product, graph.as_ref());
             section.card data-key=(name) {
                 header {
                     h2 { a href=(link(&call.project, "products", &name)) { (name) } }
@@ -133,7 +138,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let new = Opener::new(call, "New Order", "new", &call.name).picture("plus").show(&create);
     let trouble = product.condition(condition_type::READY).filter(|ready| ready.status == "False");
     let main = html! {
-        (title(&call.name, Some(state(&product)), &summary(&product, graph.as_ref()), &new))
+        (title(&call.name, Some(state(&product, graph.as_ref())), &summary(&product, graph.as_ref()), &new))
         @if let Some(trouble) = trouble { (FAILED.callout(&html! { div.lead { "No new revision can be rendered." } (sentence(&trouble.message)) })) }
         section.card data-key="orders" {
             header { h2 { "Orders" } span.dim { "a column for each step of the pipeline" } }

@@ -1,7 +1,7 @@
 //! The list of Stages, and the page of one: what it asks for, what it serves, and where (W122).
 
 use konfidence_sdk::kernel::FactState;
-use konfidence_sdk::types::{SourceRef, Stage, VectorPromotionConfig, condition, condition_type};
+use konfidence_sdk::types::{SourceRef, Stage, VectorPromotionConfig};
 use konfidence_sdk::{ResourceExt, Timestamp};
 use maud::{Markup, html};
 
@@ -12,28 +12,18 @@ use super::text::{Marks, at, plural, reference, since};
 use super::{Page, facts};
 use crate::call::Call;
 use crate::problem::{Answer, Problem};
-use crate::read::{self, Board, Flow};
+use crate::read::{self, Board, Flow, Standing};
 use crate::service::Area;
 
 /// Maximum number of flows on the page of a Stage or a template.
 const MAX_FLOWS: usize = 50;
 
 fn look(stage: &Stage) -> (Look, &'static str) {
-    let conditions = stage.status.as_ref().map_or(&[][..], |status| &status.conditions);
-    let [ready, serving] = [condition_type::READY, condition_type::SERVING].map(|type_| condition(conditions, type_));
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
-    match (ready.map(|ready| &*ready.reason), serving.map(|serving| &*serving.reason)) {
-        _ if stage.spec.vector.is_empty() && active.is_none() => (NOTE, "Empty"),
-        // Only delivery reports what a Stage serves, and only where a deployer and the Gateway API exist.
-        (None, _) => (DONE, "Has its vector"),
-        (Some("Deploying" | "VectorEmpty"), Some("GatewayAPIMissing")) if active.is_none() => (DONE, "Has its vector"),
-        (Some("Active"), _) if active.is_none_or(|active| active.vector != stage.spec.vector) => (ACTIVE, "Deploying"),
-        (Some("Active"), Some("RouteProgrammed") | None) => (DONE, "Serving"),
-        (Some("Active"), Some("NoExposedResults")) => (DONE, "Active"),
-        (Some("Active"), Some("RouteUpdating")) | (Some("Activating"), _) => (ACTIVE, "Switching"),
-        (Some("Deploying" | "MigrationRequired" | "VectorEmpty"), _) => (ACTIVE, "Deploying"),
-        (Some("Active"), _) => (FAILED, "Not serving"),
-        _ => (FAILED, "Not ready"),
+    match read::standing(stage) {
+        (Standing::Well, word) => (DONE, word),
+        (Standing::Empty, word) => (NOTE, word),
+        (Standing::Moving, word) => (ACTIVE, word),
+        (Standing::Failed, word) => (FAILED, word),
     }
 }
 
@@ -41,7 +31,14 @@ fn look(stage: &Stage) -> (Look, &'static str) {
 pub(super) fn state(stage: &Stage, now: Timestamp) -> (Look, Markup) {
     let (look, word) = look(stage);
     let active = stage.status.as_ref().and_then(|status| status.active.as_ref()).filter(|_| look == DONE);
-    (look, html! { (word) @if let Some(active) = active { " for " (since(active.activated_at.0, now)) } })
+    let wanted = Some(&*stage.spec.vector).filter(|wanted| !["", read::shown_vector(stage)].contains(wanted));
+    let wanted = wanted.map(|it| konfidence_sdk::promotion::split_vector(it).map_or(it, |(_, version)| version));
+    let text = html! {
+        (word)
+        @if let Some(active) = active { " for " (since(active.activated_at.0, now)) }
+        @if let Some(wanted) = wanted { ": " (wanted) }
+    };
+    (look, text)
 }
 
 pub(super) async fn list(call: &Call) -> Answer<Page> {
@@ -66,7 +63,7 @@ pub(super) async fn list(call: &Call) -> Answer<Page> {
 }
 
 fn tile(call: &Call, landscape: &str, stage: &Stage) -> Markup {
-    let ((look, text), vector) = (state(stage, call.now()), &*stage.spec.vector);
+    let ((look, text), vector) = (state(stage, call.now()), read::shown_vector(stage));
     html! { a.node data-key=(stage.name_any()) href=(end_link(&call.project, &SourceRef::stage(landscape, stage.name_any()))) {
         span.row { span.row.dim { (icon("stage")) } b { (stage.name_any()) } }
         (version_of(vector))

@@ -11,6 +11,7 @@ use konfidence_sdk::promotion::{
 use konfidence_sdk::store::{Key, ObjectStore, Query, StoreError};
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion, VectorPromotionConfig};
 
+use super::{Standing, standing};
 use crate::auth::Resource;
 use crate::call::Call;
 use crate::problem::{Answer, Problem};
@@ -25,6 +26,8 @@ pub(crate) struct Flow {
     pub(crate) config: Arc<VectorPromotionConfig>,
     pub(crate) snapshot: Snapshot,
     pub(crate) summary: FlowSummary,
+    /// That of its target, unless its source has failed.
+    pub(crate) standing: Standing,
 }
 
 impl Flow {
@@ -41,7 +44,9 @@ impl Flow {
         let Some((config, summary)) = snapshot.config.found().cloned().zip(FlowSummary::of(&snapshot)) else {
             return Ok(None);
         };
-        Ok(Some(Self { name: key.name().to_owned(), config, snapshot, summary }))
+        let flow = Self { name: key.name().to_owned(), config, snapshot, summary, standing: Standing::Well };
+        let [source, target] = flow.ends().map(|end| flow.stage(&end).map_or(Standing::Well, |it| standing(it).0));
+        Ok(Some(Self { standing: if source == Standing::Failed { source } else { target }, ..flow }))
     }
 
     pub(crate) fn project(&self) -> &str {
@@ -99,8 +104,8 @@ pub(crate) struct Board {
     pub(crate) flows: Vec<Arc<Flow>>,
     /// Ordered by name.
     pub(crate) sets: Arc<Vec<Set>>,
-    /// The number of flows with each state, and whether they have a candidate that waits for approval.
-    pub(crate) counts: BTreeMap<(FlowState, bool), usize>,
+    /// The number of flows by their state, whether they have a candidate that waits for approval, and their standing.
+    pub(crate) counts: BTreeMap<(FlowState, bool, Standing), usize>,
     /// A message for each config that does not parse.
     pub(crate) unreadable: Vec<String>,
 }
@@ -206,7 +211,7 @@ impl Board {
         }
         self.counts.clear();
         for flow in &self.flows {
-            *self.counts.entry((flow.summary.state, flow.summary.waiting > 0)).or_default() += 1;
+            *self.counts.entry((flow.summary.state, flow.summary.waiting > 0, flow.standing)).or_default() += 1;
         }
         Ok(self)
     }

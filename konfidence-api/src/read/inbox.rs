@@ -92,7 +92,7 @@ pub(crate) async fn inbox(call: &Call, projects: &[String]) -> Answer<Vec<Decisi
             continue;
         }
         let board = Board::of(&call.service, project).await?;
-        if board.counts.keys().any(|(_, waits)| *waits) && may(Deed::Approve(String::new()), project).await? {
+        if board.counts.keys().any(|(_, waits, _)| *waits) && may(Deed::Approve(String::new()), project).await? {
             for flow in board.flows.iter().filter(|flow| flow.summary.waiting > 0) {
                 decisions.extend(flow.waiting().map(|it| Decision::Promotion(flow.clone(), it.clone())));
             }

@@ -7,6 +7,7 @@
 
 mod board;
 mod changes;
+mod failures;
 mod inbox;
 mod pipelines;
 mod registries;
@@ -30,11 +31,12 @@ use konfidence_sdk::upgrade::Upgrades;
 
 pub(crate) use self::board::{Board, Boards, Flow, Set, flow_tag};
 pub(crate) use self::changes::Changes;
+pub(crate) use self::failures::{Failure, failures};
 pub(crate) use self::inbox::{Decision, inbox};
 pub(crate) use self::pipelines::{named, open_promotions, order_tag, pipelines, voter};
 pub(crate) use self::registries::Registries;
 pub(crate) use self::search::{Hit, search};
-pub(crate) use self::stages::{PlacedStage, stage, stage_count, stages};
+pub(crate) use self::stages::{PlacedStage, Standing, shown_vector, stage, stage_count, stages, standing};
 use crate::auth::Resource;
 use crate::call::{Call, encode};
 use crate::problem::Answer;

@@ -163,6 +163,14 @@ impl Registries {
         })
     }
 
+    /// Returns why the registry has not confirmed that `vector` exists. There is no doubt about one that may not be read.
+    pub(crate) fn doubt(&self, call: &Call, vector: &str) -> Option<String> {
+        self.reference(call, vector).ok()?;
+        self.vector(call, vector)
+            .known
+            .map_or_else(|| Some("it is being read from the registry".to_owned()), Result::err)
+    }
+
     /// Returns the difference of two vectors and the number of components of the second; `None` while they are read. An
     /// empty `from` has no component.
     pub(crate) fn difference(&self, call: &Call, from: &str, to: &str) -> Option<Result<(Difference, usize), String>> {

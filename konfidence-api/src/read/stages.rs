@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_sdk::store::{Key, ObjectStore};
-use konfidence_sdk::types::{Landscape, Stage};
+use konfidence_sdk::types::{Landscape, Stage, condition, condition_type};
 
 use super::{count, visible};
 use crate::auth::Resource;
@@ -58,4 +58,44 @@ pub(crate) async fn stage(call: &Call) -> Answer<Arc<Stage>> {
         None => None,
     };
     found.ok_or_else(|| Problem::not_found(format!("Stage {}/{} of project {}", call.part, call.name, call.project)))
+}
+
+/// How a Stage is doing, from the best to the worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Standing {
+    Well,
+    Empty,
+    Moving,
+    Failed,
+}
+
+/// Returns how a Stage is doing, and a word for it.
+pub(crate) fn standing(stage: &Stage) -> (Standing, &'static str) {
+    let conditions = stage.status.as_ref().map_or(&[][..], |status| &status.conditions);
+    let [ready, serving] = [condition_type::READY, condition_type::SERVING].map(|type_| condition(conditions, type_));
+    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    let is_stalled = condition(conditions, condition_type::STALLED).is_some_and(|stalled| stalled.status == "True");
+    match (ready.map(|ready| &*ready.reason), serving.map(|serving| &*serving.reason)) {
+        _ if stage.spec.vector.is_empty() && active.is_none() => (Standing::Empty, "Empty"),
+        // Only delivery reports what a Stage serves, and only where a deployer and the Gateway API exist.
+        (None, _) => (Standing::Well, "Has its vector"),
+        (Some("Deploying" | "VectorEmpty"), Some("GatewayAPIMissing")) if active.is_none() => {
+            (Standing::Well, "Has its vector")
+        }
+        (Some(reason), _) if reason != "Active" && is_stalled => (Standing::Failed, "Not ready"),
+        (Some("Active"), _) if active.is_none_or(|active| active.vector != stage.spec.vector) => {
+            (Standing::Moving, "Deploying")
+        }
+        (Some("Active"), Some("RouteProgrammed") | None) => (Standing::Well, "Serving"),
+        (Some("Active"), Some("NoExposedResults")) => (Standing::Well, "Active"),
+        (Some("Active"), Some("RouteUpdating")) | (Some("Activating"), _) => (Standing::Moving, "Switching"),
+        (Some("Deploying" | "MigrationRequired" | "VectorEmpty"), _) => (Standing::Moving, "Deploying"),
+        (Some("Active"), _) => (Standing::Failed, "Not serving"),
+        _ => (Standing::Failed, "Not ready"),
+    }
+}
+
+/// Returns the vector that a Stage serves, or the one that it asks for if nothing reports that.
+pub(crate) fn shown_vector(stage: &Stage) -> &str {
+    stage.status.as_ref().and_then(|status| status.active.as_ref()).map_or(&stage.spec.vector, |active| &active.vector)
 }

@@ -13,9 +13,10 @@ use crate::read::{self, Decision, Hit};
 pub(super) fn routes() -> Vec<Route> {
     let events = Route {
         path: "/events",
-        summary: "Server-sent events: `changed` on connecting, and after changes that the user may read",
+        summary: "Server-sent events: `changed` on connecting, and after changes that the user may read. With \
+                  `alive=true`, also `alive` after four silent seconds",
         area: None,
-        parameters: &["project"],
+        parameters: &["project", "alive"],
         response: SchemaGenerator::subschema_for::<String>,
         handler: Handler::Stream,
     };

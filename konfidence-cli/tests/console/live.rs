@@ -27,6 +27,10 @@ async fn pages_stay_current_and_act_only_on_what_they_showed() {
     graphs_have_cycles_and_a_limit(&browser, &project, &axe).await;
 
     browser.open(&project.page("/flows/dev-to-test?dialog=suspend")).await;
+    server.process.signal("STOP");
+    browser.sees("#live", &["Out of date"]).await;
+    server.process.signal("CONT");
+    browser.sees("#live", &["Live"]).await;
     let again =
         arguments.replace("--console 127.0.0.1:0", &format!("--console {}", &server.console["http://".len()..]));
     stop(&mut server.process).await;

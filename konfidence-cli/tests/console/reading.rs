@@ -98,3 +98,37 @@ async fn w5_the_console_takes_a_free_port_and_only_loopback() {
         assert!(String::from_utf8_lossy(&ended.stderr).contains(message), "{ended:?}");
     }
 }
+
+#[tokio::test]
+async fn w74_w128_a_failed_stage_is_not_green_and_needs_somebody() {
+    let project = Project::with_candidates(Server::shared().await, "burnt").await;
+    let (dev, page) = (objects("burnt-lab", "stages/dev"), async |path| project.api.send("GET", path, "").await.text());
+    let now = "2026-03-02T05:00:00Z";
+    let told = |type_, status| json!({"type": type_, "status": status, "reason": "Deploying", "message": "no flour", "lastTransitionTime": now});
+    let active = json!({"vector": "burnt//menu:1", "stageVersion": "dev-1", "vectorDeployment": "dev-1", "stageGeneration": 1, "activatedAt": now});
+    let status = json!({"active": active, "conditions": [told("Ready", "False"), told("Stalled", "True")]});
+    project.server.kube("PATCH", &format!("{dev}/status"), &json!({"status": status})).await;
+    let flows = browser::until(async || {
+        Some(page("/p/burnt?state=failed").await).filter(|it| it.contains("Stage failed")).ok_or_else(String::new)
+    })
+    .await;
+    assert!(flows.contains("Not ready: 2") && !flows.contains("In sync"), "{flows}");
+    let home = page("/").await;
+    assert!(home.contains("dev in lab") && home.contains("No flour"), "{home}");
+}
+
+#[tokio::test]
+async fn w71_the_history_names_who_rolled_back() {
+    let project = Project::with_candidates(Server::shared().await, "back").await;
+    let (route, user) = (project.route("/flows/menu-to-dev/promote"), project.api.with("konfidence-as", "berta"));
+    user.post(&route, "*", json!({"vector": "back//menu:1"})).await.ok();
+    browser::until(async || {
+        let page = project.api.send("GET", "/p/back/flows/menu-to-dev", "").await.text();
+        page.split("Ended promotions")
+            .last()
+            .is_some_and(|history| history.contains("berta"))
+            .then_some(())
+            .ok_or(page.clone())
+    })
+    .await;
+}

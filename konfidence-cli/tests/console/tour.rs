@@ -109,6 +109,13 @@ async fn steering_a_flow(tour: &Tour) {
     browser.sees("dialog", &["allergens 0.9.0 – Removed", "waits for approval"]).await;
     browser.confirm("Promote").await;
     browser.sees("li.item", &["#7", "chosen by anna"]).await;
+    browser.click("#toast", "#7 waits for approval", "Review").await;
+    browser.sees("dialog", &["Approve #7"]).await;
+
+    tour.open("/p/bakery/flows/test-to-eu?dialog=promote&of=9.9.9").await;
+    browser.sees("dialog .callout", &["This vector may not exist", "9.9.9"]).await;
+    assert_eq!(browser.eval("decision.checkValidity()").await, false);
+    tour.audit().await;
 
     tour.open("/p/bakery/flows/test-to-us").await;
     browser.sees(".callout", &["The flow is held", "Held by ben"]).await;

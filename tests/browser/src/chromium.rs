@@ -13,6 +13,17 @@ use tempfile::TempDir;
 
 use crate::{Api, Process, TIMEOUT, until};
 
+/// Adds a long table to each part of the open dialog in turn, and returns the parts that then overlap the next box.
+const OVERLAPS: &str = r"[...document.querySelectorAll('dialog > form > :is(section, div, fieldset)')].filter((part) => {
+    const card = Object.assign(document.createElement('div'), {className: 'card', innerText: 'row\n'.repeat(80)});
+    const [end, next] = [part.appendChild(card).getBoundingClientRect().bottom, part.nextElementSibling];
+    const [form, footer] = ['dialog > form', 'dialog > footer'].map((it) => document.querySelector(it).getBoundingClientRect());
+    const top = next?.getClientRects().length ? next.getBoundingClientRect().top : Infinity;
+    const overlaps = end > top + 1 || card.scrollHeight > card.clientHeight + 1 || form.bottom > footer.top + 1;
+    card.remove();
+    return overlaps;
+}).map((part) => part.innerText)";
+
 /// The flags that keep it off the network: no name but this machine's resolves.
 const FLAGS: [&str; 9] = [
     "--headless",
@@ -171,8 +182,10 @@ impl Browser {
         .await;
     }
 
-    /// Presses the button of the open dialog, and waits until the dialog is gone.
+    /// Checks that long content scrolls in the open dialog, presses its button, and waits until the dialog is gone.
     pub async fn confirm(&self, label: &str) {
+        self.sees("dialog footer", &[label]).await;
+        assert_eq!(self.eval(OVERLAPS).await, json!([]), "{}", self.location().await);
         self.click("dialog footer", "", label).await;
         self.misses("dialog", "").await;
     }
@@ -193,6 +206,7 @@ impl Browser {
     /// Fails on a finding of axe-core in either theme, a page that is wider than the window, a request to another origin,
     /// a violation of the Content-Security-Policy, and an error of the script (W107).
     pub async fn audit(&self, axe: &str) {
+        assert_eq!(self.eval(OVERLAPS).await, json!([]), "{}", self.location().await);
         if self.eval("typeof axe").await == "undefined" {
             self.client.execute(axe, vec![]).await.expect("axe-core loads");
         }

@@ -1,0 +1,66 @@
+//! What has failed and needs a person, in all projects (W74).
+
+use konfidence_sdk::ResourceExt;
+use konfidence_sdk::promotion::FlowState;
+use konfidence_sdk::types::pipeline::{Conditions, Order, Serving};
+use konfidence_sdk::types::{Condition, VectorPromotionConfig, condition, condition_type};
+
+use super::{Board, Standing, count, stages, standing, visible};
+use crate::call::{Call, encode};
+use crate::problem::Answer;
+use crate::service::Area;
+
+pub(crate) struct Failure {
+    pub(crate) project: String,
+    /// What the console calls its kind.
+    pub(crate) noun: &'static str,
+    pub(crate) name: String,
+    pub(crate) message: String,
+    /// The path of its page.
+    pub(crate) page: String,
+}
+
+/// Returns the failed Stages, flows and Orders that the user may read, by project.
+pub(crate) async fn failures(call: &Call, projects: &[String]) -> Answer<Vec<Failure>> {
+    let mut failures = Vec::new();
+    for project in projects {
+        let mut add = |noun, name, message: &str, page: String| {
+            let page = format!("/p/{}/{page}", encode(project));
+            failures.push(Failure { project: project.clone(), noun, name, message: message.to_owned(), page });
+        };
+        let has_promotion = call.service.serves(Area::Promotion);
+        let placed = if has_promotion { stages(call, project).await?.unwrap_or_default() } else { Vec::new() };
+        for failed in placed.iter().filter(|it| standing(&it.stage).0 == Standing::Failed) {
+            let (name, landscape) = (failed.stage.name_any(), &failed.landscape);
+            let message = complaint(failed.stage.status.as_ref().map_or(&[], |status| &status.conditions));
+            let page = format!("stages/{}/{}", encode(landscape), encode(&name));
+            add("Stage", format!("{name} in {landscape}"), message.unwrap_or_default(), page);
+        }
+        if has_promotion && count::<VectorPromotionConfig>(call, project).await?.is_some_and(|number| number > 0) {
+            for flow in &Board::of(&call.service, project).await?.flows {
+                let message = match flow.summary.state {
+                    FlowState::NotReady => "the flow is not ready",
+                    FlowState::Blocked => "a promotion cannot reach its target",
+                    FlowState::Failed => "the newest promotion has failed",
+                    _ => continue,
+                };
+                add("Flow", flow.name.clone(), message, format!("flows/{}", encode(&flow.name)));
+            }
+        }
+        if count::<Order>(call, project).await?.is_some_and(|number| number > 0) {
+            let (orders, servings) = (visible::<Order>(call, project).await?, visible::<Serving>(call, project).await?);
+            let rendering = orders.iter().map(|it| (it.name_any(), complaint(it.conditions())));
+            let running = servings.iter().map(|it| (it.name_any(), complaint(it.conditions())));
+            for (name, message) in running.chain(rendering).filter_map(|(name, message)| Some((name, message?))) {
+                let page = format!("orders/{}", encode(&name));
+                add("Order", name, message, page);
+            }
+        }
+    }
+    Ok(failures)
+}
+
+fn complaint(conditions: &[Condition]) -> Option<&str> {
+    let found = [condition_type::READY, condition_type::SERVING].map(|type_| condition(conditions, type_));
+    found.into_iter().flatten().find(|it| it.status == "False").map(|it| &*it.message)
+}
