@@ -30,7 +30,14 @@ data:
           # These annotations also reach the pods.
           commonAnnotations:
             konfidence.cloud/name-suffix: -${hash}
+            konfidence.cloud/vector-config: "{}"
           patches:
+          # A Job that deletes itself would be run again, and its failure would go unseen.
+          - target: {kind: Job}
+            patch: |
+              kind: Any
+              metadata: {name: any}
+              spec: {ttlSecondsAfterFinished: null}
           # A claim outlasts its vector.
           - target: {kind: PersistentVolumeClaim}
             patch: |

@@ -77,6 +77,12 @@ data:
               kind: Any
               metadata: {name: any}
               spec: {selector: {konfidence.cloud/vector-deployment-name: "${id}"}}
+          # A Job that deletes itself would be run again, and its failure would go unseen.
+          - target: {kind: Job}
+            patch: |
+              kind: Any
+              metadata: {name: any}
+              spec: {ttlSecondsAfterFinished: null}
           # A claim outlasts its vector.
           - target: {kind: PersistentVolumeClaim}
             patch: |

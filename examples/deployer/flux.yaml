@@ -55,6 +55,7 @@ data:
                 labels: {konfidence.cloud/vector-deployment-name: "${id}"}
                 annotations:
                   konfidence.cloud/name-suffix: "-${hash}"
+                  konfidence.cloud/vector-config: "{}"
       - target: {kind: Deployment|StatefulSet|DaemonSet|PodDisruptionBudget}
         patch: |
           kind: Any
@@ -65,6 +66,12 @@ data:
           kind: Any
           metadata: {name: any}
           spec: {selector: {konfidence.cloud/vector-deployment-name: "${id}"}}
+      # A Job that deletes itself would be run again, and its failure would go unseen.
+      - target: {kind: Job}
+        patch: |
+          kind: Any
+          metadata: {name: any}
+          spec: {ttlSecondsAfterFinished: null}
       # A claim outlasts its vector.
       - target: {kind: PersistentVolumeClaim}
         patch: |

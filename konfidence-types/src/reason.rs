@@ -112,7 +112,7 @@ vocabulary! {
         Activating,
         /// `False`: the vector was refused.
         ActivationFailed,
-        /// `False`: the active vector's deployment is not ready.
+        /// `False`: the active vector's deployment is not ready, or one of its Services has no ready endpoint (R97).
         ActiveVectorNotReady,
         /// `False`: the active record or the activation's plan is damaged; nothing else is written (R79).
         RecordUnreadable,
@@ -156,6 +156,8 @@ vocabulary! {
         RouteAltered,
         /// `False`: another writer keeps changing the route (R77).
         RouteContested,
+        /// `False`: a Service of the route has no ready endpoint (R97).
+        BackendNotReady,
     }
 }
 

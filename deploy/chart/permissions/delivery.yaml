@@ -21,7 +21,9 @@ rules:
   resources:
   - endpointslices
   verbs:
+  - get
   - list
+  - watch
 - apiGroups:
   - gateway.networking.k8s.io
   resources:

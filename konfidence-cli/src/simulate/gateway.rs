@@ -42,7 +42,7 @@ pub(crate) fn definitions() -> impl Iterator<Item = CustomResourceDefinition> {
     })
 }
 
-/// Creates the classes that Gateways name, and reports on every route whose report is not current.
+/// Creates the classes that Gateways name, and reports on every Gateway and route whose report is not current.
 pub(super) async fn pass(cluster: &Simulated) -> Result<(), Failure> {
     let [class_kind, gateway_kind, route_kind] = watched();
     let (classes, gateways) = (cluster.list(&class_kind).await?, cluster.list(&gateway_kind).await?);
@@ -53,6 +53,13 @@ pub(super) async fn pass(cluster: &Simulated) -> Result<(), Failure> {
         if crate::name::object(name).is_ok() {
             let class = json!({"metadata": {"name": name}, "spec": {"controllerName": CONTROLLER}});
             outcome = outcome.and(cluster.apply(&class_kind, class).await);
+        }
+    }
+    for gateway in &gateways {
+        let before = &gateway.data["status"]["conditions"];
+        let conditions = cluster.conditions(gateway, before, ["Accepted", "Programmed"], "the Gateway is simulated");
+        if conditions != *before {
+            outcome = outcome.and(cluster.report(&gateway_kind, gateway, json!({"conditions": conditions})).await);
         }
     }
     for route in cluster.list(&route_kind).await? {

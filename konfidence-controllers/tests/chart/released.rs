@@ -79,8 +79,6 @@ async fn an_upgrade_and_new_domains_lose_nothing_and_start_nothing() {
     assert_queries_match("deployer", &shell.run(&pod.get("/metrics")));
     pod.terminate(shell).await;
     it.expect(&[
-        "ConfigMap bakery-lab.dev created",
-        "ConfigMap bakery-lab.test created",
         "DeploymentTarget services created",
         "Kustomization dev created",
         "Kustomization test created",

@@ -129,8 +129,11 @@ where
             "spec": {"ports": [{"name": "http", "port": 80}]},
         });
         create::<Service>(client, service).await?;
+        // Kubernetes copies the labels of a Service to its slices.
+        let mut labels = spec["commonMetadata"]["labels"].clone();
+        labels["kubernetes.io/service-name"] = json!(name);
         let slice = json!({
-            "metadata": {"name": name, "labels": {"kubernetes.io/service-name": name}, "ownerReferences": owners},
+            "metadata": {"name": name, "labels": labels, "ownerReferences": owners},
             "addressType": "IPv4",
             "endpoints": [{"addresses": [ADDRESS], "conditions": {"ready": true}}],
             "ports": [{"name": "http", "port": port}],

@@ -4,7 +4,9 @@
 //! wake the Stage that waits for its name (R4).
 
 use futures::future::BoxFuture;
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, GatewayRef, VectorDeployment};
+use konfidence_types::delivery::{
+    DeliveredStage, DeploymentTarget, EndpointSlice, GatewayRef, VectorDeployment, label,
+};
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 use kube::core::ResourceExt;
 use serde::Deserialize;
@@ -64,6 +66,27 @@ pub(super) fn by_stage<'a>(_: &'a Read<'a>, changed: &'a Changed<DeliveredStage>
 
 pub(super) fn by_child<'a, K>(_: &'a Read<'a>, changed: &'a Changed<K>) -> BoxFuture<'a, Found> {
     keys(stage_of(changed.key.name()).map(|name| stage(changed.key.namespace(), name)))
+}
+
+pub(super) fn by_slice<'a>(_: &'a Read<'a>, changed: &'a Changed<EndpointSlice>) -> BoxFuture<'a, Found> {
+    let id = changed.readable().and_then(|slice| slice.labels().get(label::DEPLOYMENT_NAME));
+    keys(id.and_then(|id| stage_of(id)).map(|name| stage(changed.key.namespace(), name)))
+}
+
+/// Reduces a slice to what R97 reads: whether it has pods, a ready one, and ports. So its size does not depend on the
+/// number of pods, and pods that come and go cause no pass while one stays ready.
+pub(super) fn keep_readiness(slice: &mut EndpointSlice) {
+    let is_ready = slice.has_ready_endpoint();
+    if let Some(endpoints) = &mut slice.endpoints {
+        endpoints.truncate(1);
+        endpoints.shrink_to_fit();
+        for endpoint in endpoints {
+            (endpoint.conditions.ready, endpoint.target_ref) = (Some(is_ready), serde_json::Value::Null);
+        }
+    }
+    let metadata = &mut slice.metadata;
+    (metadata.annotations, metadata.managed_fields, metadata.owner_references) = (None, None, None);
+    metadata.generation = None;
 }
 
 pub(super) async fn by_deployment(read: &Read<'_>, changed: &Changed<VectorDeployment>) -> Found {

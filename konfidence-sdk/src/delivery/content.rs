@@ -103,6 +103,20 @@ pub(super) fn why_unexposed(deployment: &VectorDeployment) -> String {
     }
 }
 
+/// Returns why it looks like a mistake that the result `name` is not exposed, if it does (R98). Only in assisted mode is the
+/// opt-in typed by hand.
+pub(super) fn suspect_opt_in(deployment: &VectorDeployment, name: &str) -> Option<String> {
+    let ready = reported(deployment, READY).filter(|it| it.reason == DeploymentReason::ResultsCollected.as_str())?;
+    let results = deployment.status.iter().flat_map(|status| status.deployment_results.iter().flatten());
+    match results.flat_map(|(_, results)| results).find(|result| result.name == name) {
+        Some(result) if !result.spec["Ingress"].is_null() => None,
+        // `Ready` has a message only if an opt-in was ignored.
+        _ if !ready.message.is_empty() => Some(foreign(&ready.message)),
+        Some(_) => Some(format!("its Service has no annotation {}; write \"true\" or \"false\"", annotation::INGRESS)),
+        None => None,
+    }
+}
+
 /// R32: other results are neither routed nor validated.
 fn is_exposed(result: &DeploymentResult) -> bool {
     result.type_ == HTTP_SERVICE && result.spec["Ingress"]["Enabled"] == true

@@ -3,12 +3,14 @@
 use std::fmt;
 
 use jiff::Timestamp;
+use konfidence_types::delivery::label::DEPLOYMENT_NAME;
 use konfidence_types::delivery::{
     ArtifactDeployment, DeliveredStage, DeploymentTarget, EndpointSlice, Service, StageVersion, VectorActivation,
     VectorDeployment, VectorMigration,
 };
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 use konfidence_types::{Stage, label};
+use kube::core::Expression;
 
 use super::{Action, Check, Delivery, MANAGER, Memory, Snapshot, affected, decide, load, route};
 use crate::event::Event;
@@ -124,7 +126,12 @@ impl Domain for Delivery {
         kinds.kind(class.optional().skipping_noise());
 
         kinds.kind(Row::<Service>::live().verbs([List]));
-        kinds.kind(listed::<EndpointSlice>());
+        // Kubernetes copies the labels of a Service to its slices.
+        let slice = Row::<EndpointSlice>::watched(affected::by_slice)
+            .scoped(|_| CacheScope::Labels(Expression::Exists(DEPLOYMENT_NAME.into()).into()))
+            .trimmed(affected::keep_readiness)
+            .indexed([load::SLICES_OF_VECTOR]);
+        kinds.kind(slice.reading(&["/endpoints", "/ports"]).skipping_noise());
         kinds.kind(listed::<ArtifactDeployment>().optional());
         kinds.kind(Row::<VectorMigration>::live().optional());
     }

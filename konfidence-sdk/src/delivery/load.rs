@@ -23,6 +23,8 @@ const SERVICES_OF_VECTOR: Index<Service> =
     Index::new("vector", |service| label_of(service, label::DEPLOYMENT_NAME)).labelled(label::DEPLOYMENT_NAME);
 const SLICES_OF_SERVICE: Index<EndpointSlice> =
     Index::new("service", |slice| label_of(slice, label::SERVICE_NAME)).labelled(label::SERVICE_NAME);
+pub(super) const SLICES_OF_VECTOR: Index<EndpointSlice> =
+    Index::new("vector", |slice| label_of(slice, label::DEPLOYMENT_NAME)).labelled(label::DEPLOYMENT_NAME);
 
 fn label_of(object: &serde_json::Value, name: &str) -> Vec<String> {
     object["metadata"]["labels"][name].as_str().map(str::to_owned).into_iter().collect()
@@ -88,6 +90,7 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredSta
         route: read.optional().get(&Key::new(namespace, route_name(name))).await?,
         targets: read.list(&Query::within(namespace)).await?,
         gateways: BTreeMap::new(),
+        active_slices: Vec::new(),
         live: LiveReads::default(),
         stage,
     };
@@ -96,6 +99,9 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredSta
     let vector = &view.stage.spec.vector;
     let current = (!vector.is_empty()).then(|| vector_id(name, vector, view.generation()));
     let active = view.record().map(|record| vector_id(name, &record.vector, record.stage_generation));
+    if let Some(id) = active.as_ref().filter(|_| settings.require_endpoints) {
+        view.active_slices = read.list(&Query::within(namespace).by(SLICES_OF_VECTOR, id)).await?.items;
+    }
     for id in view.versions.keys().filter(|id| ![&current, &active].contains(&&Some((*id).clone()))) {
         view.deployments.insert(id.clone(), read.get(&Key::new(namespace, id)).await?);
     }
@@ -171,9 +177,9 @@ async fn complete_stage(read: &Read<'_>, view: &mut StageView, check: &Check) ->
         Check::Service(name) => _ = live.services.insert(name.clone(), read.get(&Key::new(namespace, name)).await?),
         Check::Endpoints(name) => {
             let slices = read.list(&Query::within(namespace).by(SLICES_OF_SERVICE, name)).await?;
-            live.has_endpoint.insert(name.clone(), slices.items.iter().any(|slice| slice.has_ready_endpoint()));
             let foreign = foreign_pod(read, &Key::new(namespace, name), &id, &slices.items).await?;
             live.foreign_pods.extend(foreign.map(|pod| (name.clone(), pod)));
+            live.slices.insert(name.clone(), slices.items);
         }
         Check::Artifacts => live.artifacts = read.optional().list(&Query::within(namespace)).await?,
         Check::Migration(id) => {

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use jiff::{SignedDuration, Timestamp};
+use konfidence_types::delivery::condition_type::VECTOR_ACTIVATED;
 use konfidence_types::delivery::{DeliveryEvent, GatewayRef, annotation};
 use konfidence_types::gateway::{HttpRoute, HttpRouteSpec};
-use konfidence_types::{Condition, condition_type};
+use konfidence_types::{Condition, Conditions, condition_type};
 use kube::core::ResourceExt;
 use serde::Deserialize;
 
@@ -152,6 +153,7 @@ fn stamps(view: &StageView) -> Vec<String> {
     activations
         .flat_map(|status| status.conditions.iter().map(since).chain(status.warm.iter().map(|warm| warm.at.clone())))
         .chain(conditions)
+        .chain(view.own_versions().filter_map(|version| version.condition(VECTOR_ACTIVATED)).map(since))
         .chain(view.record().map(|record| record.activated_at.clone()))
         .chain(view.own_route().map(|route| written_at(route).to_owned()))
         .collect()

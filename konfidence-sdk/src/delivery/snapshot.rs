@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_types::delivery::{
-    ActiveVector, ArtifactDeployment, DeliveredStage, DeliveredStageStatus, DeploymentTarget, GatewayRef, Service,
-    StageVersion, StageVersionSpec, VectorActivation, VectorActivationSpec, VectorDeployment, VectorDeploymentSpec,
-    VectorMigration,
+    ActiveVector, ArtifactDeployment, DeliveredStage, DeliveredStageStatus, DeploymentTarget, EndpointSlice,
+    GatewayRef, Service, StageVersion, StageVersionSpec, VectorActivation, VectorActivationSpec, VectorDeployment,
+    VectorDeploymentSpec, VectorMigration,
 };
 use konfidence_types::gateway::{Gateway, HttpRoute};
 use konfidence_types::{Condition, Conditions, condition_type, label};
@@ -45,6 +45,8 @@ pub(super) struct StageView {
     pub(super) targets: Listed<DeploymentTarget>,
     /// The Gateways of the record, of the route and of the reference.
     pub(super) gateways: BTreeMap<GatewayRef, GatewayView>,
+    /// The `EndpointSlices` that have the id of the active vector in their label (R97).
+    pub(super) active_slices: Vec<Arc<EndpointSlice>>,
     pub(super) live: LiveReads,
 }
 
@@ -62,7 +64,8 @@ pub(super) struct GatewayView {
 #[derive(Debug, Default)]
 pub(super) struct LiveReads {
     pub(super) services: BTreeMap<String, Seen<Service>>,
-    pub(super) has_endpoint: BTreeMap<String, bool>,
+    /// By the name of their Service.
+    pub(super) slices: BTreeMap<String, Vec<Arc<EndpointSlice>>>,
     /// By the name of a Service: one of its pods that belongs to another vector, and the id of that vector (R96).
     pub(super) foreign_pods: BTreeMap<String, (String, String)>,
     pub(super) artifacts: Listed<ArtifactDeployment>,

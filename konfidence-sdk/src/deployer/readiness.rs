@@ -7,7 +7,7 @@ use konfidence_types::gateway::Reported;
 use super::WorkloadKind;
 use crate::condition::foreign;
 
-/// Reasons with which a HelmRelease or a Kustomization only repeats the state of its source.
+/// Reasons with which a `HelmRelease` or a `Kustomization` only repeats the state of its source.
 const WAITS_FOR_SOURCE: [&str; 2] = ["SourceNotReady", "ArtifactFailed"];
 
 /// The state of one object. The texts continue a sentence that begins with its name.

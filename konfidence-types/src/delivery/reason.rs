@@ -78,6 +78,8 @@ vocabulary! {
         NotExposed,
         /// `InProgress`: a planned Service also selects pods of another vector (R96).
         BackendOfAnotherVector,
+        /// `InProgress`: a served path would disappear, probably because of a mistyped opt-in (R98).
+        PathNotExposed,
     }
 }
 

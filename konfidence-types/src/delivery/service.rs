@@ -81,12 +81,22 @@ pub struct EndpointSlice {
     pub metadata: ObjectMeta,
     /// The endpoints. Kubernetes writes `null` for none.
     pub endpoints: Option<Vec<Endpoint>>,
+    /// The ports of all endpoints, each with a `name`. Kubernetes leaves out a named port that the pods do not have.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ports: Option<Vec<Value>>,
 }
 
 impl EndpointSlice {
     /// Returns whether an endpoint can take requests. Kubernetes counts an absent `ready` as true.
     pub fn has_ready_endpoint(&self) -> bool {
         self.endpoints.iter().flatten().any(|endpoint| endpoint.conditions.ready != Some(false))
+    }
+
+    /// Returns whether a ready endpoint has the port of the Service that is called `port`, or with `None` any port. A port
+    /// without a name is called `""`.
+    pub fn takes_requests(&self, port: Option<&str>) -> bool {
+        let mut names = self.ports.iter().flatten().map(|port| port["name"].as_str().unwrap_or_default());
+        self.has_ready_endpoint() && names.any(|name| port.is_none_or(|port| port == name))
     }
 }
 

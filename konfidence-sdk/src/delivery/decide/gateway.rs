@@ -9,6 +9,7 @@ use konfidence_types::gateway::{self, Gateway, HttpRoute, Listener};
 use kube::core::{ResourceExt, Selector, SelectorExt};
 
 use super::{Rules, Wait};
+use crate::condition::foreign;
 use crate::delivery::Action;
 use crate::delivery::route::{Verdict, was_accepted};
 use crate::delivery::snapshot::{StageView, is_route_of_a_stage};
@@ -105,6 +106,15 @@ impl Rules<'_> {
     pub(super) fn obstacle_on(&self, gateway: &GatewayRef) -> Option<Wait> {
         let Some(found) = self.gateway(gateway) else { return Some(not_found(gateway)) };
         let is_there = self.attached_gateway().as_ref() == Some(gateway);
+        if let Some(wait) = self.fault_of(gateway) {
+            return Some(wait);
+        }
+        // A class that no controller serves leaves no other trace, and a route must not leave a working Gateway for it.
+        let is_move = present_gateway(self.view).is_some_and(|present| present != *gateway);
+        if is_move && found.spec.programmed.as_ref().is_none_or(|programmed| programmed.status != "True") {
+            let message = format!("gateway {gateway} has not reported Programmed=True; check that its controller runs");
+            return Some(Wait::new(GatewayRefusesRoute, message).on(ObjectRef::of(found)));
+        }
         if !is_there && !found.spec.listeners.iter().any(|listener| self.admits(listener, gateway)) {
             let message = format!(
                 "gateway {gateway} has no HTTP listener that admits HTTPRoutes of namespace {}; correct its listeners \
@@ -114,6 +124,22 @@ impl Rules<'_> {
             return Some(Wait::new(GatewayRefusesRoute, message).on(ObjectRef::of(found)));
         }
         self.collision(gateway)
+    }
+
+    /// Returns why a Gateway that exists can carry no route (R46).
+    pub(super) fn fault_of(&self, gateway: &GatewayRef) -> Option<Wait> {
+        let found = self.gateway(gateway)?;
+        let why = if self.controller(gateway).is_none() {
+            format!("its GatewayClass {} does not exist", foreign(&found.spec.gateway_class_name))
+        } else {
+            let programmed = found.spec.programmed.as_ref().filter(|programmed| programmed.status == "False")?;
+            foreign(
+                format!("it reports Programmed=False, {}: {}", programmed.reason, programmed.message)
+                    .trim_end_matches([':', ' ']),
+            )
+        };
+        let message = format!("gateway {gateway} does not work ({why}); the Gateway's admin must correct that");
+        Some(Wait::new(GatewayRefusesRoute, message).on(ObjectRef::of(found)))
     }
 
     pub(super) fn gateway(&self, gateway: &GatewayRef) -> Option<&Gateway> {
@@ -127,7 +153,15 @@ impl Rules<'_> {
     /// Returns what the Gateway that the route belongs on says about it.
     pub(super) fn verdict(&self) -> Verdict {
         let route = self.view.own_route().zip(self.parent());
-        route.map_or(Verdict::Silent, |(route, parent)| Verdict::of(route, &parent, self.controller(&parent)))
+        route.map_or(Verdict::Silent, |(route, parent)| self.verdict_of(route, &parent))
+    }
+
+    /// Returns what `gateway` says about `route`. If it does not work itself, what it says about a route does not count.
+    pub(super) fn verdict_of(&self, route: &HttpRoute, gateway: &GatewayRef) -> Verdict {
+        match self.fault_of(gateway) {
+            Some(wait) => Verdict::Refused(wait.message),
+            None => Verdict::of(route, gateway, self.controller(gateway)),
+        }
     }
 
     fn admits(&self, listener: &Listener, gateway: &GatewayRef) -> bool {

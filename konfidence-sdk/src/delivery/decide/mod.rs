@@ -4,6 +4,7 @@
 //! | file | decides |
 //! |---|---|
 //! | `record` | whether anything may be written (R3, R79), and the return of a lost record (R69) |
+//! | `health` | whether the active vector can take requests (R97); it writes nothing itself |
 //! | `activation` | the end of activations that are committed, refused or superseded (R47, R49, R50) |
 //! | `children`, `migration` | the creation of StageVersion, VectorDeployment and VectorActivation (R1, R5, R13, R15) |
 //! | `gateway` | the Gateway of the stage, and the move to another (R20, R21, R44) |
@@ -21,6 +22,7 @@ mod children;
 mod course;
 mod draft;
 mod gateway;
+mod health;
 mod migration;
 mod preflight;
 mod record;
@@ -36,6 +38,7 @@ use konfidence_types::delivery::{ActivationReason, ActiveVector};
 
 use self::draft::Draft;
 pub(super) use self::gateway::Reference;
+use self::health::Outage;
 pub(super) use self::retire::Kept;
 pub(super) use self::targets::judge as judge_target;
 use super::snapshot::{Generation, StageView, Subject};
@@ -90,18 +93,32 @@ pub(super) struct Rules<'a> {
     pub(super) wait: Option<Wait>,
     /// The field of the route that a repair will restore when its time has come (R77).
     contested: Option<&'static str>,
+    outage: Option<Outage>,
 }
 
 impl<'a> Rules<'a> {
     pub(super) fn apply(facts: &Facts<'a, Delivery>, view: &'a StageView) -> Checked<Self> {
         let (record, current, draft) = (view.record(), view.current(), Draft::new(facts));
-        let mut rules =
-            Self { view, record, current, draft, halted: None, migration: None, wait: None, contested: None };
+        let mut rules = Self {
+            view,
+            record,
+            current,
+            draft,
+            halted: None,
+            migration: None,
+            wait: None,
+            contested: None,
+            outage: None,
+        };
         if view.namespace.found().is_some_and(|namespace| namespace.metadata.deletion_timestamp.is_some()) {
             // R59
             return Ok(rules);
         }
         rules.halted = rules.invalid_namespace().or_else(|| rules.damage());
+        if rules.halted.is_none() {
+            rules.outage = rules.find_outage()?;
+            rules.confirm_health_before_retirement()?;
+        }
         if rules.halted.is_some() || !rules.advance()? {
             rules.report_stage();
         }

@@ -3,7 +3,8 @@
 use konfidence_types::RouteRule;
 use konfidence_types::delivery::ActivationReason::{
     BackendNotFound, BackendNotReady, BackendOfAnotherVector, DeploymentNotReady, GatewayAPIMissing,
-    GatewayRefConflict, NoExposedResults, PreviousRouteTerminating, RemoteTargetUnsupported, RouteConflict,
+    GatewayRefConflict, NoExposedResults, PathNotExposed, PreviousRouteTerminating, RemoteTargetUnsupported,
+    RouteConflict,
 };
 use konfidence_types::delivery::{ActivationPlan, Service, VectorDeployment, annotation};
 use konfidence_types::gateway::HttpRoute;
@@ -24,7 +25,7 @@ impl Rules<'_> {
                 let is_terminating = matches!(self.view.standing(), Standing::Terminating | Standing::Predecessor(_));
                 self.name_obstacle().filter(|_| is_terminating).or_else(|| self.nothing_exposed(plan))
             } else {
-                self.route_obstacle()
+                self.route_obstacle().or_else(|| self.path_not_exposed(plan))
             }
         })
     }
@@ -57,6 +58,23 @@ impl Rules<'_> {
                  the Stage with {name}={id}"
             );
             Wait::new(NoExposedResults, message).on(ObjectRef::of(&*self.view.stage))
+        })
+    }
+
+    /// R98
+    fn path_not_exposed(&self, plan: &ActivationPlan) -> Option<Wait> {
+        let (id, name) = (&plan.vector_deployment, annotation::ALLOW_NO_ROUTES);
+        let deployment = self.current.as_ref()?.ready_deployment()?;
+        let mut lost =
+            self.record?.rules.iter().filter(|served| !plan.rules.iter().any(|rule| rule.name == served.name));
+        let (lost, why) = lost.find_map(|rule| Some((rule, content::suspect_opt_in(deployment, &rule.name)?)))?;
+        (self.view.stage.annotations().get(name) != Some(id)).then(|| {
+            let message = format!(
+                "/{} is served now and would disappear ({why}); promote a corrected vector, or, to take the path off the \
+                 air, annotate the Stage with {name}={id}",
+                lost.name
+            );
+            Wait::new(PathNotExposed, message).on(ObjectRef::of(&*self.view.stage))
         })
     }
 
@@ -111,9 +129,16 @@ impl Rules<'_> {
         if !self.view.settings.require_endpoints {
             return Ok(None);
         }
-        Ok(rules.iter().find(|rule| self.view.live.has_endpoint.get(&rule.service) != Some(&true)).map(|rule| {
+        let is_ready = |rule: &RouteRule| {
+            let ports =
+                self.view.live.services.get(&rule.service).and_then(|seen| seen.found()).map(|it| &it.spec.ports);
+            let port = ports.into_iter().flatten().find(|port| port.port == rule.port && port.is_tcp());
+            self.takes_requests(&rule.service, Some(port.and_then(|port| port.name.as_deref()).unwrap_or_default()))
+        };
+        Ok(rules.iter().find(|rule| !is_ready(rule)).map(|rule| {
+            let remedy = "check its pods, its selector and its targetPort";
             let message =
-                format!("{} of /{} has no ready endpoint; check its pods and its selector", service(rule), rule.name);
+                format!("{} of /{} has no ready endpoint for port {}; {remedy}", service(rule), rule.name, rule.port);
             Wait::new(BackendNotReady, message).on(service(rule))
         }))
     }

@@ -6,7 +6,7 @@ use konfidence_types::delivery::{
     ActivationPhase, ActivationReason, ActiveVector, DeliveryEvent, DeploymentReason, VectorDeployment,
 };
 use konfidence_types::gateway::HttpRoute;
-use konfidence_types::{GROUP, ServingReason, StageReason, VectorDeploymentRef};
+use konfidence_types::{Condition, GROUP, ServingReason, StageReason, VectorDeploymentRef};
 use kube::core::Resource;
 
 use super::activation::is_unwatched;
@@ -14,7 +14,7 @@ use super::draft;
 use super::gateway::not_found;
 use super::preflight::unexposed;
 use super::{Reference, Rules, Wait};
-use crate::condition::foreign;
+use crate::condition::{foreign, to_the_second};
 use crate::delivery::Action;
 use crate::delivery::route::{self, Verdict};
 use crate::delivery::snapshot::{Generation, Standing, reported};
@@ -31,7 +31,10 @@ pub(super) fn active(record: &ActiveVector) -> String {
 
 impl Rules<'_> {
     pub(super) fn report_stage(&mut self) {
-        let (mut notes, stored) = (self.stage_notes(), self.view.condition(READY));
+        let mut notes = self.stage_notes();
+        // What the previous vector waited for says nothing about how long this one has (R65).
+        let is_of_previous = |it: &Condition| it.observed_generation.is_some_and(|it| it != self.view.generation());
+        let stored = self.view.condition(READY).filter(|stored| !is_of_previous(stored));
         let (reason, mut message) = self.ready();
         if matches!(reason, StageReason::Deploying | StageReason::MigrationRequired | StageReason::NameOccupied) {
             let is_newly_stalled;
@@ -46,6 +49,9 @@ impl Rules<'_> {
         // A new Stage has all that its spec asks for. Otherwise no release that contains one would ever be ready.
         let is_new = reason == StageReason::VectorEmpty && self.record.is_none();
         notes.set(READY, reason == StageReason::Active || is_new, reason, message);
+        if let Some(ready) = notes.conditions.iter_mut().find(|it| it.type_ == READY && stored.is_none()) {
+            ready.last_transition_time.0 = to_the_second(self.draft.now());
+        }
 
         let mut latest = self.view.status().and_then(|status| status.latest_vector_deployment_ref.clone());
         if self.halted.is_none() {
@@ -72,6 +78,10 @@ impl Rules<'_> {
 
     /// Asks for another pass if the active vector's route, or its move, waits for something that no watch reports.
     fn watch_obstacles(&mut self) {
+        if self.outage.as_ref().is_some_and(|outage| outage.is_exposed) {
+            // The slices of a Service may lack the label by which they are watched.
+            self.draft.look_again(self.view.condition(SERVING), ServingReason::BackendNotReady.as_str());
+        }
         if self.record.is_none_or(|record| record.rules.is_empty()) {
             return;
         }
@@ -142,6 +152,9 @@ impl Rules<'_> {
             (Some(_), _) if current.ready_deployment().is_none() => {
                 (StageReason::ActiveVectorNotReady, format!("VectorDeployment {id}: {}", self.deployer_says()))
             }
+            (Some(_), _) if let Some(outage) = &self.outage => {
+                (StageReason::ActiveVectorNotReady, outage.message.clone())
+            }
             (_, Some(missing)) => (StageReason::MigrationRequired, missing.clone()),
             (Some(record), None) => (StageReason::Active, active(record)),
             (None, None) => (StageReason::Deploying, self.deployer_says()),
@@ -188,7 +201,7 @@ impl Rules<'_> {
         };
         match (self.pending_move(), Reference::of(self.view)) {
             (Some((gateway, Some(wait))), _) => {
-                (reason, format!("{message}; the move to gateway {gateway} waits: {}", wait.reason))
+                (reason, format!("{message}; the move to gateway {gateway} waits: {}: {}", wait.reason, wait.message))
             }
             // Otherwise the conflict would come to light only with the next vector.
             (_, Reference::Conflict(conflict)) if reason != ServingReason::GatewayRefConflict => {
@@ -221,6 +234,10 @@ impl Rules<'_> {
         })
     }
 
+    fn is_recorded(&self, id: &str) -> bool {
+        self.record.is_some_and(|record| record.vector_deployment == id)
+    }
+
     fn serving_through(&self, route: &HttpRoute) -> Serving {
         if let Some(wait) = self.parent().and_then(|parent| self.collision(&parent)) {
             return because_of(wait);
@@ -237,11 +254,14 @@ impl Rules<'_> {
         // A warm or a clean write changes nothing that users get, so the Gateway's silence about it is no news.
         let was_serving = self.view.condition(SERVING).is_some_and(|it| it.message.split(';').next() == Some(&serving))
             && route::has_report(route, &gateway, controller);
-        match Verdict::of(route, &gateway, controller) {
+        match self.verdict_of(route, &gateway) {
             Verdict::Rejected { message, .. } => {
                 (ServingReason::RouteRejected, format!("{message}; check the Services that it names"))
             }
             Verdict::Refused(message) => (ServingReason::GatewayRefusesRoute, message),
+            _ if let Some(outage) = self.outage.as_ref().filter(|it| it.is_exposed && self.is_recorded(id)) => {
+                (ServingReason::BackendNotReady, outage.message.clone())
+            }
             Verdict::Silent if !was_serving => {
                 (ServingReason::RouteUpdating, format!("gateway {gateway} has not reported on the route of {id} yet"))
             }

@@ -127,7 +127,9 @@ fn text<'a>(service: &'a Service, name: &str) -> Option<&'a str> {
 /// Returns how `service` is exposed, or why its opt-in is ignored (R9).
 fn ingress(service: &Service, is_result: bool) -> Result<Option<Ingress>, String> {
     match service.annotations().get(annotation::INGRESS).map(String::as_str) {
-        None | Some("false") => return Ok(None),
+        None => return Ok(None),
+        // Stored, because only an explicit opt-out takes a served path away (R98).
+        Some("false") => return Ok(Some(Ingress::default())),
         Some("true") => {}
         Some(other) => return Err(format!("{} is {other:?}; write \"true\" or \"false\"", annotation::INGRESS)),
     }

@@ -2,16 +2,18 @@
 
 use std::cmp::Reverse;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
+use konfidence_types::Conditions;
 use konfidence_types::annotation::FENCED;
+use konfidence_types::delivery::condition_type::VECTOR_ACTIVATED;
 use konfidence_types::delivery::{ActiveVector, StageVersion};
 use konfidence_types::gateway::HttpRoute;
 use kube::core::ResourceExt;
 use serde_json::json;
 
-use super::Rules;
+use super::{Checked, Rules};
 use crate::delivery::Action;
-use crate::delivery::memory::written_at;
+use crate::delivery::memory::{since, written_at};
 use crate::delivery::route::{Verdict, names, standby};
 use crate::delivery::snapshot::Standing;
 use crate::delivery::steps::{self, Step, Write, confirm_route, confirm_stage};
@@ -19,6 +21,8 @@ use crate::store::{Key, Version};
 
 /// Number of StageVersions that never became active and stay for inspection, besides the current one.
 const KEPT_FOR_INSPECTION: usize = 3;
+/// Number of formerly active StageVersions that stay while the active one is not ready.
+const KEPT_AS_FALLBACK: usize = 3;
 
 /// Why a StageVersion other than the current one stays, or that it does not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +33,8 @@ pub(in crate::delivery) enum Kept {
     /// The route of its successor is not programmed, or still has backends of weight 0.
     Unsettled,
     Draining(Timestamp),
+    /// It has been active, and the active vector is not ready.
+    Fallback,
     ForInspection,
     /// It is retired next, and has been drained.
     Drained,
@@ -43,6 +49,12 @@ impl<'a> Rules<'a> {
         let is_current = |version: &StageVersion| self.current.as_ref().is_some_and(|it| it.id == version.name_any());
         let mut versions: Vec<_> = view.own_versions().filter(|version| !is_current(version)).collect();
         versions.sort_by_key(|it| Reverse((view.counted(it.spec.stage_generation), it.spec.stage_generation)));
+        let is_down = self.outage.is_some()
+            || self
+                .record
+                .is_some_and(|it| view.children(it.stage_generation, &it.vector).ready_deployment().is_none());
+        // The formerly active versions that are newer than the one being judged, newest first.
+        let mut successors: Vec<&StageVersion> = Vec::new();
         let judge = |(newer, version): (usize, &'a StageVersion)| {
             let (id, generation) = (version.name_any(), view.counted(version.spec.stage_generation));
             let is_routed =
@@ -51,7 +63,16 @@ impl<'a> Rules<'a> {
                 Some(record) if record.stage_version == id => Kept::Active,
                 _ if is_routed => Kept::Routed,
                 // Equal generations with different ids arise only from a restore.
-                Some(record) if generation <= view.counted(record.stage_generation) => self.drain(record),
+                Some(record) if generation <= view.counted(record.stage_generation) => {
+                    let was_active = version.is(VECTOR_ACTIVATED);
+                    let kept = match successors.last() {
+                        _ if is_down && was_active && successors.len() < KEPT_AS_FALLBACK => Kept::Fallback,
+                        Some(successor) if generation > 0 => self.drain_since(successor),
+                        _ => self.drain(record),
+                    };
+                    successors.extend(was_active.then_some(version));
+                    kept
+                }
                 _ if newer < KEPT_FOR_INSPECTION => Kept::ForInspection,
                 _ => Kept::Surplus,
             };
@@ -73,6 +94,31 @@ impl<'a> Rules<'a> {
             _ => return Kept::Unsettled,
         };
         if self.draft.now() < end { Kept::Draining(end) } else { Kept::Drained }
+    }
+
+    /// Returns the drain of a vector that lost its traffic to `successor`, which has since lost it too. Later writes of the
+    /// route do not concern it, so frequent releases do not keep it running.
+    fn drain_since(&self, successor: &StageVersion) -> Kept {
+        let settings = self.view.settings;
+        // The time of a condition is rounded down to the second, and the clean write came a warm-up later.
+        let wait = settings.drain_period.saturating_add(settings.warm_up).saturating_add(SignedDuration::from_secs(1));
+        let end = self.draft.end_of(&successor.condition(VECTOR_ACTIVATED).map(since).unwrap_or_default(), wait);
+        match self.verdict() {
+            Verdict::Refused(_) | Verdict::Rejected { .. } => Kept::Unsettled,
+            _ if self.draft.now() < end => Kept::Draining(end),
+            _ => Kept::Drained,
+        }
+    }
+
+    /// Reads the endpoints of the active vector live if a vector that it replaced is about to go. Not all are watched.
+    pub(super) fn confirm_health_before_retirement(&mut self) -> Checked<()> {
+        let is_due = || self.other_versions().iter().any(|(_, kept)| *kept == Kept::Drained);
+        if let Some(record) =
+            self.record.filter(|_| self.view.settings.require_endpoints && self.outage.is_none() && is_due())
+        {
+            self.outage = self.exposed_outage(&record.rules)?;
+        }
+        Ok(())
     }
 
     /// Plans one retirement, or the fence before it.

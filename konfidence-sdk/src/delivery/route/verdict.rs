@@ -6,7 +6,11 @@ use konfidence_types::gateway::{HttpRoute, ParentStatus, Reported};
 use crate::condition::foreign;
 
 /// Reasons of `Accepted=False` that lie with the Gateway, not with the vector.
-const REFUSALS: [&str; 4] = ["NoMatchingParent", "NotAllowedByListeners", "NoMatchingListenerHostname", "Pending"];
+const REFUSALS: [&str; 3] = ["NoMatchingParent", "Pending", "HostnameConflict"];
+/// Parts of further such reasons. Implementations have their own, such as `InvalidListener` and `GatewayNotProgrammed`.
+const BLAMED: [&str; 2] = ["Listener", "Gateway"];
+/// Conditions by which some implementations report that an accepted route has not reached their proxies.
+const APPLIED: [&str; 2] = ["Reconciled", "Programmed"];
 /// Reasons of a rejection that waiting cannot cure.
 const FINAL: [&str; 2] = ["UnsupportedValue", "IncompatibleFilters"];
 
@@ -16,7 +20,7 @@ pub(in crate::delivery) enum Verdict {
     /// It has not reported, or not completely.
     Silent,
     Programmed,
-    /// No listener takes the route. The text is for users.
+    /// No listener takes the route, or the Gateway itself does not work. The text is for users.
     Refused(String),
     /// The content of the route is at fault.
     Rejected {
@@ -35,7 +39,10 @@ impl Verdict {
             |it: &&Reported| it.observed_generation.is_some_and(|it| Some(it) == route.metadata.generation);
         let current: Vec<_> =
             reports(route, gateway, controller).flat_map(|it| &it.conditions).filter(is_current).collect();
-        let is_refusal = |it: &Reported| is(it, "Accepted", "False") && REFUSALS.contains(&&*it.reason);
+        let is_refusal = |it: &Reported| {
+            is(it, "Accepted", "False")
+                && (REFUSALS.contains(&&*it.reason) || BLAMED.iter().any(|part| it.reason.contains(part)))
+        };
         let is_rejection = |it: &Reported| {
             is(it, "Accepted", "False") || is(it, "ResolvedRefs", "False") || is(it, "PartiallyInvalid", "True")
         };
@@ -49,6 +56,13 @@ impl Verdict {
         if let Some(rejection) = current.iter().filter(|it| is_rejection(it)).min_by_key(|it| !is_final(it)) {
             let message = format!("gateway {gateway} rejects the route ({})", said(rejection));
             return Self::Rejected { message, is_final: is_final(rejection) };
+        }
+        if let Some(unapplied) = current.iter().find(|it| APPLIED.iter().any(|type_| is(it, type_, "False"))) {
+            let remedy = "the Gateway's admin must check its controller";
+            return Self::Refused(format!(
+                "gateway {gateway} has not applied the route ({}); {remedy}",
+                said(unapplied)
+            ));
         }
         let holds = |type_| current.iter().any(|it| is(it, type_, "True"));
         if holds("Accepted") && holds("ResolvedRefs") { Self::Programmed } else { Self::Silent }

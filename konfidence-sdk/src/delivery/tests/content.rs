@@ -53,7 +53,7 @@ fn r18_c7_only_routes_are_written_and_no_service_is_cached() {
     assert_eq!(foreign.map(|it| &it.resource).collect::<Vec<_>>(), ["httproutes"]);
     assert!(!permissions.iter().any(|it| it.resource == "secrets"));
     let mut watched = permissions.iter().filter(|it| it.verbs.contains(&crate::kernel::ApiVerb::Watch));
-    assert!(!watched.any(|it| ["services", "endpointslices"].contains(&&*it.resource)));
+    assert!(!watched.any(|it| it.resource == "services"));
 }
 
 #[test]

@@ -16,7 +16,7 @@ fn r20_r21_a_stage_moves_once_the_gateway_admits_it() {
     let mut world = World::serving();
     world.add_target("main", "example.com/a", &on(&json!({"namespace": "edge", "name": "shared"})));
     world.pass();
-    assert!(world.message("Serving").ends_with("; the move to gateway edge/shared waits: GatewayNotFound"));
+    assert!(world.message("Serving").contains("; the move to gateway edge/shared waits: GatewayNotFound: "));
     for (from, expected) in [("Same", "konfidence-router"), ("All", "shared")] {
         world.namespace = "edge";
         world.add_gateway("shared", from);

@@ -6,6 +6,7 @@ mod children;
 mod content;
 mod crashes;
 mod gateways;
+mod health;
 mod repair;
 mod results;
 mod retirement;

@@ -64,8 +64,8 @@ fn r78_a_time_in_the_future_counts_from_its_first_reading() {
 fn r94_only_a_vector_that_never_became_active_is_superseded() {
     let world = World::serving();
     let (active, broken, next) = (world.active(), world.promote("menu:2"), world.promote("menu:3"));
-    let states = [&active, &broken, &next].map(|id| world.state::<VectorDeployment>(id, "Superseded"));
-    assert_eq!(states, ["/", "True/Superseded", "/"]);
+    let marks = [&active, &broken, &next].map(|id| world.state::<VectorDeployment>(id, "Superseded"));
+    assert_eq!(marks, ["/", "True/Superseded", "/"]);
     // As after a restore from backup.
     let status = world.get::<VectorDeployment>(&broken)["status"].take();
     world.patch::<VectorDeployment>(&next, json!({"status": status}));

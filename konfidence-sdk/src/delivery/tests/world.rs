@@ -1,5 +1,6 @@
 //! One Stage `eu/dev` with its Gateway, and what users, the deployer and the Gateway do to it.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use futures::executor::block_on;
@@ -97,7 +98,11 @@ impl World {
 
     pub(super) fn add_gateway(&self, name: &str, from: &str) {
         let listener = json!({"name": "http", "protocol": "HTTP", "allowedRoutes": {"namespaces": {"from": from}}});
-        self.create::<Gateway>(name, json!({"spec": {"gatewayClassName": "proxy", "listeners": [listener]}}));
+        let status = json!({"conditions": [condition("Programmed", "True", "Programmed")]});
+        self.create::<Gateway>(
+            name,
+            json!({"spec": {"gatewayClassName": "proxy", "listeners": [listener]}, "status": status}),
+        );
     }
 
     pub(super) fn add_target(&self, name: &str, type_: &str, more: &Value) {
@@ -169,12 +174,16 @@ impl World {
 
     /// Creates a Service named `id` with a ready endpoint, and reports it as the exposed result `shop`.
     pub(super) fn deploy(&self, id: &str) {
-        self.create::<Service>(id, json!({"spec": {"ports": [{"port": 80}]}}));
-        self.create::<EndpointSlice>(
-            id,
-            json!({"metadata": {"labels": {"kubernetes.io/service-name": id}}, "endpoints": [{}]}),
-        );
+        self.add_service(id, id);
         self.report(id, &json!({"menu": [exposed("shop", id, self.namespace)]}));
+    }
+
+    /// Creates a Service of the vector `id`, and the slice that Kubernetes writes for one ready pod.
+    pub(super) fn add_service(&self, name: &str, id: &str) {
+        self.create::<Service>(name, json!({"spec": {"ports": [{"port": 80}]}}));
+        let labels = json!({"kubernetes.io/service-name": name, "konfidence.cloud/vector-deployment-name": id});
+        let ports = json!([{"name": "", "port": 8080}]);
+        self.create::<EndpointSlice>(name, json!({"metadata": {"labels": labels}, "endpoints": [{}], "ports": ports}));
     }
 
     pub(super) fn report(&self, id: &str, results: &Value) {
@@ -190,12 +199,13 @@ impl World {
 
     pub(super) fn gateway_writes(&self, other: &Value) {
         let route = self.get::<HttpRoute>(ROUTE);
-        let conditions = ["Accepted", "ResolvedRefs"].map(|type_| {
+        let types: BTreeSet<_> = ["Accepted", "ResolvedRefs"].into_iter().chain(other["type"].as_str()).collect();
+        let conditions = types.into_iter().map(|type_| {
             let mut condition = if other["type"] == type_ { other.clone() } else { condition(type_, "True", type_) };
             condition["observedGeneration"] = route["metadata"]["generation"].clone();
             condition
         });
-        let parent = json!({"parentRef": route["spec"]["parentRefs"][0], "controllerName": CONTROLLER, "conditions": conditions});
+        let parent = json!({"parentRef": route["spec"]["parentRefs"][0], "controllerName": CONTROLLER, "conditions": conditions.collect::<Vec<_>>()});
         self.patch::<HttpRoute>(ROUTE, json!({"status": {"parents": [parent]}}));
     }
 

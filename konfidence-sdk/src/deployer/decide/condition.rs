@@ -33,6 +33,8 @@ impl Rules<'_, '_> {
                 }
                 Readiness::Failing(why) => with_pods(&why),
                 _ if was_deployed && !slot.is_missing() => None,
+                // Every Application begins as `Missing`, so its earlier state explains nothing.
+                Readiness::Pending(why) if slot.kind == WorkloadKind::Application => with_pods(&why),
                 Readiness::Pending(why) => with_pods(self.facts.memory.last_failure(slot).unwrap_or(&why)),
                 Readiness::Unreported(why) => waiting(&why),
                 Readiness::Ready => None,

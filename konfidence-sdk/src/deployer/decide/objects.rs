@@ -81,20 +81,15 @@ impl Rules<'_, '_> {
         let requested = metadata.annotations.as_ref().and_then(|all| all.get(REQUESTED_AT)?.parse::<Timestamp>().ok());
         let last = requested.or(metadata.creation_timestamp.as_ref().map(|time| time.0));
         // A time far in the future is that of a wrong clock, and is replaced.
-        match last.map(|last| after(last, FETCH_AGAIN)).filter(|due| now < *due && *due <= after(now, FETCH_AGAIN * 2))
-        {
-            Some(due) => self.plan.wake_at(due),
-            None => {
-                let write = slot.kind.edit(stored, |object| {
-                    object
-                        .metadata
-                        .annotations
-                        .get_or_insert_default()
-                        .insert(REQUESTED_AT.into(), format!("{now:.0}"));
-                });
-                // Flux tries again by itself, so a refusal changes no verdict.
-                let _ = self.propose(steps::write(Action::FetchAgain, write));
-            }
+        let due = last.map(|last| after(last, FETCH_AGAIN));
+        if let Some(due) = due.filter(|due| now < *due && *due <= after(now, FETCH_AGAIN * 2)) {
+            self.plan.wake_at(due);
+        } else {
+            let write = slot.kind.edit(stored, |object| {
+                object.metadata.annotations.get_or_insert_default().insert(REQUESTED_AT.into(), format!("{now:.0}"));
+            });
+            // Flux tries again by itself, so a refusal changes no verdict.
+            let _ = self.propose(steps::write(Action::FetchAgain, write));
         }
     }
 }

@@ -139,8 +139,8 @@ impl RoutingChecker {
         }
         let is_drained =
             self.stage.during(pass).all(|it| generation < it["status"]["active"]["stageGeneration"].as_i64());
-        if is_drained && self.route.during(pass).all(|route| backends(route, 0).next().is_some()) {
-            return violates("I12", format!("{id} is retired while the route has a backend of weight 0"));
+        if is_drained && self.route.during(pass).all(|route| backends(route, 0).any(|backend| backend == id)) {
+            return violates("I12", format!("{id} is retired while the route has it as a backend of weight 0"));
         }
         Ok(())
     }

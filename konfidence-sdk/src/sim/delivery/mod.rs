@@ -126,7 +126,7 @@ fn deploy(cluster: &Cluster, deployment: &Key<VectorDeployment>, exposes: bool) 
     cluster.create(&key::<Service>(id), json!({"spec": {"ports": ports}}));
     cluster.create(
         &key::<EndpointSlice>(id),
-        json!({"metadata": {"labels": {label::SERVICE_NAME: id}}, "endpoints": [{}]}),
+        json!({"metadata": {"labels": {label::SERVICE_NAME: id, label::DEPLOYMENT_NAME: id}}, "endpoints": [{}], "ports": ports}),
     );
     let spec = json!({"Namespace": "eu", "K8sName": id, "ServicePorts": ports, "Ingress": {"Enabled": exposes}});
     let results = json!({"menu": [{"name": "shop", "type": "http-k8s-service", "spec": spec}]});
@@ -189,6 +189,8 @@ impl Plug for Routes {
         let gateway = json!({"gatewayClassName": "proxy", "listeners": [{"name": "http", "protocol": "HTTP"}]});
         for name in GATEWAYS {
             cluster.create(&key::<Gateway>(name), json!({"spec": gateway}));
+            let programmed = condition("Programmed", true, &json!(1));
+            cluster.patch(&key::<Gateway>(name), &json!({"status": {"conditions": [programmed]}}));
         }
         cluster.create(&key::<DeliveredStage>(STAGE), json!({"spec": {"vector": "menu:0"}}));
     }

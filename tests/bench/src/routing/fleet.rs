@@ -50,7 +50,7 @@ impl Fleet {
                 // No request is sent to this address.
                 let slice = json!({
                     "metadata": {"name": name, "labels": {"kubernetes.io/service-name": name}},
-                    "addressType": "IPv4", "endpoints": [{"addresses": ["192.0.2.1"]}],
+                    "addressType": "IPv4", "endpoints": [{"addresses": ["192.0.2.1"]}], "ports": [{"name": "http", "port": 80}],
                 });
                 api.post(&format!("/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices"), &slice).await?;
             }

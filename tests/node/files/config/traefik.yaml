@@ -40,3 +40,5 @@ spec:
         - --entrypoints.e.address=:8004
         - --entrypoints.f.address=:8005
         - --entrypoints.g.address=:8006
+        - --entrypoints.h.address=:8007
+        - --entrypoints.i.address=:8008

@@ -203,8 +203,69 @@ fn a_service_with_pods_of_another_vector_gets_no_traffic() {
     until_served(it.port, "1.2.0");
 }
 
+/// R45, R56, R70, R97
+#[test]
+#[ignore = "runs on a node"]
+fn a_vector_whose_pods_die_is_neither_ready_nor_promoted() {
+    let it = project("dying", 8007, "flux", "");
+    // Each pod is unready while it has a certain file. Flux looks again only after ten minutes.
+    let probe = r#"sed -i 's|tcpSocket: .*|exec: {command: [test, "!", -e, /tmp/dead]}|; s/periodSeconds: 2/periodSeconds: 1/' *.yaml"#;
+    let set_dead = |deployment: &str, command: &str| {
+        run(&it.kubectl(&format!("exec deployment/{deployment} -- {command} /tmp/dead")))
+    };
+    let old = it.release("1.0.0", "");
+    until_served(it.port, "1.0.0");
+    it.release("1.0.1", "sed -i 's/targetPort: 8080/targetPort: none/' web.yaml");
+    it.until_status_says("BackendNotReady");
+    let id = it.release("1.1.0", probe);
+    until(&it.kubectl("get stage dev -o jsonpath={.status.active.vectorDeployment}"), &id);
+    set_dead(&id.replace("dev", "web"), "touch");
+    run(&it.kubectl("wait stage/dev --for condition=Serving=false --timeout 1m"));
+
+    run(r"kubectl create -f - <<END
+apiVersion: konfidence.cloud/v1alpha1
+kind: Stage
+metadata: {namespace: dying-lab, name: prod}
+spec: {}
+---
+apiVersion: konfidence.cloud/v1alpha1
+kind: VectorPromotionConfig
+metadata: {namespace: dying, name: to-prod, annotations: {konfidence.cloud/require-source-active: 5s}}
+spec: {source: {kind: Stage, landscape: lab, name: dev}, target: {kind: Stage, landscape: lab, name: prod}, requireApproval: false}
+END");
+    until("konfidence explain stage/dev -n dying-lab", "stays while the active vector is not ready");
+    // The vector with the wrong port never had traffic, so its retirement shows that the drain is over.
+    until(&it.kubectl("get stageversions -o name | wc -l | sed 's/.*/versions=&./'"), "versions=2.");
+    run(&it.kubectl(&format!("get deployment {}", old.replace("dev", "web"))));
+    let in_prod = it.kubectl("get stage prod -o jsonpath={.spec.vector}");
+    assert_eq!(run(&in_prod), "");
+
+    set_dead(&id.replace("dev", "web"), "rm");
+    until(&in_prod, "app:1.1.0");
+    it.until_removed(&old);
+    set_dead(&id.replace("dev", "cart"), "touch");
+    it.until_status_says(&format!("Service {} of the active vector", id.replace("dev", "cart")));
+}
+
 /// Returns the command in backticks that a message suggests.
 fn command_in<'a>(message: &'a str, program: &str) -> &'a str {
     let mut commands = message.split('`').skip(1).step_by(2);
     commands.find(|command| command.starts_with(program)).unwrap_or_else(|| panic!("no {program} in {message}"))
+}
+
+/// R89
+#[test]
+#[ignore = "runs on a node"]
+fn a_failed_job_holds_its_vector_although_it_would_delete_itself() {
+    let it = project("job", 8008, "flux", "");
+    let pod = "{restartPolicy: Never, containers: [{name: job, image: '$BUSYBOX', command: [sh, -c, exit 1]}]}";
+    let spec = format!("{{ttlSecondsAfterFinished: 0, backoffLimit: 0, template: {{spec: {pod}}}}}");
+    it.release(
+        "1.0.0",
+        &format!(
+            r#"printf '%s\n' 'apiVersion: batch/v1' 'kind: Job' 'metadata: {{name: migrate}}' "spec: {spec}" >job.yaml"#
+        ),
+    );
+    it.until_status_says("status: 'Failed'");
+    assert_eq!(run(&it.kubectl("get jobs -o 'jsonpath={..ttlSecondsAfterFinished}{.items[*].status.failed}'")), "1");
 }

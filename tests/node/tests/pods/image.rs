@@ -79,7 +79,7 @@ fn the_console_answers_from_its_pod(it: &Project) {
         address=$(kubectl -n konfidence-system get service konfidence-api -o jsonpath={.spec.clusterIP})
         printf '%s' "curl -sS --fail-with-body -H 'Host: 127.0.0.1:8443' -H 'Authorization: Bearer $token' http://$address""#);
     until(&format!("{curl}/konfidence/v1/projects/{}/flows", it.name), "app:1.1.0");
-    let page = run(&format!("{curl}/projects/{}/flows", it.name));
+    let page = run(&format!("{curl}/p/{}", it.name));
     assert!(page.contains("<html") && page.contains("upgraded-to-dev"), "{page}");
 }
 

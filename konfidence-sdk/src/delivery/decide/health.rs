@@ -1,0 +1,69 @@
+//! The health of the active vector, from the endpoints of its Services (R97).
+//!
+//! A deployer's word is not enough: Flux looks at workloads only every few minutes, and calls them ready in between.
+
+use std::collections::BTreeMap;
+
+use konfidence_types::RouteRule;
+use konfidence_types::delivery::{EndpointSlice, label};
+use kube::core::ResourceExt;
+
+use super::{Checked, Rules};
+use crate::delivery::Check;
+
+/// A Service of the active vector that cannot take requests.
+pub(super) struct Outage {
+    pub(super) message: String,
+    /// Whether the route sends requests to it.
+    pub(super) is_exposed: bool,
+}
+
+fn service_of(slice: &EndpointSlice) -> Option<&String> {
+    slice.labels().get(label::SERVICE_NAME)
+}
+
+impl Rules<'_> {
+    /// Returns the first Service of the active vector that is down.
+    pub(super) fn find_outage(&self) -> Checked<Option<Outage>> {
+        let Some(record) = self.record.filter(|_| self.view.settings.require_endpoints) else { return Ok(None) };
+        let mut watched: BTreeMap<&str, Vec<&EndpointSlice>> = BTreeMap::new();
+        for slice in &self.view.active_slices {
+            watched.entry(service_of(slice).map_or("", String::as_str)).or_default().push(slice);
+        }
+        // In assisted mode every Service has the label, so one without watched slices may have been deleted.
+        let is_assisted = self.view.targets.items.iter().any(|target| target.is_assisted());
+        let is_doubtful = |rule: &&RouteRule| {
+            watched.get(&*rule.service).map_or(is_assisted, |slices| !slices.iter().any(|it| it.takes_requests(None)))
+        };
+        if let Some(outage) = self.exposed_outage(record.rules.iter().filter(is_doubtful))? {
+            return Ok(Some(outage));
+        }
+        // An inner Service may have no pods on purpose, as that of a Job that has ended.
+        let inner = watched.into_iter().find(|(service, slices)| {
+            !record.rules.iter().any(|rule| rule.service == *service)
+                && slices.iter().any(|slice| slice.endpoints.iter().flatten().next().is_some())
+                && !slices.iter().any(|slice| slice.has_ready_endpoint())
+        });
+        Ok(inner
+            .map(|(service, _)| Outage { message: self.describe(&format!("Service {service}")), is_exposed: false }))
+    }
+
+    /// Returns the first Service of `rules` that a live read finds down.
+    pub(super) fn exposed_outage<'r>(&self, rules: impl IntoIterator<Item = &'r RouteRule>) -> Checked<Option<Outage>> {
+        let rules: Vec<_> = rules.into_iter().collect();
+        self.draft.read(rules.iter().map(|rule| Check::Endpoints(rule.service.clone())))?;
+        let down = rules.into_iter().find(|rule| !self.takes_requests(&rule.service, None));
+        let message = down.map(|rule| self.describe(&format!("Service {} of /{}", rule.service, rule.name)));
+        Ok(message.map(|message| Outage { message, is_exposed: true }))
+    }
+
+    /// Returns whether a Service has a ready endpoint on the port of this name, or on any. Its endpoints must have been read.
+    pub(super) fn takes_requests(&self, service: &str, port: Option<&str>) -> bool {
+        self.view.live.slices.get(service).into_iter().flatten().any(|slice| slice.takes_requests(port))
+    }
+
+    fn describe(&self, service: &str) -> String {
+        let id = self.record.map_or("", |record| &record.vector_deployment);
+        format!("{service} of the active vector {id} has no ready endpoint; check its pods, or promote another vector")
+    }
+}
