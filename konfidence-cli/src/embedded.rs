@@ -16,6 +16,7 @@ use konfidence_apiserver::{ApiServer, Builder, HostPattern, persist};
 use konfidence_controllers::domains::{self, Context, Entry, Flags};
 use konfidence_kube::health::Health;
 use konfidence_kube::process::Process;
+use konfidence_registry::server::{persistent_router, router};
 use konfidence_sdk::clock::{Clock, ScaledClock, SystemClock};
 use konfidence_sdk::registry::MemoryRegistry;
 use konfidence_sdk::sim::argocd::{self, ArgoCd};
@@ -227,13 +228,22 @@ impl Embedded {
         let process = setup.controllers(in_process(&server), clock, registry.as_ref().map(|it| it.1.clone())).await?;
         let (ended, parts) = channel(3);
         let mut parts = Parts(parts);
-        let registry = registry.map(|(listener, host)| {
-            // Nothing reads the log of requests here, so it must not grow.
-            let (memory, server) = (MemoryRegistry::new().direct(), server.clone());
-            let routes = konfidence_registry::server::router(memory.clone(), &host);
-            let serve = |_| async move { server.serve_beside(listener, routes).await };
-            ((host, memory), Part::start("the registry", ended.clone(), serve))
-        });
+        let registry = match registry {
+            Some((listener, host)) => {
+                // Nothing reads the log of requests here, so it must not grow.
+                let (memory, server) = (MemoryRegistry::new().direct(), server.clone());
+                let routes = match setup.data_dir.map(|directory| directory.join("registry")) {
+                    Some(folder) => persistent_router(memory.clone(), &host, &folder).await.map_err(|error| {
+                        let remedy = "restore it, or move it away and push again";
+                        Failure::Other(format!("the registry in {} is unusable: {error}; {remedy}", folder.display()))
+                    })?,
+                    None => router(memory.clone(), &host),
+                };
+                let serve = |_| async move { server.serve_beside(listener, routes).await };
+                Some(((host, memory), Part::start("the registry", ended.clone(), serve)))
+            }
+            None => None,
+        };
         let serving = Part::start("the server", ended.clone(), |stop| {
             let server = server.clone();
             async move { server.serve(listener, stop.cancelled_owned()).await }

@@ -25,6 +25,8 @@ mod login;
 #[cfg(feature = "server")]
 pub mod server;
 
+#[doc(hidden)]
+pub use client::tls_config;
 pub use client::{HttpRegistry, Settings, is_link_local};
 pub use crypto::RustCrypto;
 #[cfg(feature = "docker-login")]

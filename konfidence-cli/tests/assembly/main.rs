@@ -3,6 +3,7 @@
 
 mod bad_input;
 mod commands;
+mod helper;
 mod killed;
 mod seed;
 #[path = "../support/mod.rs"]

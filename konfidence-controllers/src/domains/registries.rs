@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use konfidence_registry::{HttpRegistry, RustCrypto, Settings};
-use konfidence_sdk::registry::{Cryptography, HostPattern, HostPolicy, Keyring, Prefix, Registry};
+use konfidence_sdk::registry::{Cryptography, HostPattern, HostPolicy, Keyring, Prefix, Registry, SharedLogin};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -33,10 +33,30 @@ pub(super) struct RegistryFlags {
     /// [default: nowhere; the registry of konfidence dev]
     #[arg(long, env = "KONFIDENCE_REGISTRY", value_name = "PREFIXES", value_delimiter = ',')]
     registry: Vec<Prefix>,
-    /// Registries: a Docker config.json with the logins for --registry
+    /// Registries: where templates and pipelines may pull with the logins of --registry-config, such as
+    /// registry.example.com/{project} or bakery=registry.example.com/base [default: nowhere]
+    #[arg(
+        long,
+        env = "KONFIDENCE_REGISTRY_PULL",
+        value_name = "PREFIXES",
+        value_delimiter = ',',
+        requires = "registry_config"
+    )]
+    registry_pull: Vec<Prefix>,
+    /// Registries: where they may also push with those logins [default: nowhere]
+    #[arg(
+        long,
+        env = "KONFIDENCE_REGISTRY_PUSH",
+        value_name = "PREFIXES",
+        value_delimiter = ',',
+        requires = "registry_config"
+    )]
+    registry_push: Vec<Prefix>,
+    /// Registries: a Docker config.json with the logins or credential helpers for --registry, --registry-pull and
+    /// --registry-push
     #[arg(long, env = "KONFIDENCE_REGISTRY_CONFIG", value_name = "PATH", value_parser = docker_config)]
     registry_config: Option<PathBuf>,
-    /// Registries: a PEM file with the certificates to trust for --registry, besides the system's
+    /// Registries: a PEM file with the certificates to trust for those three, besides the system's
     #[arg(long, env = "KONFIDENCE_REGISTRY_CA_FILE", value_name = "PATH", value_parser = certificates)]
     registry_ca_file: Option<PathBuf>,
 }
@@ -48,6 +68,8 @@ impl Default for RegistryFlags {
             plain_http: None,
             registry_qps: Settings::default().qps,
             registry: Vec::new(),
+            registry_pull: Vec::new(),
+            registry_push: Vec::new(),
             registry_config: None,
             registry_ca_file: None,
         }
@@ -98,6 +120,12 @@ impl Context {
         }
     }
 
+    /// Returns the logins of `--registry-config` with the values of `--registry-pull` and `--registry-push`.
+    pub(super) fn shared_login(&self) -> SharedLogin {
+        let (context, flags) = (self.clone(), &self.registries.flags);
+        SharedLogin::new(move || context.keyring(""), flags.registry_pull.clone(), flags.registry_push.clone())
+    }
+
     /// Reads the logins of `--registry-config` and the certificates of `--registry-ca-file`, for requests on behalf of
     /// `namespace`. Call it for each use, since a mounted Secret changes.
     ///
@@ -119,7 +147,7 @@ impl Context {
 
 fn add_logins(keyring: &mut Keyring, path: &Path) -> Result<(), String> {
     let json = std::fs::read(path).map_err(|error| error.to_string())?;
-    keyring.add_docker_config("", &json).map_err(|error| error.why)
+    keyring.add_trusted_docker_config(&json).map_err(|error| error.why)
 }
 
 /// Accepts a file with logins, so that a wrong one is noticed at the start and not with the next vector.

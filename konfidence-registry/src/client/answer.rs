@@ -16,6 +16,10 @@ use super::connect::classify;
 /// Maximum size of an error's body that is read.
 const MAX_ERROR_BYTES: u64 = 64 << 10;
 
+/// Codes that say all about a refusal, and by which callers tell refusals apart.
+const PLAIN_CODES: [&str; 6] =
+    ["BLOB_UNKNOWN", "DIGEST_INVALID", "MANIFEST_BLOB_UNKNOWN", "SIZE_INVALID", "TAG_INVALID", "UNSUPPORTED"];
+
 pub(super) fn timed_out<T>(_: T) -> RegistryError {
     RegistryError::unavailable(Outage::Timeout)
 }
@@ -44,17 +48,6 @@ impl Answer {
         url.ok_or_else(|| RegistryError::Redirect { why: "without a valid Location".to_owned() })
     }
 
-    /// Returns the next page, which has to be on the same host (A105).
-    pub(super) fn next_page(&self) -> Result<Option<Url>, RegistryError> {
-        let values = self.response.headers().get_all(header::LINK).iter().filter_map(|value| value.to_str().ok());
-        let mut links = values.flat_map(|value| value.split('<')).filter_map(|link| link.split_once('>'));
-        let Some((next, _)) = links.find(|(_, rest)| rest.replace(['"', ' '], "").contains("rel=next")) else {
-            return Ok(None);
-        };
-        let url = self.response.url().join(next).ok().filter(|url| url.origin() == self.response.url().origin());
-        url.map(Some).ok_or_else(|| RegistryError::invalid("the list continues on another host"))
-    }
-
     /// Returns the body, or `Invalid` with `too_large` as soon as it is known to exceed `limit`.
     pub(super) async fn bytes(mut self, limit: u64, too_large: &str) -> Result<Vec<u8>, RegistryError> {
         let (mut bytes, announced) = (Vec::new(), self.response.content_length().unwrap_or_default());
@@ -80,7 +73,7 @@ impl Answer {
     }
 
     /// Returns the answer if it is a success, and otherwise the error that it stands for.
-    pub(super) async fn success(self) -> Result<Self, RegistryError> {
+    pub(super) async fn success(self, is_read: bool) -> Result<Self, RegistryError> {
         let (status, retry_after) = (self.status(), self.retry_after());
         if (200..300).contains(&status) {
             return Ok(self);
@@ -88,20 +81,38 @@ impl Answer {
         // Reading the body also lets the connection be used again.
         let body = self.bytes(MAX_ERROR_BYTES, "").await.unwrap_or_default();
         let body: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let [code, message] = ["code", "message"].map(|key| body["errors"][0][key].as_str().unwrap_or_default());
-        let message = message.to_lowercase();
+        let [code, text, detail] =
+            ["code", "message", "detail"].map(|key| body["errors"][0][key].as_str().unwrap_or_default());
+        let text = [text, detail].join(": ");
+        let text = text.trim_matches([':', ' ']);
+        let has = |words: &[&str]| words.iter().any(|word| text.to_lowercase().contains(word));
         let is_code = (1..=40).contains(&code.len()) && code.bytes().all(|it| it.is_ascii_uppercase() || it == b'_');
+        let code = if is_code { code } else { "UNKNOWN" };
+        let adds_nothing =
+            text.is_empty() || PLAIN_CODES.contains(&code) || text.eq_ignore_ascii_case(&code.replace('_', " "));
+        // A quota and a policy have the status and the code of a missing right.
+        let is_about_login =
+            has(&["access", "authoriz", "forbidden", "permission", "scope"]) && !has(&["quota", "polic"]);
         Err(match status {
             401 => RegistryError::Unauthorized,
-            404 => RegistryError::NotFound,
+            404 if is_read || adds_nothing || code == "MANIFEST_UNKNOWN" => RegistryError::NotFound,
             429 => RegistryError::RateLimited { retry_after },
             501 => RegistryError::Unsupported,
-            500.. => RegistryError::unavailable(Outage::Status(status)),
+            500.. if status != 507 => RegistryError::unavailable(Outage::Status(status)),
             // The API has no code for this, and every registry with immutable tags answers with another status.
-            _ if message.contains("immutab") || message.contains("cannot be overwritten") => RegistryError::Immutable,
-            403 => RegistryError::Forbidden,
-            _ => RegistryError::refused(status, if is_code { code } else { "UNKNOWN" }),
+            _ if has(&["immutab", "cannot be overwritten"]) => RegistryError::Immutable,
+            403 if adds_nothing || is_about_login => RegistryError::Forbidden,
+            _ if adds_nothing => RegistryError::refused(status, code),
+            _ => RegistryError::explained(status, code, text),
         })
+    }
+}
+
+/// Returns the status of a refusal that has no error of its own.
+pub(super) fn status_of(error: &RegistryError) -> Option<u16> {
+    match error {
+        RegistryError::Refused { status, .. } | RegistryError::Explained { status, .. } => Some(*status),
+        _ => None,
     }
 }
 

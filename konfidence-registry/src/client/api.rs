@@ -11,21 +11,20 @@ use konfidence_sdk::registry::{
     BlobStream, Descriptor, Digest, Location, MAX_MANIFEST_BYTES, RawManifest, Registry, RegistryError, Repository,
     Target, is_tag, media_type,
 };
-use serde_json::Value;
 
 use super::HttpRegistry;
+use super::answer::status_of;
 use super::exchange::{Body, Call, url_of};
-
-const MAX_PAGES: usize = 100;
-const MAX_LIST_BYTES: u64 = 8 << 20;
+use super::pages::Pages;
 
 type Result<T> = std::result::Result<T, RegistryError>;
 
 /// Returns a request for `rest` below the repository, with the scope that its method needs.
-fn call(method: Method, at: &Location, rest: &str) -> Result<Call> {
+pub(super) fn call(method: Method, at: &Location, rest: &str) -> Result<Call> {
     let path = at.repository.endpoint().1;
     let actions = match method {
-        Method::GET | Method::HEAD => "pull",
+        // Quay creates a repository only for a token with `push`, and refuses reads until then.
+        Method::GET | Method::HEAD if !at.access.is_push || at.access.is_pull_only => "pull",
         Method::DELETE => "delete",
         _ => "pull,push",
     };
@@ -45,29 +44,9 @@ fn header(media_type: &str) -> Result<HeaderValue> {
     media_type.parse().map_err(|_| RegistryError::invalid("the media type cannot be sent in a header"))
 }
 
-impl HttpRegistry {
-    /// Returns the elements of the array `key` of every page, or fails if they are too many to hold (A105).
-    async fn pages<T>(&self, at: &Location, rest: &str, key: &str, read: fn(Value) -> Option<T>) -> Result<Vec<T>> {
-        let too_long = format!("the list of {key} has more than {MAX_PAGES} pages or 8 MiB");
-        let (mut all, mut room, mut next) = (Vec::new(), MAX_LIST_BYTES, None);
-        for _ in 0..MAX_PAGES {
-            let mut page = call(Method::GET, at, rest)?;
-            page.url = next.unwrap_or(page.url);
-            let answer = self.exchange(at, page).await?;
-            next = answer.next_page()?;
-            let bytes = answer.bytes(room, &too_long).await?;
-            room -= bytes.len() as u64;
-            match serde_json::from_slice(&bytes).ok().and_then(|mut it: Value| Some(it.as_object_mut()?.remove(key))) {
-                Some(Some(Value::Array(elements))) => all.extend(elements.into_iter().filter_map(read)),
-                Some(Some(Value::Null) | None) => {}
-                _ => return Err(RegistryError::invalid(format_args!("the registry's answer is no list of {key}"))),
-            }
-            if next.is_none() {
-                return Ok(all);
-            }
-        }
-        Err(RegistryError::invalid(too_long))
-    }
+/// Returns whether a `GET` may succeed after this answer to a `HEAD`, or at least bring the registry's explanation.
+fn is_worth_a_get(error: &RegistryError) -> bool {
+    matches!(error, RegistryError::Refused { .. } | RegistryError::Forbidden | RegistryError::Unsupported)
 }
 
 #[async_trait]
@@ -77,8 +56,13 @@ impl Registry for HttpRegistry {
     }
 
     async fn head_manifest(&self, at: &Location, target: &Target) -> Result<Option<Digest>> {
-        let answer = self.exchange(at, manifest_call(Method::HEAD, at, target)?).await?;
-        Ok(answer.digest())
+        match self.exchange(at, manifest_call(Method::HEAD, at, target)?).await {
+            // A cache of another registry may fetch a manifest only for a `GET`.
+            Err(error) if error == RegistryError::NotFound || is_worth_a_get(&error) => {
+                Ok(Some(self.get_manifest(at, target).await?.digest()))
+            }
+            answer => Ok(answer?.digest()),
+        }
     }
 
     async fn get_manifest(&self, at: &Location, target: &Target) -> Result<RawManifest> {
@@ -99,7 +83,7 @@ impl Registry for HttpRegistry {
         call.headers.insert(CONTENT_TYPE, header(manifest.media_type())?);
         call.body = Body::Bytes(manifest.bytes().clone());
         match self.exchange(at, call).await {
-            Err(RegistryError::Refused { status: 409, .. }) if matches!(target, Target::Tag(_)) => {
+            Err(error) if status_of(&error) == Some(409) && matches!(target, Target::Tag(_)) => {
                 Err(RegistryError::Immutable)
             }
             result => result.map(drop),
@@ -108,13 +92,17 @@ impl Registry for HttpRegistry {
 
     async fn delete_manifest(&self, at: &Location, digest: Digest) -> Result<()> {
         match self.exchange(at, manifest_call(Method::DELETE, at, &digest.into())?).await {
-            Err(RegistryError::Refused { status: 405, .. }) => Err(RegistryError::Unsupported),
+            Err(error) if status_of(&error) == Some(405) => Err(RegistryError::Unsupported),
+            Err(error) if status_of(&error) == Some(404) => Err(RegistryError::NotFound),
             result => result.map(drop),
         }
     }
 
     async fn head_blob(&self, at: &Location, digest: Digest) -> Result<()> {
-        self.exchange(at, call(Method::HEAD, at, &format!("blobs/{digest}"))?).await.map(drop)
+        match self.exchange(at, call(Method::HEAD, at, &format!("blobs/{digest}"))?).await.map(drop) {
+            Err(error) if is_worth_a_get(&error) => self.get_blob(at, digest).await.map(drop),
+            result => result,
+        }
     }
 
     async fn get_blob(&self, at: &Location, digest: Digest) -> Result<BlobStream> {
@@ -146,19 +134,19 @@ impl Registry for HttpRegistry {
     }
 
     async fn tags(&self, at: &Location) -> Result<Vec<String>> {
-        self.pages(at, "tags/list", "tags", |tag| serde_json::from_value(tag).ok()).await
+        Pages::new(self, at, "tags").tags().await
     }
 
     async fn referrers(&self, at: &Location, digest: Digest) -> Result<Vec<Descriptor>> {
-        match self.pages(at, &format!("referrers/{digest}"), "manifests", |it| serde_json::from_value(it).ok()).await {
-            Err(RegistryError::NotFound | RegistryError::Refused { status: 400 | 405 | 406, .. }) => {
+        match Pages::new(self, at, "manifests").linked(&format!("referrers/{digest}")).await {
+            Err(error) if error == RegistryError::NotFound || matches!(status_of(&error), Some(400 | 405 | 406)) => {
                 Err(RegistryError::Unsupported)
             }
-            result => result,
+            entries => Ok(entries?.into_iter().filter_map(|entry| serde_json::from_value(entry).ok()).collect()),
         }
     }
 
     fn pause(&self, at: &Location) -> Duration {
-        self.session(at).pause().max(self.host(at).health.pause())
+        self.session(at).pause().max(self.host(at).pause(at))
     }
 }

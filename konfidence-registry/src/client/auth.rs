@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout};
 
 use super::answer::{Answer, timed_out};
 use super::exchange::{Body, Call};
-use super::{HttpRegistry, Recent};
+use super::{HttpRegistry, Recent, helper};
 use crate::lock;
 
 /// A token is not used in the last part of its life, so that it does not expire on the way.
@@ -44,14 +44,19 @@ impl Challenge {
     }
 }
 
-type Token = tokio::sync::Mutex<Option<(HeaderValue, Instant)>>;
+/// A value of `Authorization`, and the time in which it is used.
+type Issued = (HeaderValue, std::ops::Range<Instant>);
+type Token = tokio::sync::Mutex<Option<Issued>>;
 
 /// What is known about one credential at one host.
 #[derive(Default)]
 pub(super) struct Session {
     pub(super) challenge: Mutex<Option<Challenge>>,
     /// The end of the pause after a 429.
-    pub(super) paused_until: Mutex<Option<Instant>>,
+    paused_until: Mutex<Option<Instant>>,
+    /// When `/v2/` last asked for no login.
+    pub(super) found_open: Mutex<Option<Instant>>,
+    helper: helper::Cache,
     /// By scope. Requests that need the same token wait for one fetch.
     tokens: Recent<String, Token>,
 }
@@ -61,13 +66,24 @@ impl Session {
         lock(&self.paused_until).map(|until| until - Instant::now()).unwrap_or_default()
     }
 
+    pub(super) fn pause_for(&self, retry_after: Duration) {
+        let mut until = lock(&self.paused_until);
+        *until = (*until).max(Some(Instant::now() + retry_after));
+    }
+
+    pub(super) fn check_pause(&self) -> Result<(), RegistryError> {
+        let retry_after = self.pause();
+        if retry_after.is_zero() { Ok(()) } else { Err(RegistryError::RateLimited { retry_after }) }
+    }
+
     fn token(&self, scope: &str) -> Arc<Token> {
         self.tokens.get(scope.to_owned(), Token::default)
     }
 
-    /// Drops a token that was refused, unless another request has replaced it already.
-    pub(super) async fn forget(&self, scope: &str, refused: &HeaderValue) {
-        self.token(scope).lock().await.take_if(|(token, _)| token == refused);
+    /// Drops a login that was refused if it has at least this `age`, unless another request has replaced it already.
+    pub(super) async fn forget(&self, scope: &str, refused: &HeaderValue, age: Duration) {
+        self.token(scope).lock().await.take_if(|(token, life)| token == refused && life.start.elapsed() >= age);
+        self.helper.forget(age).await;
     }
 }
 
@@ -77,6 +93,23 @@ pub(super) struct Login {
     pub(super) header: Option<HeaderValue>,
     /// Whether it is a token from an earlier request, which a new one might succeed for.
     pub(super) is_cached: bool,
+}
+
+impl Login {
+    /// Removes the login from a registry's own text, which may quote the request (A64).
+    pub(super) fn redact(&self, access: &Access, mut error: RegistryError) -> RegistryError {
+        if let RegistryError::Explained { message, .. } = &mut error {
+            let sent = self.header.as_ref().and_then(|header| header.to_str().ok()?.rsplit(' ').next());
+            let password = match &access.credential {
+                Some(Credential::Password { password, .. }) => Some(password.expose_secret()),
+                _ => None,
+            };
+            for secret in sent.into_iter().chain(password).filter(|secret| secret.len() > 3) {
+                *message = message.replace(secret, "...");
+            }
+        }
+        error
+    }
 }
 
 impl HttpRegistry {
@@ -90,18 +123,26 @@ impl HttpRegistry {
     ) -> Result<Login, RegistryError> {
         let header = match (challenge, &access.credential) {
             (_, Some(Credential::AccessToken(token))) => Some(secret("Bearer", token.expose_secret())?),
-            (Some(Challenge::Basic), credential) => basic(credential.as_ref())?,
+            (Some(Challenge::Basic), credential) => {
+                let header = basic(session.helper.resolve(access).await?.credential.as_ref())?;
+                return Ok(Login { header, is_cached: matches!(credential, Some(Credential::Helper { .. })) });
+            }
             (Some(Challenge::Bearer { realm, service }), _) => {
                 let slot = session.token(scope);
                 // Without a limit, each request would wait for the timeouts of all before it.
                 let mut slot = timeout(self.settings.timeout, slot.lock()).await.map_err(timed_out)?;
-                if let Some((token, _)) = slot.as_ref().filter(|(_, until)| Instant::now() < *until) {
+                if let Some((token, _)) = slot.as_ref().filter(|(_, life)| Instant::now() < life.end) {
                     return Ok(Login { header: Some(token.clone()), is_cached: true });
                 }
                 let mut scopes: Vec<_> = scope.split_whitespace().chain(further.split_whitespace()).collect();
                 scopes.sort_unstable();
                 scopes.dedup();
-                Some(slot.insert(self.fetch_token(access, realm, service.as_deref(), &scopes).await?).0.clone())
+                let access = session.helper.resolve(access).await?;
+                let issued = self.fetch_token(&access, realm, service.as_deref(), &scopes).await;
+                if issued.is_err() {
+                    session.helper.forget(Duration::ZERO).await;
+                }
+                Some(slot.insert(issued?).0.clone())
             }
             (None, _) => None,
         };
@@ -114,7 +155,7 @@ impl HttpRegistry {
         realm: &Url,
         service: Option<&str>,
         scopes: &[&str],
-    ) -> Result<(HeaderValue, Instant), RegistryError> {
+    ) -> Result<Issued, RegistryError> {
         let (mut url, asked_at) = (realm.clone(), Instant::now());
         let service = service.map(|service| ("service", service));
         let mut call = if let Some(Credential::RefreshToken(token)) = &access.credential {
@@ -135,15 +176,19 @@ impl HttpRegistry {
         let login = basic(access.credential.as_ref())?;
         let first = self.transmit(access, &mut call, realm, login.as_ref()).await?;
         let answer = self.follow(access, &mut call, realm, login.as_ref(), first).await?;
-        let body = match answer.success().await {
+        let body = match answer.success(true).await {
             // OAuth answers 400 to a refresh token that is no longer valid.
             Err(RegistryError::Refused { .. } | RegistryError::NotFound) => return Err(RegistryError::Unauthorized),
+            Err(error) => return Err(Login { header: login, is_cached: false }.redact(access, error)),
             answer => answer?.bytes(MAX_TOKEN_BYTES, "the token service's answer is larger than 1 MiB").await?,
         };
         let body: Value = serde_json::from_slice(&body).unwrap_or_default();
         let token = ["token", "access_token"].iter().find_map(|key| body[key].as_str().filter(|it| !it.is_empty()));
         let life = Duration::from_secs(body["expires_in"].as_u64().unwrap_or(60).min(86_400));
-        Ok((secret("Bearer", token.ok_or(RegistryError::Unauthorized)?)?, asked_at + life.saturating_sub(MARGIN)))
+        Ok((
+            secret("Bearer", token.ok_or(RegistryError::Unauthorized)?)?,
+            asked_at..asked_at + life.saturating_sub(MARGIN),
+        ))
     }
 }
 

@@ -2,23 +2,15 @@
 
 use std::error::Error;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use std::{fmt, io};
 
 use konfidence_sdk::registry::{Digest, Hasher, Outage, RegistryError};
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::{Client, Url, redirect};
-use rustls::{CertificateError, ClientConfig, RootCertStore};
-use rustls_pki_types::CertificateDer;
+use rustls::CertificateError;
 
-use super::Recent;
-
-static SYSTEM_ROOTS: LazyLock<RootCertStore> = LazyLock::new(|| {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    roots
-});
+use super::{Recent, tls_config};
 
 /// Returns whether an address is link-local. Clouds serve the credentials of a node at such addresses.
 pub fn is_link_local(address: IpAddr) -> bool {
@@ -58,15 +50,7 @@ impl Connections {
 
 fn build(own_roots: &[Vec<u8>], is_loopback: bool, timeout: Duration) -> Result<Client, RegistryError> {
     let failed = |why: &dyn fmt::Display| RegistryError::Certificate { why: format!("cannot be checked: {why}") };
-    let mut roots = SYSTEM_ROOTS.clone();
-    for root in own_roots {
-        roots.add(CertificateDer::from(root.as_slice())).map_err(|_| failed(&"ca.crt holds a broken certificate"))?;
-    }
-    let tls = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(|error| failed(&error))?
-        .with_root_certificates(roots)
-        .with_no_client_auth();
+    let tls = tls_config(own_roots, true).map_err(|_| failed(&"ca.crt holds a broken certificate"))?;
     let builder = Client::builder()
         .tls_backend_preconfigured(tls)
         .user_agent(concat!("konfidence/", env!("CARGO_PKG_VERSION")))
@@ -128,8 +112,10 @@ fn distrust(error: &rustls::Error) -> Option<&'static str> {
             Why::UnknownIssuer | Why::BadSignature => "is signed by an unknown authority",
             Why::Expired | Why::ExpiredContext { .. } => "has expired",
             Why::NotValidYet | Why::NotValidYetContext { .. } => "is not valid yet",
-            Why::NotValidForName | Why::NotValidForNameContext { .. } => "is for another host",
-            _ => "is not valid for a server; it must be issued by a CA, and not be a CA itself",
+            Why::NotValidForName | Why::NotValidForNameContext { .. } => {
+                "is for another host: its subjectAltName has to name this one"
+            }
+            _ => "is self-signed by an unknown authority, or is not meant for a server",
         },
         rustls::Error::InvalidMessage(_) => RegistryError::NO_TLS,
         _ => return None,

@@ -12,11 +12,13 @@ use tokio::time::{Instant, timeout_at};
 
 use super::answer::{Answer, timed_out};
 use super::auth::{Challenge, Session};
-use super::outage::PATIENCE;
 use super::{HttpRegistry, connect, origin};
 use crate::lock;
 
 const MAX_REDIRECTS: usize = 5;
+/// Time after which a 404 casts doubt on a token, or on a host's need for none. Some registries answer so to a client
+/// that lacks the right, but most 404 are true, and must not cost a further request each.
+const DOUBT_AFTER: Duration = Duration::from_mins(1);
 
 pub(super) enum Body {
     None,
@@ -42,7 +44,7 @@ impl Call {
         Self { method, url, scope, headers: HeaderMap::new(), body: Body::None }
     }
 
-    fn is_read(&self) -> bool {
+    pub(super) fn is_read(&self) -> bool {
         matches!(self.method, Method::GET | Method::HEAD)
     }
 }
@@ -50,91 +52,102 @@ impl Call {
 impl HttpRegistry {
     /// Sends a request with the login that the registry asks for, and returns the answer if it is a success.
     pub(super) async fn exchange(&self, at: &Location, mut call: Call) -> Result<Answer, RegistryError> {
+        if at.access.is_pull_only && !call.is_read() {
+            return Err(RegistryError::invalid(
+                "the cluster's login may only pull here; name a Secret, or ask the admin for --registry-push",
+            ));
+        }
         let session = &*self.session(at);
-        check_pause(session)?;
+        session.check_pause()?;
         let (home, url) = (url_of(at, "")?, call.url.clone());
         let (mut challenge, mut further) = (lock(&session.challenge).clone(), String::new());
-        for may_repeat in [!matches!(call.body, Body::Stream(..)), false] {
+        let mut may_repeat = !matches!(call.body, Body::Stream(..));
+        loop {
             call.url.clone_from(&url);
             let login = self.login(&at.access, session, challenge.as_ref(), (&call.scope, &further)).await;
             let login = login.inspect_err(|error| match error {
-                RegistryError::RateLimited { retry_after } => pause(session, *retry_after),
+                RegistryError::RateLimited { retry_after } => session.pause_for(*retry_after),
                 // The registry may have moved its token service.
                 _ => *lock(&session.challenge) = None,
             })?;
             let header = login.header.as_ref();
-            let first = self.in_turn(at, session, &mut call, &home, header).await?;
+            let first = self.in_turn(at, &mut call, &home, header).await?;
             let answer = self.follow(&at.access, &mut call, &home, header, first).await?;
+            let (status, is_home) = (answer.status(), answer.response.url().origin() == home.origin());
             // A host that a redirect leads to must not choose where the credential is sent.
-            let origin = answer.response.url().origin();
-            if matches!(answer.status(), 401 | 403) && origin != home.origin() {
-                let (other, status) = (origin.ascii_serialization(), answer.status());
-                return Err(RegistryError::Redirect {
-                    why: format!("to {other}, which gets no login and refuses ({status})"),
-                });
-            }
-            if answer.status() != 401 {
-                return answer.success().await;
+            let mut asked = Challenge::of(&answer).filter(|_| is_home);
+            let result = match status {
+                401 | 403 if !is_home => self.as_guest(&at.access, &mut call, answer).await,
+                _ => answer.success(call.is_read()).await.map_err(|error| login.redact(&at.access, error)),
+            };
+            if result.is_ok() || !matches!(status, 401 | 403 | 404) {
+                return result;
             }
             if let Some(refused) = header {
-                session.forget(&call.scope, refused).await;
+                session.forget(&call.scope, refused, if status == 404 { DOUBT_AFTER } else { Duration::ZERO }).await;
+            } else if asked.is_none() && url != home {
+                asked = self.challenge_of_host(at, session, &home).await?;
             }
-            let asked = Challenge::of(&answer);
-            drop(answer.success().await);
-            let Some((asked, scopes)) = asked else { break };
-            let can_answer = asked != Challenge::Basic || at.access.credential.is_some();
-            let has_other_scopes = scopes.split_whitespace().any(|scope| !covers(&call.scope, scope));
-            let is_news = challenge.as_ref() != Some(&asked) || login.is_cached || has_other_scopes;
-            (challenge, further) = (Some(asked), if has_other_scopes { scopes } else { String::new() });
-            lock(&session.challenge).clone_from(&challenge);
-            if !(may_repeat && can_answer && is_news) {
-                break;
+            let mut is_news = login.is_cached && status != 404;
+            if let Some((asked, scopes)) = asked {
+                let has_other_scopes = scopes.split_whitespace().any(|scope| !covers(&call.scope, scope));
+                is_news |= challenge.as_ref() != Some(&asked) || has_other_scopes;
+                is_news &= asked != Challenge::Basic || at.access.credential.is_some();
+                (challenge, further) = (Some(asked), if has_other_scopes { scopes } else { String::new() });
+                lock(&session.challenge).clone_from(&challenge);
+            }
+            if !(std::mem::take(&mut may_repeat) && is_news) {
+                return result;
             }
         }
-        Err(RegistryError::Unauthorized)
     }
 
-    /// Sends a request once the host's limit and back-off allow it, and records what the answer says about the host.
-    async fn in_turn(
+    /// Returns the challenge of `/v2/`. Some registries ask for a login only there, and hide their repositories.
+    async fn challenge_of_host(
         &self,
         at: &Location,
         session: &Session,
-        call: &mut Call,
         home: &Url,
-        login: Option<&HeaderValue>,
-    ) -> Result<Answer, RegistryError> {
-        if call.url.origin() != home.origin() {
-            return self.transmit(&at.access, call, home, login).await;
+    ) -> Result<Option<(Challenge, String)>, RegistryError> {
+        if lock(&session.found_open).is_some_and(|time| time.elapsed() < DOUBT_AFTER) {
+            return Ok(None);
         }
-        let (host, patience) = (self.host(at), Instant::now() + PATIENCE);
-        host.turns.take(&at.access.tenant, at.access.is_push || !call.is_read()).await;
-        let _permit = host.in_flight.acquire().await;
-        let attempt = host.health.admit(patience).await?;
-        check_pause(session)?;
-        let result = self.transmit(&at.access, call, home, login).await;
-        let (outage, label) = match result.as_ref().map(|answer| (answer.status(), answer)) {
-            Ok((..400, _)) => (None, "ok"),
-            Ok((401 | 403, _)) => (None, "unauthorized"),
-            Ok((404, _)) => (None, "not_found"),
-            Ok((429, answer)) => {
-                pause(session, answer.retry_after());
-                (None, "rate_limited")
-            }
-            Ok((400..=499 | 501, _)) => (None, "refused"),
-            Ok((status, _)) => (Some(Outage::Status(status)), "unavailable"),
-            Err(RegistryError::Certificate { .. }) => (None, "certificate"),
-            // An upload also fails if its source does, which says nothing about this host.
-            Err(RegistryError::Unavailable { class }) if !matches!(call.body, Body::Stream(..)) => {
-                (Some(*class), "unavailable")
-            }
-            Err(_) => (None, "unavailable"),
+        let answer = self.in_turn(at, &mut Call::new(Method::GET, home.clone(), String::new()), home, None).await?;
+        let challenge = Challenge::of(&answer);
+        match answer.success(true).await {
+            Err(error) if error.is_transient() => return Err(error),
+            _ => *lock(&session.found_open) = challenge.is_none().then(Instant::now),
+        }
+        // Its scope is an example at best.
+        Ok(challenge.map(|(challenge, _)| (challenge, String::new())))
+    }
+
+    /// Repeats a read at the host that a redirect has led to, with the token that this host gives to everyone.
+    async fn as_guest(&self, access: &Access, call: &mut Call, refusal: Answer) -> Result<Answer, RegistryError> {
+        let (url, status) = (refusal.response.url().clone(), refusal.status());
+        let other = url.origin().ascii_serialization();
+        let why = format!("to {other}, which gets no login and refuses ({status})");
+        let Some((challenge @ Challenge::Bearer { .. }, scope)) = Challenge::of(&refusal).filter(|_| call.is_read())
+        else {
+            return Err(RegistryError::Redirect { why });
         };
-        attempt.end(outage);
-        tracing::debug!(method = %call.method, repository = %at.repository, result = label, "registry request");
-        if let Some(observer) = &self.observer {
-            observer(at.repository.host(), label);
-        }
-        result
+        let (session, mut guest) = (self.sessions.get((other, None), Session::default), access.clone());
+        guest.credential = None;
+        let scope = if scope.is_empty() { call.scope.clone() } else { scope };
+        let read = async {
+            let token = self.login(&guest, &session, Some(&challenge), (&scope, "")).await?.header;
+            let first = self.transmit(&guest, call, &url, token.as_ref()).await?;
+            if let Some(refused) = token.as_ref().filter(|_| matches!(first.status(), 401 | 403)) {
+                session.forget(&scope, refused, Duration::ZERO).await;
+            }
+            self.follow(&guest, call, &url, token.as_ref(), first).await?.success(true).await
+        };
+        read.await.map_err(|error| match error {
+            RegistryError::Unauthorized | RegistryError::Forbidden => {
+                RegistryError::Redirect { why: format!("{why}; name that host in the reference and in the login") }
+            }
+            error => error,
+        })
     }
 
     /// Follows redirects. `login` is sent only to the origin of `home`.
@@ -218,14 +231,4 @@ fn covers(own: &str, asked: &str) -> bool {
     own.any(|(it, granted)| {
         it == resource && actions.split(',').all(|action| granted.split(',').any(|it| it == action))
     })
-}
-
-fn pause(session: &Session, retry_after: Duration) {
-    let mut until = lock(&session.paused_until);
-    *until = (*until).max(Some(Instant::now() + retry_after));
-}
-
-fn check_pause(session: &Session) -> Result<(), RegistryError> {
-    let retry_after = session.pause();
-    if retry_after.is_zero() { Ok(()) } else { Err(RegistryError::RateLimited { retry_after }) }
 }

@@ -1,18 +1,23 @@
 //! The client of the OCI distribution API.
 //!
 //! ```text
-//!   api        the operations of the port
-//!   exchange   one request: its turn, its login, its redirects
-//!   auth  turns  outage        tokens; the request limit (A56); back-off (A45)
-//!   answer  connect            statuses and bounded bodies; TLS and name resolution
+//!   api  pages                 the operations of the port; lists of several pages
+//!   exchange                   one request: its login and its redirects
+//!   auth  helper               tokens; credential helpers
+//!   admission  turns  outage   when a request may be sent: the request limit (A56) and back-off (A45)
+//!   answer  connect  trust     statuses and bounded bodies; name resolution; certificates
 //! ```
 
+mod admission;
 mod answer;
 mod api;
 mod auth;
 mod connect;
 mod exchange;
+mod helper;
 mod outage;
+mod pages;
+mod trust;
 mod turns;
 
 use std::collections::HashMap;
@@ -24,13 +29,12 @@ use std::time::Duration;
 
 pub use connect::is_link_local;
 use konfidence_sdk::registry::{Credential, Digest, Location};
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
+pub use trust::tls_config;
 
+use self::admission::Host;
 use crate::lock;
 
-/// Maximum number of requests that wait for one host's answer, so that a host that hangs cannot use up all sockets.
-const MAX_IN_FLIGHT: usize = 64;
 /// Time after which the state of an unused host or login is forgotten. It exceeds the longest pause after a 429.
 const KEEP: Duration = Duration::from_mins(70);
 
@@ -89,23 +93,12 @@ impl HttpRegistry {
     }
 
     fn host(&self, at: &Location) -> Arc<Host> {
-        self.hosts.get(origin(at), || Host {
-            turns: Arc::new(turns::Turns::new(self.settings.qps)),
-            in_flight: Semaphore::new(MAX_IN_FLIGHT),
-            health: outage::Health::default(),
-        })
+        self.hosts.get(origin(at), || Host::new(self.settings.qps))
     }
 
     fn session(&self, at: &Location) -> Arc<auth::Session> {
         self.sessions.get((origin(at), at.access.credential.as_ref().map(Credential::fingerprint)), Default::default)
     }
-}
-
-/// What all requests to one host share.
-struct Host {
-    turns: Arc<turns::Turns>,
-    in_flight: Semaphore,
-    health: outage::Health,
 }
 
 fn origin(at: &Location) -> String {

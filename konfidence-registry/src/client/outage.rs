@@ -1,4 +1,4 @@
-//! The back-off for a host that does not answer: one probe at a time, after a random delay (A45).
+//! The back-off for a host or a repository that does not answer: one probe at a time, after a random delay (A45).
 
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout_at};
 
 const FIRST_BOUND: Duration = Duration::from_secs(1);
 const LAST_BOUND: Duration = Duration::from_mins(5);
-/// Maximum time that a request waits for a probe instead of failing. One 5xx for another repository then costs it a
+/// Maximum time that a request waits for a probe instead of failing. One 5xx for another request then costs it a
 /// moment, and not its result.
 pub(super) const PATIENCE: Duration = Duration::from_secs(3);
 
@@ -21,7 +21,7 @@ struct Down {
     is_probing: bool,
 }
 
-/// Whether one host answers.
+/// Whether one host or repository answers.
 #[derive(Default)]
 pub(super) struct Health(watch::Sender<Option<Down>>);
 

@@ -1,21 +1,22 @@
 //! The port for signatures, with the libraries of the `RustCrypto` project.
 
 mod chain;
+mod cosign;
 mod rsa;
 
 use jiff::Timestamp;
 use konfidence_sdk::registry::ExposeSecret;
 use konfidence_sdk::registry::{Cryptography, KeyError, PublicKey, RsaDigest, SecretString, SigningKey};
-use p256::ecdsa::signature::{Signer, Verifier};
-use p256::ecdsa::{Signature, VerifyingKey};
+use p256::ecdsa::Signature;
+use p256::ecdsa::signature::Signer;
 use p256::elliptic_curve::Generate;
-use p256::pkcs8::{DecodePrivateKey, DecodePublicKey, EncodePrivateKey, EncodePublicKey, LineEnding};
+use p256::pkcs8::{DecodePrivateKey, EncodePrivateKey, EncodePublicKey, LineEnding};
 use pem::Pem;
 
 const HOW_TO_MAKE_A_KEY: &str = "make an unencrypted one with `openssl genpkey -algorithm EC -pkeyopt \
                                  ec_paramgen_curve:P-256 -out key.pem`";
 
-/// ECDSA P-256 by RFC 6979 for cosign, and RSA and X.509 for OCM.
+/// Signs for cosign with ECDSA P-256 by RFC 6979, and verifies every type of key that cosign has. RSA and X.509 for OCM.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RustCrypto;
 
@@ -64,11 +65,11 @@ impl Cryptography for RustCrypto {
     }
 
     fn public_keys(&self, pem: &[u8]) -> Result<Vec<PublicKey>, KeyError> {
-        let read = |block: &Pem| match p256::PublicKey::from_public_key_der(block.contents()) {
-            Ok(key) => public_key(&key),
-            Err(_) => Err(KeyError::new("holds a public key that is no ECDSA P-256 key")),
-        };
-        blocks(pem)?.iter().filter(|block| block.tag() == "PUBLIC KEY").map(read).collect()
+        blocks(pem)?
+            .iter()
+            .filter(|block| matches!(block.tag(), "PUBLIC KEY" | "RSA PUBLIC KEY"))
+            .map(cosign::read)
+            .collect()
     }
 
     fn sign(&self, key: &SigningKey, message: &[u8]) -> Result<Vec<u8>, KeyError> {
@@ -78,8 +79,7 @@ impl Cryptography for RustCrypto {
     }
 
     fn verify(&self, key: &PublicKey, message: &[u8], signature: &[u8]) -> bool {
-        let parsed = VerifyingKey::from_public_key_der(key.der()).ok().zip(Signature::from_der(signature).ok());
-        parsed.is_some_and(|(key, signature)| key.verify(message, &signature).is_ok())
+        cosign::Key::parse(key.der()).is_some_and(|key| key.has_signed(message, signature))
     }
 
     fn sign_rsa(&self, private_pem: &SecretString, digest: &RsaDigest) -> Result<Vec<u8>, KeyError> {

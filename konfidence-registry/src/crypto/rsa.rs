@@ -18,7 +18,7 @@ use super::blocks;
 
 const MIN_BITS: u32 = 2048;
 
-fn strong<K: PublicKeyParts>(key: K) -> Result<K, KeyError> {
+pub(super) fn strong<K: PublicKeyParts>(key: K) -> Result<K, KeyError> {
     match key.n().bit_width() {
         bits @ ..MIN_BITS => Err(KeyError::new(format!("has {bits} bits, and RSA keys need at least {MIN_BITS}"))),
         _ => Ok(key),

@@ -1,5 +1,6 @@
 //! The OCI distribution API over a [`MemoryRegistry`], for development and tests (A106).
 
+mod folder;
 mod reply;
 mod uploads;
 
@@ -21,6 +22,7 @@ use konfidence_sdk::registry::{
 };
 use serde_json::json;
 
+use self::folder::{Change, Folder};
 use self::reply::{DIGEST, Reply, refusal};
 
 /// Returns the routes below `/v2/`. They serve the repositories of `host` in `registry`, by whatever name a client
@@ -28,11 +30,31 @@ use self::reply::{DIGEST, Reply, refusal};
 ///
 /// The routes do not check the host and the origin of a request; do that if a browser can reach them.
 pub fn router(registry: MemoryRegistry, host: &str) -> Router {
-    let front = Front { registry, host: host.to_owned(), uploads: uploads::Uploads::default() };
+    routes(registry, host, None)
+}
+
+/// Returns the routes of [`router`] for a registry that keeps what is pushed through them in `folder`. What the folder
+/// holds already is loaded into `registry`. Only one process may use a folder at a time.
+///
+/// # Errors
+/// If the folder cannot be read or created, or is damaged.
+pub async fn persistent_router(
+    registry: MemoryRegistry,
+    host: &str,
+    folder: &std::path::Path,
+) -> std::io::Result<Router> {
+    let folder = Folder::open(folder, &registry, host).await?;
+    Ok(routes(registry, host, Some(folder)))
+}
+
+fn routes(registry: MemoryRegistry, host: &str, folder: Option<Folder>) -> Router {
+    let front =
+        Front { folder: folder.map(Into::into), registry, host: host.to_owned(), uploads: uploads::Uploads::default() };
     Router::new().fallback(serve).with_state(Arc::new(front))
 }
 
 struct Front {
+    folder: Option<tokio::sync::Mutex<Folder>>,
     registry: MemoryRegistry,
     host: String,
     uploads: uploads::Uploads,
@@ -65,7 +87,10 @@ impl Front {
             ("/manifests/", method @ (Method::GET | Method::HEAD)) => self.manifest(at, &target(&item)?, &method).await,
             ("/manifests/", Method::PUT) => self.put_manifest(at, &target(&item)?, request).await,
             ("/manifests/", Method::DELETE) => {
-                self.registry.delete_manifest(at, digest(&item)?).await.map(|()| Reply::new(202))
+                let digest = digest(&item)?;
+                self.write(at, Change::Deletion(digest), self.registry.delete_manifest(at, digest))
+                    .await
+                    .map(|()| Reply::new(202))
             }
             ("/tags/", Method::GET) if item == "list" => self.tags(at, query).await,
             ("/referrers/", Method::GET) => {
@@ -74,6 +99,19 @@ impl Front {
             }
             _ => Err(RegistryError::refused(405, "UNSUPPORTED")),
         }
+    }
+
+    /// Carries out `write`, and records it in the folder in the same order.
+    async fn write(&self, at: &Location, change: Change<'_>, write: impl Future<Output = Result<()>>) -> Result<()> {
+        let Some(folder) = &self.folder else { return write.await };
+        let mut folder = folder.lock().await;
+        write.await?;
+        folder.record(at, &change).inspect_err(|_| {
+            // Otherwise a client would skip this blob, and the log would get a manifest that lacks it.
+            if let Change::Blob(digest, _) = change {
+                self.registry.corrupt_blob(&at.repository, digest, None);
+            }
+        })
     }
 
     fn repository(&self, name: &str) -> Result<Repository> {
@@ -116,7 +154,7 @@ impl Front {
         let parsed = parsed.map_err(|_| RegistryError::refused(400, "MANIFEST_INVALID"))?;
         // It is served with its checked type and never as the client says, which could be HTML.
         let manifest = RawManifest::new(&parsed.media_type, bytes);
-        self.registry.put_manifest(at, target, &manifest).await?;
+        self.write(at, Change::Manifest(target, &manifest), self.registry.put_manifest(at, target, &manifest)).await?;
         let location = format!("/v2/{}/manifests/{}", at.repository.path(), manifest.digest());
         let reply = Reply::new(201).header(LOCATION, location).header(DIGEST, manifest.digest());
         Ok(match parsed.subject.filter(|_| !self.registry.behaviour(&self.host).lacks_referrers) {
@@ -129,7 +167,12 @@ impl Front {
         let mut tags = self.registry.tags(at).await?;
         tags.sort();
         tags.retain(|tag| query.get("last").is_none_or(|last| tag > last));
-        let size = query.get("n").and_then(|n| n.parse().ok()).or(self.registry.behaviour(&self.host).page_size);
+        let size = query
+            .get("n")
+            .and_then(|n| n.parse().ok())
+            .into_iter()
+            .chain(self.registry.behaviour(&self.host).page_size)
+            .min();
         let rest = tags.split_off(size.unwrap_or(usize::MAX).min(tags.len()));
         let name = at.repository.path();
         let reply = Reply::json(200, &json!({"name": name, "tags": tags}));

@@ -42,11 +42,18 @@ pub(super) fn refusal(error: &RegistryError) -> Reply {
         RegistryError::Forbidden => (403, "DENIED"),
         RegistryError::RateLimited { .. } => (429, "TOOMANYREQUESTS"),
         RegistryError::Immutable => (409, "DENIED"),
-        RegistryError::Refused { status, code } => (*status, code.as_str()),
+        RegistryError::Refused { status, code } | RegistryError::Explained { status, code, .. } => {
+            (*status, code.as_str())
+        }
         RegistryError::Unavailable { class: Outage::Status(status) } => (*status, "UNAVAILABLE"),
         _ => (502, "UNAVAILABLE"),
     };
-    let reply = Reply::json(status, &json!({"errors": [{"code": code, "message": error.to_string()}]}));
+    let message = match error {
+        RegistryError::Refused { .. } => code.to_lowercase().replace('_', " "),
+        RegistryError::Explained { message, .. } => message.clone(),
+        _ => error.to_string(),
+    };
+    let reply = Reply::json(status, &json!({"errors": [{"code": code, "message": message}]}));
     match error {
         RegistryError::Unauthorized => reply.header(WWW_AUTHENTICATE, "Basic realm=\"konfidence\""),
         RegistryError::RateLimited { retry_after } => reply.header(RETRY_AFTER, retry_after.as_secs()),

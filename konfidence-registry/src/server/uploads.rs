@@ -9,10 +9,10 @@ use axum::extract::Request;
 use futures::TryStreamExt;
 use http::Method;
 use http::header::{CONTENT_RANGE, LOCATION, RANGE};
-use konfidence_sdk::registry::{Digest, Location, Registry, RegistryError, blob_stream};
+use konfidence_sdk::registry::{Bytes, Digest, Location, Registry, RegistryError, blob_stream};
 
 use super::reply::{DIGEST, Reply};
-use super::{Front, Parameters, Result, digest};
+use super::{Change, Front, Parameters, Result, digest};
 use crate::lock;
 
 const MAX_BLOB_BYTES: usize = 1 << 30;
@@ -31,7 +31,9 @@ impl Front {
         self.registry.behaviour(&self.host).admit(at.access.credential.as_ref(), true)?;
         let method = request.method().clone();
         let (id, mut content) = if method == Method::POST && id.is_empty() {
+            // The folder records only uploads. A client whose mount is declined uploads the blob.
             if let (Some(mount), Some(from)) = (query.get("mount"), query.get("from"))
+                && self.folder.is_none()
                 && self.registry.mount_blob(at, digest(mount)?, &self.repository(from)?).await?
             {
                 return Ok(created(at, digest(mount)?));
@@ -51,7 +53,9 @@ impl Front {
             append(&mut content, request.into_body()).await?;
             if let Some(wanted) = query.get("digest") {
                 let (digest, size) = (digest(wanted)?, content.len() as u64);
-                self.registry.put_blob(at, digest, size, blob_stream(content.into_boxed_slice().into())).await?;
+                let content = Bytes::from(content.into_boxed_slice());
+                let stored = self.registry.put_blob(at, digest, size, blob_stream(content.clone()));
+                self.write(at, Change::Blob(digest, &content), stored).await?;
                 return Ok(created(at, digest));
             }
         }

@@ -18,7 +18,7 @@ use konfidence_sdk::registry::{
 
 use crate::{at, client, serve, unlimited};
 
-fn login() -> Access {
+pub(crate) fn login() -> Access {
     Access::default().with_credential(Credential::password("ann", "hush"))
 }
 
@@ -26,7 +26,7 @@ fn web(host: &str) -> Location {
     at(&format!("http://{host}/web"), &login())
 }
 
-fn reply(status: u16, headers: &[(&str, &str)], body: impl Into<Body>) -> Response {
+pub(crate) fn reply(status: u16, headers: &[(&str, &str)], body: impl Into<Body>) -> Response {
     let builder = headers.iter().fold(Response::builder(), |builder, (name, value)| builder.header(*name, *value));
     builder.status(status).body(body.into()).unwrap()
 }
@@ -119,8 +119,8 @@ async fn a_login_does_not_follow_to_another_port() {
     assert_eq!(client.read_blob(&web, &blob).await.unwrap(), "layer");
     client.put_blob(&web, blob.digest, 5, blob_stream("layer".into())).await.unwrap();
     let refused = format!("redirects to http://{}, which gets no login and refuses (401)", storage.host);
-    assert_eq!(client.ping(&web).await.unwrap_err().to_string(), refused);
-    assert_eq!(storage.logins(), ["-"; 3]);
+    assert!(client.ping(&web).await.unwrap_err().to_string().starts_with(&refused));
+    assert_eq!(storage.logins(), ["-"; 4]);
     assert_eq!(client.tags(&web).await.unwrap_err().to_string(), "redirects more than five times");
 }
 
@@ -148,7 +148,6 @@ async fn a_token_is_kept_until_it_nearly_expires_or_is_refused() {
 async fn answers_without_end_and_lying_digests_are_invalid() {
     let script = Script::start(|path, _| match path {
         "/v2/pages/tags/list" => reply(200, &[("link", "<?more>; rel=\"next\"")], r#"{"tags": ["a"]}"#),
-        "/v2/away/tags/list" => reply(200, &[("link", "<http://127.0.0.1:1/>; rel=next")], r#"{"tags": []}"#),
         "/v2/html/tags/list" => reply(200, &[], "<html>"),
         "/v2/liar/manifests/1" => reply(200, &[("docker-content-digest", &Digest::of("x").to_string())], "{}"),
         _ if path.starts_with("/v2/liar") => reply(200, &[], "{}"),
@@ -156,9 +155,11 @@ async fn answers_without_end_and_lying_digests_are_invalid() {
     })
     .await;
     let (client, at) = (client(), |path: &str| at(&format!("http://{}/{path}", script.host), &login()));
-    let too_long = "the list of tags has more than 100 pages or 8 MiB";
-    let others = [("away", "the list continues on another host"), ("html", "the registry's answer is no list of tags")];
-    for (path, why) in [("pages", too_long), ("endless", too_long)].into_iter().chain(others) {
+    for (path, why) in [
+        ("pages", "a page of the list of tags links to itself"),
+        ("endless", "the list of tags has more than 2000 pages or 16 MiB"),
+        ("html", "the registry's answer is no list of tags"),
+    ] {
         assert_eq!(client.tags(&at(path)).await, Err(RegistryError::invalid(why)));
     }
     for (path, why) in [("endless", "is larger than 4 MiB"), ("liar", "does not match its digest")] {

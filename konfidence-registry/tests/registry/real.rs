@@ -119,3 +119,42 @@ async fn the_real_clients_push_to_the_registry_in_memory() {
         work_with(&clients, |path| at(&format!("http://{host}/{path}"), &Access::default())).await;
     }
 }
+
+#[test]
+fn a104_the_table_of_ranges_is_what_helm_says() {
+    if !tools::has(&["helm"], "ranges of versions") {
+        return;
+    }
+    let table = include_str!("../../../konfidence-sdk/src/registry/tags/ranges.txt");
+    let (versions, rows) = table.split_once('\n').unwrap();
+    let ranges: Vec<_> = rows.lines().map(|row| row.split_once(':').unwrap().0).collect();
+    let clients = Clients::new("127.0.0.1:1", None, &json!({}));
+    clients.write("it/Chart.yaml", "{apiVersion: v2, name: it, version: 1.0.0}");
+    clients.write("it/values.yaml", json!({"ranges": ranges, "versions": versions}).to_string());
+    let row = r#"{{ . }}:{{ range splitList " " $.Values.versions }}{{ if semverCompare $range . }} {{ . }}{{ end }}{{ end }}"#;
+    clients
+        .write("it/templates/it.yaml", ["rows: |{{ range $range := .Values.ranges }}\n  ", row, "{{ end }}"].concat());
+    let output = clients.run("helm template it");
+    assert_eq!(
+        output.lines().filter_map(|it| it.strip_prefix("  ")).collect::<Vec<_>>(),
+        rows.lines().collect::<Vec<_>>()
+    );
+}
+
+#[tokio::test]
+async fn a106_a_folder_keeps_what_was_pushed_and_shows_damage() {
+    let (folder, note) = (tempfile::tempdir().unwrap(), Artifact::single("a/b", "a/b", "note".into()));
+    let open = async || {
+        let host = serve(server::persistent_router(MemoryRegistry::new(), "memory", folder.path()).await?).await;
+        std::io::Result::Ok(at(&format!("http://{host}/web"), &Access::default()))
+    };
+    for tag in ["1", "2"] {
+        client().push(&open().await.unwrap(), &note, Some(tag)).await.unwrap();
+        // As after a crash in the next write.
+        let log = folder.path().join("log");
+        std::fs::write(&log, std::fs::read_to_string(&log).unwrap() + "{\"dig").unwrap();
+    }
+    assert_eq!(client().tags(&open().await.unwrap()).await.unwrap(), ["1", "2"]);
+    std::fs::write(folder.path().join(Digest::of("note").hex()), "nose").unwrap();
+    assert!(open().await.unwrap_err().to_string().ends_with("is missing or damaged"));
+}

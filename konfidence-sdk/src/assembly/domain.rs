@@ -50,7 +50,7 @@ impl Domain for Assembly {
         Check::Secrets: &Check,
     ) -> Result<CheckResult, StoreError> {
         if let Some(template) = snapshot.template.clone() {
-            snapshot.keys = Some(keys::read(read, &*self.ports.cryptography, key, &template.spec).await?);
+            snapshot.keys = Some(keys::read(read, self, key, &template.spec).await?);
         }
         Ok(CheckResult::Agrees)
     }

@@ -37,7 +37,10 @@ pub fn explain(template: &VectorTemplate) -> Option<Fact> {
         let text = format!("reserved: version {version}, which is published when its push has succeeded");
         Fact::new("reservation", FactState::Active, text).detail("version", version)
     });
-    Some(readiness(template).with(published.into_iter().chain(reserved)))
+    let selected = status.and_then(|status| condition(&status.conditions, super::steps::TAGS_SELECTED));
+    let sentences = selected.into_iter().flat_map(|selected| selected.message.split(". "));
+    let tags = sentences.map(|sentence| Fact::new("tags", FactState::Note, sentence));
+    Some(readiness(template).with(published.into_iter().chain(reserved).chain(tags)))
 }
 
 /// Returns whether a template is assembled, as far as that can be seen without the flags of the controller.
@@ -96,7 +99,7 @@ fn remedy(reason: Reason, message: &str) -> (FactState, Option<&'static str>) {
         }
         Reason::SigningFailed => "correct spec.signVector, or the keys in the Secrets",
         Reason::ArtifactConflict => "give the component a new version, or use another uploadTarget",
-        Reason::VectorCreationFailed => "check the size of vectorConfig, and the registry's quota and rules for tags",
+        Reason::VectorCreationFailed => "remove the cause that the message names; the push is repeated by itself",
         _ => return (FactState::Blocked, None),
     };
     (FactState::Blocked, Some(remedy))

@@ -55,10 +55,11 @@ impl From<Failure> for Fault {
                 return Self { pause, ..Self::new(Reason::RateLimited, &failure) };
             }
             RegistryError::Unauthorized | RegistryError::Forbidden => Reason::Unauthorized,
-            RegistryError::Unavailable { .. } => Reason::RegistryUnavailable,
+            RegistryError::Unavailable { .. } | RegistryError::Helper { .. } => Reason::RegistryUnavailable,
             RegistryError::Certificate { .. } => Reason::CertificateInvalid,
             _ if failure.action != Action::Pull => Reason::VectorCreationFailed,
             RegistryError::NotFound => Reason::TagNotFound,
+            RegistryError::Explained { status: 403, .. } => Reason::Unauthorized,
             RegistryError::Invalid { .. } => Reason::InvalidArtifact,
             // The registry did not answer the question. That says nothing about the artifact.
             _ => Reason::RegistryUnavailable,

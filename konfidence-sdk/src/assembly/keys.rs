@@ -8,7 +8,7 @@ use konfidence_types::{Signature, SignaturePolicy, VectorTemplateReason as Reaso
 use serde_json::json;
 
 use super::fault::Fault;
-use super::{AssemblyStore, TemplateKey};
+use super::{Assembly, AssemblyStore, TemplateKey};
 use crate::kernel::{Reader, Seen};
 use crate::registry::{Cryptography, Digest, Keyring, PublicKey, RsaKey, SigningKey};
 use crate::store::{Key, StoreError};
@@ -36,7 +36,7 @@ pub(super) struct Policy {
 /// Reads the Secrets that `spec` names. A Secret that cannot be used is a fault of the template, not an error.
 pub(super) async fn read(
     read: &Reader<'_, dyn AssemblyStore>,
-    cryptography: &dyn Cryptography,
+    domain: &Assembly,
     key: &TemplateKey,
     spec: &VectorTemplateSpec,
 ) -> Result<Result<Arc<Keys>, Fault>, StoreError> {
@@ -63,7 +63,8 @@ pub(super) async fn read(
             Err(error) => return Err(error),
         }
     }
-    Ok(Keys::new(cryptography, key.namespace(), spec, &secrets).map(Arc::new))
+    Ok(Keys::new(&*domain.ports.cryptography, domain.shared_login.keyring(key.namespace()), spec, &secrets)
+        .map(Arc::new))
 }
 
 fn logins(spec: &VectorTemplateSpec) -> impl Iterator<Item = &str> {
@@ -77,11 +78,10 @@ fn cosign_secret(policy: &SignaturePolicy) -> Option<&str> {
 impl Keys {
     fn new(
         cryptography: &dyn Cryptography,
-        namespace: &str,
+        mut keyring: Keyring,
         spec: &VectorTemplateSpec,
         secrets: &BTreeMap<&str, Arc<Secret>>,
     ) -> Result<Self, Fault> {
-        let mut keyring = Keyring::of_namespace(namespace);
         logins(spec).filter_map(|name| secrets.get(name)).try_for_each(|secret| keyring.add_secret(secret))?;
         let of_cosign = |policy: &SignaturePolicy| secrets.get(cosign_secret(policy)?).cloned();
         let with_keys = |policy: &SignaturePolicy| {

@@ -22,7 +22,7 @@ use kube::core::ObjectMeta;
 
 use self::checks::Checks;
 use crate::kernel::Background;
-use crate::registry::{Cryptography, HostPolicy, Registry};
+use crate::registry::{Cryptography, HostPolicy, Registry, SharedLogin};
 use crate::store::{Key, Strict};
 
 mod affected;
@@ -127,6 +127,7 @@ pub struct Assembly {
     ports: Ports,
     background: Background<TemplateKey>,
     checks: Arc<Checks>,
+    shared_login: SharedLogin,
 }
 
 impl Assembly {
@@ -134,7 +135,13 @@ impl Assembly {
     pub fn new(registry: Arc<dyn Registry>, cryptography: Arc<dyn Cryptography>, settings: Settings) -> Self {
         let (ports, background) = (Ports { registry, cryptography }, Background::default());
         let checks = Arc::new(Checks::new(ports.clone(), background.clone()));
-        Self { settings: Arc::new(settings), ports, background, checks }
+        Self { settings: Arc::new(settings), ports, background, checks, shared_login: SharedLogin::default() }
+    }
+
+    /// Lets templates use a login of the process where they have none of their own (A116).
+    #[must_use]
+    pub fn with_shared_login(self, shared_login: SharedLogin) -> Self {
+        Self { shared_login, ..self }
     }
 
     /// Returns the settings.

@@ -14,6 +14,9 @@ use crate::kernel::NoteStyle;
 
 pub(super) const STYLE: NoteStyle = NoteStyle::new("Assemble", Moves::OnStatus).one_line(4096);
 
+/// The condition that accounts for the tags which ranges have chosen (A114).
+pub(super) const TAGS_SELECTED: &str = "TagsSelected";
+
 /// Meaning of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]

@@ -85,12 +85,12 @@ struct Route {
 }
 
 impl Route {
-    /// Reads the Secrets of `registry`. The requests that use them count for the namespace `tenant`.
+    /// Reads the Secrets of `registry`, and adds them to the keyring that a namespace has without any.
     async fn load(
         read: &Read<'_>,
         registry: Arc<Registry>,
         is_default: bool,
-        tenant: &str,
+        base: Keyring,
     ) -> Result<Self, StoreError> {
         let (namespace, name) = (registry.namespace().unwrap_or_default(), registry.name_any());
         let add = async |keyring: Result<Keyring, Denied>, secret: Option<&NameRef>, key: &str, invalid| {
@@ -111,8 +111,8 @@ impl Route {
             };
             Ok(added.map(|()| keyring).map_err(|why| denied(invalid, why)))
         };
-        let (spec, empty) = (&registry.spec, Ok(Keyring::of_namespace(tenant)));
-        let trust = add(empty, spec.cert_secret_ref.as_ref(), "ca.crt", AccessReason::CertificateInvalid).await?;
+        let spec = &registry.spec;
+        let trust = add(Ok(base), spec.cert_secret_ref.as_ref(), "ca.crt", AccessReason::CertificateInvalid).await?;
         let login =
             add(trust.clone(), spec.secret_ref.as_ref(), ".dockerconfigjson", AccessReason::SecretInvalid).await?;
         Ok(Self { registry, is_default, trust, login })
@@ -139,6 +139,8 @@ pub(crate) struct Routes {
     /// In the order in which they are tried.
     candidates: Vec<Route>,
     namespace: String,
+    /// For the locations that no Registry serves.
+    base: Keyring,
     hosts: HostPolicy,
 }
 
@@ -152,9 +154,7 @@ impl Routes {
                     !route.is_default || repository.is_below(&own) && repository.to_string().len() > own.len();
                 route.locate(repository, lends_login)?
             }
-            None => {
-                Location::new(repository.clone(), Keyring::of_namespace(&self.namespace).access(&repository, false))
-            }
+            None => Location::new(repository.clone(), self.base.access(&repository, false)),
         };
         admit(&self.hosts, &at)?;
         Ok(Reach { at, registry_ref: route.filter(|route| !route.is_default).map(|route| route.registry.name_any()) })
@@ -204,11 +204,11 @@ impl Ports {
             registries.retain(|(registry, _)| serves(registry, only));
             registries.truncate(1);
         }
-        let mut routes = Vec::new();
+        let (mut routes, base) = (Vec::new(), self.shared_login.keyring(namespace));
         for (registry, is_default) in registries {
-            routes.push(Route::load(read, registry, is_default, namespace).await?);
+            routes.push(Route::load(read, registry, is_default, base.clone()).await?);
         }
-        Ok(Ok(Routes { candidates: routes, namespace: namespace.to_owned(), hosts: self.hosts.clone() }))
+        Ok(Ok(Routes { candidates: routes, namespace: namespace.to_owned(), base, hosts: self.hosts.clone() }))
     }
 
     /// Returns the access of `namespace` to the repository of `location`, through one of `refs` or the default Registry.
@@ -234,9 +234,12 @@ impl Ports {
         read: &Read<'_>,
         registry: &Arc<Registry>,
     ) -> Result<Result<Location, Denied>, StoreError> {
-        let route = Route::load(read, registry.clone(), false, &registry.namespace().unwrap_or_default()).await?;
+        let base = self.shared_login.keyring(&registry.namespace().unwrap_or_default());
+        let route = Route::load(read, registry.clone(), false, base).await?;
         // A probe names no repository, but logins are chosen by one.
-        let below = format!("{}/probe", without_scheme(&registry.spec.url)).parse();
+        let url = without_scheme(&registry.spec.url);
+        // The default Registry is used below the name of each namespace, which is also how the shared login is granted.
+        let below = format!("{url}/{}", registry.namespace().unwrap_or_default()).parse();
         let below =
             below.map_err(|error| Denied::new(AccessReason::RegistryNotFound, format!("its url is invalid: {error}")));
         Ok(below.and_then(|below| route.locate(below, true)).and_then(|at| admit(&self.hosts, &at).map(|()| at)))

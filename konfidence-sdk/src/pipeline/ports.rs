@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use super::Settings;
 use super::keys::Loaded;
-use crate::registry::{Cryptography, HostPolicy, Registry};
+use crate::registry::{Cryptography, HostPolicy, Registry, SharedLogin};
 
 /// The settings and the ports that all reconcilers of pipelines use. Clones share the signing key that was read last.
 #[derive(Clone)]
@@ -14,13 +14,27 @@ pub struct Ports {
     pub(super) registry: Arc<dyn Registry>,
     pub(super) cryptography: Arc<dyn Cryptography>,
     pub(super) hosts: HostPolicy,
+    pub(super) shared_login: SharedLogin,
     pub(super) loaded: Arc<Mutex<Option<Loaded>>>,
 }
 
 impl Ports {
     /// Returns the ports, with which every host may be named.
     pub fn new(settings: Settings, registry: Arc<dyn Registry>, cryptography: Arc<dyn Cryptography>) -> Self {
-        Self { settings, registry, cryptography, hosts: HostPolicy::default(), loaded: Arc::default() }
+        Self {
+            settings,
+            registry,
+            cryptography,
+            hosts: HostPolicy::default(),
+            shared_login: SharedLogin::default(),
+            loaded: Arc::default(),
+        }
+    }
+
+    /// Lets namespaces use a login of the process where no Registry gives them one (A116).
+    #[must_use]
+    pub fn with_shared_login(self, shared_login: SharedLogin) -> Self {
+        Self { shared_login, ..self }
     }
 
     /// Limits the hosts that objects may name, and those that may be reached without TLS.

@@ -21,6 +21,14 @@ pub enum Credential {
     AccessToken(SecretString),
     /// A token that the token service exchanges for access tokens.
     RefreshToken(SecretString),
+    /// A program that the client runs to get a login. Only an administrator's file can name one (A58, A115).
+    #[non_exhaustive]
+    Helper {
+        /// The name of the program after `docker-credential-`.
+        name: String,
+        /// The registry, as the program expects it.
+        server: String,
+    },
 }
 
 impl Credential {
@@ -35,6 +43,7 @@ impl Credential {
         Digest::of(match self {
             Self::Password { username, password } => format!("password {username:?} {}", password.expose_secret()),
             Self::AccessToken(token) => format!("access {}", token.expose_secret()),
+            Self::Helper { name, server } => format!("helper {name} {server}"),
             Self::RefreshToken(token) => format!("refresh {}", token.expose_secret()),
         })
     }
@@ -43,6 +52,7 @@ impl Credential {
 /// How a repository is reached. The default is anonymous, over TLS with the system's roots.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
+#[allow(clippy::struct_excessive_bools)]
 pub struct Access {
     /// The login. `None` is anonymous.
     pub credential: Option<Credential>,
@@ -56,6 +66,10 @@ pub struct Access {
     pub tenant: String,
     /// Whether the requests are part of a push, which goes first at that limit. Writes always are.
     pub is_push: bool,
+    /// Whether the credential is used only to read: it is granted for no more (A116), or this is the source of a copy.
+    pub is_pull_only: bool,
+    /// Whether there were logins, of which none matched. A message then says so.
+    pub(crate) has_other_logins: bool,
 }
 
 impl Access {
@@ -74,7 +88,7 @@ impl Access {
     /// Returns a key under which answers may be shared: it is equal for equal credentials, roots and schemes (A14).
     pub fn fingerprint(&self) -> Digest {
         let mut hasher = Hasher::default();
-        hasher.update(&[u8::from(self.is_http), u8::from(self.credential.is_some())]);
+        hasher.update(&[u8::from(self.is_http), u8::from(self.credential.is_some()) + u8::from(self.is_pull_only)]);
         if let Some(credential) = &self.credential {
             hasher.update(credential.fingerprint().as_bytes());
         }

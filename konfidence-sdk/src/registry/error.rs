@@ -4,7 +4,11 @@ use std::fmt;
 use std::time::Duration;
 
 use super::{Location, Repository};
+use crate::condition::cut;
 use crate::text::OneLine;
+
+/// Maximum number of bytes that are shown of a registry's own text.
+const MAX_EXPLANATION: usize = 400;
 
 /// Why a request failed (A95). No error holds a secret, a time of day or a request id (A42, A64).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -64,6 +68,23 @@ pub enum RegistryError {
     /// The registry lacks this part of the API.
     #[error("the registry does not support this request")]
     Unsupported,
+    /// The registry refused the request with an explanation of its own, such as a full quota.
+    #[error("refused ({status} {code}): {}", OneLine(cut(message, MAX_EXPLANATION)))]
+    #[non_exhaustive]
+    Explained {
+        /// The HTTP status.
+        status: u16,
+        /// The code of the distribution API, such as `DENIED`.
+        code: String,
+        /// The registry's text.
+        message: String,
+    },
+    /// A credential helper has failed (A115).
+    #[error("the credential helper {why}")]
+    Helper {
+        /// Completes the sentence "the credential helper …".
+        why: String,
+    },
 }
 
 impl RegistryError {
@@ -86,16 +107,31 @@ impl RegistryError {
         Self::Refused { status, code: code.to_owned() }
     }
 
+    /// Creates [`Explained`](Self::Explained).
+    pub fn explained(status: u16, code: &str, message: &str) -> Self {
+        Self::Explained { status, code: code.to_owned(), message: message.to_owned() }
+    }
+
     /// Returns whether the same request may succeed later without anyone changing anything.
     pub fn is_transient(&self) -> bool {
-        matches!(self, Self::RateLimited { .. } | Self::Unavailable { .. } | Self::Redirect { .. })
+        matches!(
+            self,
+            Self::RateLimited { .. } | Self::Unavailable { .. } | Self::Redirect { .. } | Self::Helper { .. }
+        )
     }
 
     /// Adds the request to the error. `item` is a tag or a digest, or empty for the repository itself.
     pub fn during(self, action: Action, at: &Location, item: impl fmt::Display) -> Failure {
         let (repository, source) = (at.repository.clone(), at.access.source.clone());
         let login = at.access.credential.as_ref().map(|_| source.unwrap_or_default());
-        Failure { error: self, action, repository, item: item.to_string(), login }
+        Failure {
+            error: self,
+            action,
+            repository,
+            item: item.to_string(),
+            login,
+            has_other_logins: at.access.has_other_logins,
+        }
     }
 }
 
@@ -161,6 +197,7 @@ pub struct Failure {
     pub item: String,
     /// The Secret that the credential is from: `None` without a credential, and empty if it is from no Secret.
     pub login: Option<String>,
+    has_other_logins: bool,
 }
 
 impl Failure {
@@ -194,22 +231,36 @@ impl fmt::Display for Failure {
             Action::PushManifest => ("push", "manifest"),
             Action::PushTag => ("push", "tag"),
         };
+        // Some registries answer 404 to a client without a login.
+        let may_need_login =
+            matches!(error, RegistryError::Unauthorized | RegistryError::Forbidden | RegistryError::NotFound);
+        let unmatched = if self.has_other_logins && may_need_login {
+            format!(" (no entry of the given logins matches {repository})")
+        } else {
+            String::new()
+        };
         match error {
             RegistryError::Unauthorized | RegistryError::Forbidden => {
                 let status = if *error == RegistryError::Forbidden { 403 } else { 401 };
                 write!(f, "{host} refused {verb} of {} ({status}) ", repository.path())?;
                 match self.login.as_deref() {
-                    None => f.write_str("anonymously"),
+                    None => write!(f, "anonymously{unmatched}"),
                     Some("") => f.write_str("with the configured login"),
                     Some(name) => write!(f, "with Secret {name:?}"),
                 }
             }
             RegistryError::RateLimited { .. } | RegistryError::Redirect { .. } => write!(f, "{host} {error}"),
-            RegistryError::Unavailable { .. } | RegistryError::Certificate { .. } => write!(f, "{host}: {error}"),
+            RegistryError::Unavailable { .. } | RegistryError::Helper { .. } | RegistryError::Certificate { .. } => {
+                write!(f, "{host}: {error}")
+            }
+            RegistryError::Explained { status, code, message } => {
+                let message = OneLine(cut(message, MAX_EXPLANATION));
+                write!(f, "{host} refused {verb} of {} ({status} {code}): {message}", repository.path())
+            }
             RegistryError::Refused { status, code } => write!(f, "{host} refused {part} ({status} {code})"),
-            _ if item.is_empty() => write!(f, "{repository}: {error}"),
-            _ if item.contains(':') => write!(f, "{repository}@{item}: {error}"),
-            _ => write!(f, "{repository}:{item}: {error}"),
+            _ if item.is_empty() => write!(f, "{repository}: {error}{unmatched}"),
+            _ if item.contains(':') => write!(f, "{repository}@{item}: {error}{unmatched}"),
+            _ => write!(f, "{repository}:{item}: {error}{unmatched}"),
         }
     }
 }

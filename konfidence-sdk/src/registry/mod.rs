@@ -42,6 +42,7 @@ mod port;
 mod prefix;
 mod reference;
 pub mod referrers;
+mod tags;
 pub mod vector;
 
 pub use access::{Access, Credential, Location, Logins};
@@ -55,7 +56,7 @@ pub use ext::{MAX_BLOB_BYTES, MAX_MANIFEST_BYTES, RegistryExt, verified};
 pub use hosts::{HostPattern, HostPolicy};
 #[cfg(feature = "pipeline")]
 pub(crate) use keyring::value_of;
-pub use keyring::{Keyring, RsaKey, SecretError};
+pub use keyring::{Keyring, RsaKey, SecretError, SharedLogin};
 pub use manifest::{Artifact, Descriptor, Manifest, RawManifest};
 pub use memory::MemoryRegistry;
 pub use port::{BlobStream, Registry, Target, blob_stream};

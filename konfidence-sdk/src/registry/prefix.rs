@@ -8,6 +8,7 @@ use super::{ReferenceError, Repository};
 const PROJECT: &str = "{project}";
 
 /// A host and an optional path, in which `{project}` stands for the name of a project. A value of `--registry`.
+/// After `NAME=` it is for that project alone.
 ///
 /// ```
 /// use konfidence_sdk::registry::Prefix;
@@ -23,7 +24,10 @@ pub struct Prefix(String);
 impl Prefix {
     /// Returns whether `project` may read `repository`. Without a project, a prefix with `{project}` admits nothing.
     pub fn admits(&self, repository: &Repository, project: &str) -> bool {
-        !(project.is_empty() && self.0.contains(PROJECT)) && repository.is_below(&self.0.replace(PROJECT, project))
+        let (owner, prefix) = self.0.split_once('=').unwrap_or((project, &self.0));
+        owner == project
+            && !(project.is_empty() && prefix.contains(PROJECT))
+            && repository.is_below(&prefix.replace(PROJECT, project))
     }
 }
 
@@ -32,10 +36,14 @@ impl FromStr for Prefix {
 
     fn from_str(text: &str) -> Result<Self, ReferenceError> {
         let prefix = text.trim_end_matches('/');
-        let example = format!("{}/a", prefix.replace(PROJECT, "a"));
+        // The name of a project is also an element of a path.
+        let (owner, place) = prefix.split_once('=').unwrap_or(("a", prefix));
+        let example = format!("{}/{owner}", place.replace(PROJECT, "a"));
         match example.split_once('/').map(|(host, path)| Repository::new(host, path)) {
             Some(Ok(_)) => Ok(Self(prefix.to_owned())),
-            _ => Err(ReferenceError::new("expected a host and an optional path, such as registry.example/{project}")),
+            _ => Err(ReferenceError::new(
+                "expected a host and an optional path, such as registry.example/{project} or bakery=registry.example/bread",
+            )),
         }
     }
 }

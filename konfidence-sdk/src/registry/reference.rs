@@ -4,12 +4,11 @@ use std::fmt;
 use std::net::Ipv6Addr;
 use std::str::FromStr;
 
+use super::tags::Selector;
 use super::{Digest, Target};
 
 /// The path element below which OCM stores its components.
 const COMPONENTS: &str = "component-descriptors";
-/// Helm users write `>=1.2 <2` and `^1 || ^2`.
-const RANGES: &str = "write one like `^1.4` or `>=1.2, <2`, with commas between the bounds and without `||`";
 /// Maximum length of a reference, as in the schemas.
 const MAX_LENGTH: usize = 1024;
 
@@ -129,9 +128,15 @@ impl Reference {
         self.is_http
     }
 
-    /// Returns the version if it is a range (A104). A range that was accepted parses as a `semver::VersionReq`.
+    /// Returns the version if it is a range or a pattern (A104, A113). A range in Cargo's syntax parses as a
+    /// `semver::VersionReq`.
     pub fn range(&self) -> Option<&str> {
-        self.version().filter(|version| is_range(version))
+        self.version().filter(|version| Selector::is_meant(version))
+    }
+
+    #[cfg(feature = "assembly")]
+    pub(crate) fn selector(&self) -> Option<Selector> {
+        Selector::parse(self.range()?).ok()
     }
 
     /// Returns the repository that holds the artifact or the component (A4).
@@ -146,7 +151,7 @@ impl Reference {
 
     /// Returns the tag of the version, unless there is none or it is a range.
     pub fn tag(&self) -> Option<String> {
-        self.version().filter(|version| !is_range(version)).map(|version| self.tag_of(version))
+        self.version().filter(|version| !Selector::is_meant(version)).map(|version| self.tag_of(version))
     }
 
     /// Returns the tag of a version in this repository, where `+` is `.build-` for OCM and `_` otherwise (A4, A6).
@@ -179,7 +184,7 @@ impl Reference {
     /// Returns the reference with this digest. A range is dropped, since it cannot have one.
     #[must_use]
     pub fn with_digest(&self, digest: Digest) -> Self {
-        let version = self.version.clone().filter(|version| !is_range(version));
+        let version = self.version.clone().filter(|version| !Selector::is_meant(version));
         Self { version, digest: Some(digest), ..self.clone() }
     }
 
@@ -194,9 +199,8 @@ impl Reference {
     }
 
     fn check_version(&self, version: &str) -> Result<(), ReferenceError> {
-        if is_range(version) {
-            let invalid = |error| ReferenceError::new(format!("the range is invalid: {error}; {RANGES}"));
-            return semver::VersionReq::parse(version).map(drop).map_err(invalid);
+        if Selector::is_meant(version) {
+            return Selector::parse(version).map(drop).map_err(ReferenceError::new);
         }
         require(
             !version.starts_with('+') && is_tag(&self.tag_of(version)),
@@ -265,10 +269,6 @@ impl fmt::Display for Reference {
 pub fn is_tag(text: &str) -> bool {
     let is_allowed = |letter: u8| letter.is_ascii_alphanumeric() || b"._-".contains(&letter);
     (1..=128).contains(&text.len()) && text.bytes().all(is_allowed) && !text.starts_with(['.', '-'])
-}
-
-fn is_range(version: &str) -> bool {
-    version.starts_with(['^', '~', '>', '<', '=', '*'])
 }
 
 /// Docker's rule. Without it, `shop/web:latest` would be sent to a host `shop`.

@@ -24,7 +24,7 @@ pub fn entry(manifest: &RawManifest) -> Result<Descriptor, RegistryError> {
 pub async fn list(registry: &dyn Registry, at: &Location, subject: Digest) -> Result<Vec<Descriptor>, Failure> {
     match by_api(registry, at, subject).await? {
         Some(entries) => Ok(entries),
-        None => by_tag(registry, at, subject).await,
+        None => Ok(by_tag(registry, at, subject).await?.unwrap_or_default()),
     }
 }
 
@@ -43,7 +43,9 @@ pub async fn ensure_listed(
     }
     let tag = fallback_tag(subject);
     for attempt in 0..=ATTEMPTS {
-        let mut listed = by_tag(registry, at, subject).await?;
+        let occupied =
+            || RegistryError::invalid("the tag of the referrers holds no index").during(Action::Pull, at, &tag);
+        let mut listed = by_tag(registry, at, subject).await?.ok_or_else(occupied)?;
         let before = listed.len();
         for entry in entries {
             if !listed.iter().any(|other| other.digest == entry.digest) {
@@ -68,12 +70,11 @@ async fn by_api(registry: &dyn Registry, at: &Location, subject: Digest) -> Resu
     }
 }
 
-async fn by_tag(registry: &dyn Registry, at: &Location, subject: Digest) -> Result<Vec<Descriptor>, Failure> {
-    let tag = Target::Tag(fallback_tag(subject));
-    match registry.read_manifest(at, &tag).await {
-        Ok((_, index)) if index.is_index() => Ok(index.manifests),
-        Ok(_) => Err(RegistryError::invalid("the tag of the referrers holds no index").during(Action::Pull, at, tag)),
-        Err(failure) if failure.is_not_found() => Ok(Vec::new()),
+/// Returns `None` if the tag holds something else than an index.
+async fn by_tag(registry: &dyn Registry, at: &Location, subject: Digest) -> Result<Option<Vec<Descriptor>>, Failure> {
+    match registry.read_manifest(at, &Target::Tag(fallback_tag(subject))).await {
+        Ok((_, index)) => Ok(index.is_index().then_some(index.manifests)),
+        Err(failure) if failure.is_not_found() => Ok(Some(Vec::new())),
         Err(failure) => Err(failure),
     }
 }

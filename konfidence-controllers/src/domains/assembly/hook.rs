@@ -1,5 +1,7 @@
 //! The endpoint for the notifications of registries (A49 to A52).
 
+mod proof;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -15,7 +17,7 @@ use http::{StatusCode, header};
 use konfidence_kube::store::{Change, KubeStore};
 use konfidence_sdk::assembly::{self, Assembly, Hint};
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::registry::{Digest, Reference};
+use konfidence_sdk::registry::Reference;
 use konfidence_sdk::store::{Key, ObjectStore, Strict};
 use konfidence_sdk::types::VectorTemplate;
 use tokio::sync::{Notify, watch};
@@ -43,12 +45,11 @@ struct Templates {
     hinted: BTreeSet<Key<VectorTemplate>>,
 }
 
-/// Returns the digest of the token. Comparing digests takes a time that says nothing about the token.
-fn read_token(file: &Path) -> Result<Digest, String> {
+fn read_token(file: &Path) -> Result<String, String> {
     let failed = |why: &dyn std::fmt::Display| format!("--hook-token-file {}: {why}", file.display());
     let text = std::fs::read_to_string(file).map_err(|error| failed(&error))?;
     let token = text.trim_start_matches('\u{feff}').trim();
-    if token.is_empty() { Err(failed(&"is empty; write a long random token into it")) } else { Ok(Digest::of(token)) }
+    if token.is_empty() { Err(failed(&"is empty; write a long random token into it")) } else { Ok(token.to_owned()) }
 }
 
 impl Hook {
@@ -118,16 +119,19 @@ impl Hook {
     }
 
     async fn accept(&self, host: &str, request: Request, is_leader: bool) -> Response {
-        let given = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
-        let given =
-            given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, it)| Digest::of(it.trim()));
+        let refusal = || {
+            let remedy = "send the token as Authorization: Bearer TOKEN or as ?token=TOKEN, or sign the body with it\n";
+            (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, "Bearer")], remedy).into_response()
+        };
         // The file is read each time, so that a new token needs no restart.
-        if given.is_none() || given != read_token(&self.token_file).ok() {
-            let challenge = [(header::WWW_AUTHENTICATE, "Bearer")];
-            return (StatusCode::UNAUTHORIZED, challenge, "send the token as Authorization: Bearer TOKEN\n")
-                .into_response();
-        }
+        let Ok(token) = read_token(&self.token_file) else { return refusal() };
+        let signature = match proof::signature(request.headers()) {
+            _ if proof::has_token(request.headers(), request.uri(), &token) => None,
+            None => return refusal(),
+            signature => signature,
+        };
         let hint = match Bytes::from_request(request, &()).await {
+            Ok(body) if signature.is_some_and(|it| !proof::is_signed(&body, &it, &token)) => return refusal(),
             Ok(body) => Hint::parse(host, &body),
             Err(rejection) => return rejection.into_response(),
         };

@@ -30,7 +30,7 @@ struct Flags {
     /// Assembly: accept the notifications of registries on this address, at /hooks/registry/HOST
     #[arg(long, env = "KONFIDENCE_HOOK_LISTEN", value_name = "ADDRESS", requires = "hook_token_file")]
     hook_listen: Option<SocketAddr>,
-    /// Assembly: the file with the bearer token that notifications must carry
+    /// Assembly: the file with the token that notifications must carry, or be signed with
     #[arg(long, env = "KONFIDENCE_HOOK_TOKEN_FILE", value_name = "FILE", requires = "hook_listen")]
     #[arg(value_parser = crate::arguments::path)]
     hook_token_file: Option<PathBuf>,
@@ -40,7 +40,8 @@ impl Assemble for Flags {
     fn assemble(&self, context: &Context, parts: &mut Parts) {
         let mut settings = Settings::default();
         (settings.by_default, settings.hosts) = (self.assemble_by_default, context.hosts());
-        let domain = Assembly::new(context.registry(), context.cryptography(), settings);
+        let domain = Assembly::new(context.registry(), context.cryptography(), settings)
+            .with_shared_login(context.shared_login());
 
         let metrics = context.metrics.registry.add(|all| AssemblyMetrics::register(all, &domain, &context.clock));
         let counting = metrics.clone();

@@ -28,19 +28,24 @@ pub(super) async fn answer(
     let (registry, Inner { reference, at, subject }) = (&*ports.registry, &*question.inner);
     match subject {
         Subject::Component => {
-            let tag = match reference.range() {
-                Some(range) => {
-                    let none = || Fault::new(Reason::TagNotFound, format_args!("{reference}: no tag matches"));
-                    Some(highest(reference, range, registry.list_tags(at).await?).ok_or_else(none)?)
+            let (tag, account) = match reference.selector() {
+                Some(selector) => {
+                    let tags = registry.list_tags(at).await?;
+                    let choice = selector.choose(&tags, |tag| reference.version_of(tag));
+                    let account = format!("{reference}: {choice}");
+                    let tag = choice.tag().ok_or_else(|| Fault::new(Reason::TagNotFound, &account))?;
+                    (Some(tag.to_owned()), Some(account.into()))
                 }
-                None => reference.tag(),
+                None => (reference.tag(), None),
             };
             let digest = resolve(ports, at, reference, tag.as_deref()).await?;
             let component = match before {
-                Some(Answer::Component(it, under)) if under == tag && it.manifest.unwrap_or(it.digest) == digest => it,
+                Some(Answer::Component(it, under, _)) if under == tag && it.manifest.unwrap_or(it.digest) == digest => {
+                    it
+                }
                 _ => Arc::new(component(ports, at, reference, tag.as_deref(), digest).await?),
             };
-            Ok(Answer::Component(component, tag))
+            Ok(Answer::Component(component, tag, account))
         }
         Subject::Vector => {
             let digest = resolve(ports, at, reference, reference.tag().as_deref()).await?;
@@ -53,7 +58,11 @@ pub(super) async fn answer(
         Subject::Newest => match registry.list_tags(at).await {
             // Some registries do not reveal whether a repository exists. If the login is wrong, the push reports that.
             Err(Failure {
-                error: RegistryError::NotFound | RegistryError::Unauthorized | RegistryError::Forbidden,
+                error:
+                    RegistryError::NotFound
+                    | RegistryError::Unauthorized
+                    | RegistryError::Forbidden
+                    | RegistryError::Explained { status: 403, .. },
                 ..
             }) => Ok(Answer::Newest(None)),
             tags => Ok(Answer::Newest(tags?.iter().filter_map(|tag| Version::parse(tag)).max())),
@@ -78,17 +87,6 @@ async fn resolve(ports: &Ports, at: &Location, reference: &Reference, tag: Optio
         Some(digest) => Ok(digest),
         None => Ok(ports.registry.resolve(at, tag.unwrap_or_default()).await?),
     }
-}
-
-/// Returns the tag with the highest version in `range` (A104).
-fn highest(reference: &Reference, range: &str, tags: Vec<String>) -> Option<String> {
-    let range = semver::VersionReq::parse(range).ok()?;
-    let versioned = tags.into_iter().filter_map(|tag| {
-        let version = reference.version_of(&tag);
-        Some((semver::Version::parse(version.strip_prefix('v').unwrap_or(&version)).ok()?, tag))
-    });
-    let matching = versioned.filter(|(version, _)| range.matches(version));
-    matching.max_by(|one, other| one.0.cmp_precedence(&other.0).then_with(|| one.1.cmp(&other.1))).map(|(_, tag)| tag)
 }
 
 /// Reads a component. A plain one has no name yet, since each template chooses its own.

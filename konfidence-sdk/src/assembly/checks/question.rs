@@ -46,8 +46,8 @@ pub(super) enum Subject {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::assembly) enum Answer {
-    /// With the tag that it was found under.
-    Component(Arc<Component>, Option<String>),
+    /// With the tag that it was found under, and for a range the account of that choice (A114).
+    Component(Arc<Component>, Option<String>, Option<Arc<str>>),
     Vector(Arc<Held>),
     Newest(Option<Version>),
     Yes,
@@ -85,7 +85,8 @@ impl Question {
             Subject::Signed { key, .. } => format!("signed {}", key.public.id()),
         };
         // Messages name the Secret, and that name must not reach a template that calls its own differently.
-        let id = Digest::of(format!("{what} {reference} {} {:?}", at.access.fingerprint(), at.access.source));
+        let source = at.access.source.as_deref().or(at.access.has_other_logins.then_some(""));
+        let id = Digest::of(format!("{what} {reference} {} {source:?}", at.access.fingerprint()));
         Self { id, inner: Arc::new(Inner { reference: reference.clone(), at, subject }) }
     }
 

@@ -85,7 +85,7 @@ impl<'a> Decider<'a> {
     fn own(&mut self, wanted: &WantedComponent<'_>, keys: &Keys) -> Result<Sourced, Stop> {
         let question = Question::component(&keys.keyring, &wanted.reference);
         let last = self.using(&question).and_then(|checked| checked.answer.as_ref());
-        let Some(Answer::Component(found, _)) = last else { return self.answer(&question).and(Err(Stop::Wait)) };
+        let Some(Answer::Component(found, ..)) = last else { return self.answer(&question).and(Err(Stop::Wait)) };
         let manifest = found.manifest.unwrap_or(found.digest);
         // The verification stays in use while the tag's check fails, or it would be repeated afterwards.
         let verified = keys.artifacts.as_ref().map(|policy| {

@@ -7,7 +7,7 @@ use super::Decider;
 use crate::assembly::checks::{Answer, Held};
 use crate::assembly::fault::Fault;
 use crate::assembly::push::Order;
-use crate::assembly::steps::STYLE;
+use crate::assembly::steps::{STYLE, TAGS_SELECTED};
 use crate::assembly::{Action, Template, latest_vector};
 use crate::clock::after;
 use crate::kernel::{Notes, Step, Write};
@@ -108,8 +108,28 @@ impl Decider<'_> {
         Some(after(*at, REPEAT)).filter(|until| is_same && (*at..*until).contains(&self.now))
     }
 
+    /// Sets the condition that says which tag each range has chosen, and why (A114).
+    fn report_tags(&self, notes: &mut Notes) {
+        let accounts = self.snapshot.checks.iter().filter_map(|(question, checked)| match &checked.answer {
+            Some(Answer::Component(_, _, account)) if checked.failing.is_none() => {
+                Some((question, account.as_deref()?))
+            }
+            _ => None,
+        });
+        // A publication asks no question, and the snapshot may still have those of an earlier spec.
+        let current = accounts.filter(|(question, _)| self.questions.is_empty() || self.questions.contains(question));
+        let mut accounts: Vec<_> = current.map(|(_, account)| account).collect();
+        accounts.sort_unstable();
+        if accounts.is_empty() {
+            notes.remove(TAGS_SELECTED);
+        } else {
+            notes.set(TAGS_SELECTED, true, "Highest", accounts.join(". "));
+        }
+    }
+
     /// Writes the status, unless it is as it should be.
-    fn write_status(&mut self, action: Action, notes: Notes, change: impl FnOnce(&mut VectorTemplateStatus)) {
+    fn write_status(&mut self, action: Action, mut notes: Notes, change: impl FnOnce(&mut VectorTemplateStatus)) {
+        self.report_tags(&mut notes);
         let contested = notes.get(condition_type::READY).and_then(|ready| self.contested_until(ready));
         let mut status = self.template.status.clone().unwrap_or_default();
         (status.conditions, status.observed_generation) = (notes.conditions, self.template.metadata.generation);

@@ -25,7 +25,7 @@ fn a6_a_plain_component_gets_a_name_and_a_version() {
 #[test]
 fn a104_a_range_follows_the_highest_matching_version() {
     let mut world = World::new();
-    for tag in ["1.4.0", "1.10.0", "v1.10.0", "1.9.0", "1.11.0-rc.1", "1.12", "2.0.0+b1", "2.0.0+b2"] {
+    for tag in ["1.4.0", "1.10.0", "v1.10.0", "1.9.0", "1.11.0-rc.1", "12", "2.0.0+b1", "2.0.0+b2"] {
         world.push(&format!("web:{tag}"), tag);
     }
     world.template("dev", json!({}));
@@ -38,9 +38,11 @@ fn a104_a_range_follows_the_highest_matching_version() {
     world.push("web:1.13.0", "new");
     world.wait(70);
     assert_eq!(world.versions("dev"), ["web:1.13.0"]);
+    let explained = crate::assembly::explain(&world.get("dev")).unwrap().to_string();
+    assert!(explained.contains("web:^1.4: 1.13.0 is chosen before v1.10.0, "), "{explained}");
     world.change("dev", json!({"spec": {"components": components(&["web:^3"])}}));
     world.wait(1);
-    assert_eq!(world.ready("dev"), "TagNotFound: r.example/shop/web:^3: no tag matches");
+    assert!(world.ready("dev").starts_with("TagNotFound: r.example/shop/web:^3: no tag matches; 2.0.0_b2 is outside"));
 }
 
 /// A3, A5, A7, A16, A42, A64, A69

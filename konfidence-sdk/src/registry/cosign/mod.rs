@@ -127,20 +127,29 @@ pub async fn verify(
     subject: Digest,
 ) -> Result<(), VerifyError> {
     let expected = Expected::new(cryptography, keys, subject, SIGNATURE);
-    let entries = candidates(registry, at, &expected).await?;
+    let Err(of_bundles) = verify_bundles(registry, at, &expected).await else { return Ok(()) };
+    // Either form is enough, so a registry that fails on referrers does not hide the other.
+    let Err(of_older_form) = verify_older_form(registry, at, &expected).await else { return Ok(()) };
+    Err(match (of_bundles, of_older_form) {
+        (failure @ VerifyError::Registry(_), _) | (_, failure @ VerifyError::Registry(_)) => failure,
+        (error, VerifyError::Missing) => error,
+        _ => of_no_known_key(),
+    })
+}
+
+fn of_no_known_key() -> VerifyError {
+    VerifyError::Invalid("has no bundle of a known key".to_owned())
+}
+
+async fn verify_bundles(registry: &dyn Registry, at: &Location, expected: &Expected<'_>) -> Result<(), VerifyError> {
+    let entries = candidates(registry, at, expected).await?;
     for entry in entries.iter().rev() {
-        match read(registry, at, entry.digest, &expected).await {
+        match read(registry, at, entry.digest, expected).await {
             Err(VerifyError::Missing | VerifyError::Invalid(_)) => {}
             result => return result.map(drop),
         }
     }
-    match verify_older_form(registry, at, &expected).await {
-        Err(VerifyError::Missing) if entries.is_empty() => Err(VerifyError::Missing),
-        Err(VerifyError::Missing | VerifyError::Invalid(_)) => {
-            Err(VerifyError::Invalid("has no bundle of a known key".to_owned()))
-        }
-        result => result,
-    }
+    Err(if entries.is_empty() { VerifyError::Missing } else { of_no_known_key() })
 }
 
 /// Returns the referrers that may be the expected bundle, as far as the list shows it.

@@ -2,6 +2,7 @@
 
 mod docker;
 mod ocm;
+mod shared;
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use k8s_openapi::api::core::v1::Secret;
 use konfidence_types::SignatureAlgorithm;
 use secrecy::SecretString;
 
+pub use self::shared::SharedLogin;
 use super::cryptography::pem_blocks;
 use super::reference::split_port;
 use super::{Access, Credential, Cryptography, Logins, PublicKey, Repository, SigningKey};
@@ -48,6 +50,9 @@ impl RsaKey {
     }
 }
 
+/// The host of a scope that covers every host.
+const ANY_HOST: &str = "**";
+
 /// The repositories that a credential is for.
 #[derive(Clone, Debug)]
 struct Scope {
@@ -74,12 +79,23 @@ impl Scope {
     fn covers(&self, repository: &Repository, is_http: bool) -> bool {
         let (host, port) = split_port(repository.host());
         let (scheme, default_port) = if is_http { ("http", "80") } else { ("https", "443") };
-        let mut elements = repository.path().split('/');
-        self.host == canonical_host(host)
+        let (mut elements, labels) = (repository.path().split('/'), canonical_host(host).split('.'));
+        let is_host = self.host.split('.').count() == labels.clone().count()
+            && self.host.split('.').zip(labels).all(|(pattern, label)| fits(pattern, label));
+        (is_host || self.host == ANY_HOST)
             && self.port.as_deref().is_none_or(|wanted| wanted == port.unwrap_or(default_port))
             && self.scheme.as_deref().is_none_or(|wanted| wanted == scheme)
             && self.path.iter().all(|wanted| elements.next().is_some_and(|element| wanted == "*" || wanted == element))
     }
+}
+
+/// Returns whether one label of a host fits a pattern in which `*` stands for any text, as for the kubelet.
+fn fits(pattern: &str, label: &str) -> bool {
+    let Some((head, last)) = pattern.rsplit_once('*') else { return pattern == label };
+    let mut parts = head.split('*');
+    let rest = label.strip_prefix(parts.next().unwrap_or_default());
+    let rest = rest.and_then(|rest| parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1)));
+    rest.is_some_and(|rest| rest.ends_with(last))
 }
 
 fn canonical_host(host: &str) -> &str {
@@ -100,6 +116,7 @@ pub struct Keyring {
     sources: Vec<(String, Entries)>,
     roots: Arc<[Vec<u8>]>,
     tenant: String,
+    shared: Option<Arc<shared::Grants>>,
 }
 
 impl Keyring {
@@ -108,7 +125,7 @@ impl Keyring {
         Self { tenant: namespace.to_owned(), ..Self::default() }
     }
 
-    /// Adds `.dockerconfigjson`, `.ocmconfig` and `ca.crt` of a Secret, which must have one of them (A57).
+    /// Adds `.dockerconfigjson` or `.dockercfg`, `.ocmconfig` and `ca.crt` of a Secret, which must have one of them (A57).
     pub fn add_secret(&mut self, secret: &Secret) -> Result<(), SecretError> {
         let name = name_of(secret);
         let [docker, ocm, roots] = [".dockerconfigjson", ".ocmconfig", "ca.crt"].map(|key| value_of(secret, key));
@@ -127,6 +144,21 @@ impl Keyring {
     pub fn add_docker_config(&mut self, name: &str, json: &[u8]) -> Result<(), SecretError> {
         let logins = docker::read(json).map_err(|why| SecretError::new(name, format!(".dockerconfigjson {why}")))?;
         self.sources.push((name.to_owned(), Entries { logins, keys: Vec::new() }));
+        Ok(())
+    }
+
+    /// Adds the logins and the credential helpers of an administrator's `config.json`. The client runs those programs, so
+    /// never pass a tenant's file (A58, A115).
+    pub fn add_trusted_docker_config(&mut self, json: &[u8]) -> Result<(), SecretError> {
+        let logins = docker::parse(json).and_then(|config| {
+            let mut logins = docker::helpers(&config)?;
+            if logins.is_empty() || config["auths"].is_object() {
+                logins.extend(docker::logins(&config)?);
+            }
+            Ok(logins)
+        });
+        let logins = logins.map_err(|why| SecretError::new("", format!("it {why}")))?;
+        self.sources.push((String::new(), Entries { logins, keys: Vec::new() }));
         Ok(())
     }
 
@@ -161,16 +193,33 @@ impl Logins for Keyring {
         let all = self.sources.iter().enumerate().flat_map(|(index, (name, entries))| {
             entries.logins.iter().map(move |(scope, credential)| (scope, index, name, credential))
         });
-        let best = all
-            .filter(|(scope, ..)| scope.covers(repository, is_http))
-            .min_by_key(|(scope, index, ..)| (Reverse(scope.path.len()), *index, scope.port.is_none()));
-        Access {
+        let best =
+            all.clone().filter(|(scope, ..)| scope.covers(repository, is_http)).min_by_key(|(scope, index, ..)| {
+                (
+                    scope.host == ANY_HOST,
+                    scope.host.contains('*'),
+                    Reverse(scope.path.len()),
+                    *index,
+                    scope.port.is_none(),
+                )
+            });
+        let mut access = Access {
             credential: best.map(|(.., credential)| credential.clone()),
             source: best.map(|(_, _, name, _)| name.clone()),
             roots: Arc::clone(&self.roots),
             is_http,
             tenant: self.tenant.clone(),
             is_push: false,
+            is_pull_only: false,
+            has_other_logins: best.is_none() && all.count() > 0,
+        };
+        if let Some(Credential::Helper { server, .. }) = &mut access.credential {
+            let host = repository.host();
+            server.push_str(if canonical_host(host) == "docker.io" { "https://index.docker.io/v1/" } else { host });
+        }
+        match &self.shared {
+            Some(shared) if best.is_none() => shared.complete(repository, access),
+            _ => access,
         }
     }
 }
@@ -209,10 +258,12 @@ fn name_of(secret: &Secret) -> &str {
     secret.metadata.name.as_deref().unwrap_or_default()
 }
 
-/// Returns a value of a Secret. Only one that has not been stored yet has `stringData`.
+/// Returns a value of a Secret; `.dockercfg` stands in for `.dockerconfigjson`.
+/// Only one that has not been stored yet has `stringData`.
 pub(crate) fn value_of<'a>(secret: &'a Secret, key: &str) -> Option<&'a [u8]> {
     let stored = secret.data.as_ref().and_then(|data| data.get(key)).map(|value| value.0.as_slice());
-    stored.or_else(|| Some(secret.string_data.as_ref()?.get(key)?.as_bytes()))
+    let older = || value_of(secret, (key == ".dockerconfigjson").then_some(".dockercfg")?);
+    stored.or_else(|| Some(secret.string_data.as_ref()?.get(key)?.as_bytes())).or_else(older)
 }
 
 /// Editors on Windows begin a file with a byte order mark.

@@ -127,7 +127,8 @@ async fn plan(
     // Each reference comes with the digest that its parent states.
     let mut queue = VecDeque::from([(source.clone(), None::<Value>)]);
     while let Some((reference, stated)) = queue.pop_front() {
-        let from = logins.location(&reference).for_push();
+        let mut from = logins.location(&reference).for_push();
+        from.access.is_pull_only = true;
         let stored = read(registry, &from, &reference).await?;
         let (descriptor, manifest) = (&stored.descriptor, stored.manifest.digest());
         let invalid = |why: &dyn fmt::Display| RegistryError::invalid(why).during(Action::Pull, &from, manifest);

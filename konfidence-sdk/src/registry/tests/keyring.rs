@@ -21,6 +21,7 @@ fn login(keyring: &Keyring, text: &str) -> String {
         Some(Credential::Password { username, password }) => format!("{username}:{}", password.expose_secret()),
         Some(Credential::AccessToken(token)) => format!("access {}", token.expose_secret()),
         Some(Credential::RefreshToken(token)) => format!("refresh {}", token.expose_secret()),
+        Some(Credential::Helper { name, server }) => format!("{name} for {server}"),
         None => "anonymous".to_owned(),
     }
 }
@@ -99,5 +100,37 @@ fn a_secret_that_cannot_be_used_is_refused_without_a_quote() {
     ] {
         let error = keyring(&[(key, value)]).unwrap_err().to_string();
         assert!(error.starts_with("Secret \"s0\": ") && error.contains(why) && !error.contains("hush"), "{error}");
+    }
+}
+
+#[test]
+fn a59_docker_logins_match_as_for_the_kubelet() {
+    let keys =
+        ["https://plain.example", "*.cr.example", "eu.cr.example", "*-docker.pkg.example", "https://r.example/v2/shop"];
+    let entries: Value = keys.iter().map(|key| (*key, json!({"password": key}))).collect();
+    let keyring = keyring(&[(".dockercfg", &entries.to_string())]).unwrap();
+    let hosts = ["http://plain.example", "us.cr.example", "eu.cr.example", "eu-docker.pkg.example", "r.example/shop"];
+    assert_eq!(hosts.map(|host| login(&keyring, &format!("{host}/web"))), keys.map(|key| format!(":{key}")));
+    let failure =
+        RegistryError::Unauthorized.during(Action::Pull, &keyring.location(&reference("a.b.cr.example/web")), "");
+    assert!(failure.to_string().ends_with("anonymously (no entry of the given logins matches a.b.cr.example/web)"));
+}
+
+#[test]
+fn a58_a116_a_helper_serves_only_what_the_admin_has_granted() {
+    const CONFIG: &str = r#"{"auths": {}, "credHelpers": {"r.example": "cloud"}}"#;
+    assert_eq!(login(&keyring(&[(".dockerconfigjson", CONFIG)]).unwrap(), "r.example/web"), "anonymous");
+    let mut admins = Keyring::default();
+    admins.add_trusted_docker_config(CONFIG.as_bytes()).unwrap();
+    let [pull, push] = ["shop=r.example/base", "r.example/{project}"].map(|it| vec![it.parse().unwrap()]);
+    let shared = SharedLogin::new(move || Ok(admins.clone()), pull, push);
+    for (project, path, expected) in [
+        ("shop", "shop/web", ("cloud for r.example", false)),
+        ("shop", "base/web", ("cloud for r.example", true)),
+        ("mill", "base/web", ("anonymous", false)),
+        ("mill", "shop/web", ("anonymous", false)),
+    ] {
+        let (keyring, text) = (shared.keyring(project), format!("r.example/{path}"));
+        assert_eq!((&*login(&keyring, &text), keyring.location(&reference(&text)).access.is_pull_only), expected);
     }
 }

@@ -115,3 +115,26 @@ async fn a52_a_standby_passes_hints_on_every_two_seconds() {
     }
     assert_eq!(store.writes().iter().map(|write| &write.name).collect::<Vec<_>>(), ["web"; 3]);
 }
+
+/// The key, the text and the signatures are test case 2 of RFC 4231 and RFC 2202.
+#[tokio::test]
+async fn a49_the_token_may_be_in_the_url_or_sign_the_body() {
+    let it = Fixture::new().await;
+    std::fs::write(&it.token, "Jefe").unwrap();
+    for (query, name, value, status) in [
+        ("?a=b&token=J%65fe", "x-other", "", 202),
+        ("?token=Jef", "x-other", "", 401),
+        ("", "x-hub-signature-256", "sha256=5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843", 202),
+        ("", "x-nexus-webhook-signature", "effcdf6ae5eb2fa2d27416d5f184df9c259a7c79", 202),
+        ("", "x-nexus-webhook-signature", "effcdf6ae5eb2fa2d27416d5f184df9c259a7c70", 401),
+        ("", "x-signature", "sha256=", 401),
+    ] {
+        let request = Request::post(format!("/hooks/registry/r.example{query}")).header(name, value);
+        let request = request.body(Body::from("what do ya want for nothing?")).unwrap();
+        assert_eq!(
+            it.hook.router(watch::channel(true).1).oneshot(request).await.unwrap().status(),
+            status,
+            "{query}{value}"
+        );
+    }
+}
