@@ -5,7 +5,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::NAME;
+use super::{Capabilities, NAME};
 use crate::{Condition, schema};
 
 /// The Clusters of an Environment, and what a stage needs to deploy there.
@@ -42,6 +42,9 @@ pub struct EnvironmentSpec {
     /// Gates that the authors of Orders cannot remove.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub promotion: Option<EnvironmentPromotion>,
+    /// What charts are told about its Clusters. The version replaces a Product's, and the APIs add to a Product's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub helm: Option<Capabilities>,
 }
 
 impl Environment {
@@ -76,11 +79,48 @@ pub enum DeployerType {
 
 /// Settings of Argo CD.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct ArgoCdDeployer {
     /// The project of the Applications. Its `sourceNamespaces` have to admit this namespace.
     #[schemars(length(min = 1, max = 253), regex(pattern = NAME))]
     pub project: String,
+    /// Sync options of the Applications, such as `RespectIgnoreDifferences=true`. Each replaces a default of its name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32), inner(length(max = 128), regex(pattern = "^[A-Za-z]+=[^ ]+$")))]
+    pub sync_options: Vec<String>,
+    /// The fields that Argo CD does not compare, such as the replicas of an autoscaled Deployment.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    pub ignore_differences: Vec<IgnoredDifference>,
+}
+
+/// An item of an Application's `ignoreDifferences`. Empty members are left out, as Argo CD does when it writes one.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct IgnoredDifference {
+    /// The API group of the objects, or `*`. Absent: the core group.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub group: String,
+    /// Their kind, or `*`.
+    #[schemars(length(min = 1))]
+    pub kind: String,
+    /// Their name. Absent: any.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub name: String,
+    /// Their namespace. Absent: any.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub namespace: String,
+    /// Fields, such as `/spec/replicas`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub json_pointers: Vec<String>,
+    /// Fields, as expressions of jq.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub jq_path_expressions: Vec<String>,
+    /// Field managers whose fields are ignored.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub managed_fields_managers: Vec<String>,
 }
 
 /// The gates of an Environment.

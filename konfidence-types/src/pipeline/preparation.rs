@@ -70,6 +70,9 @@ pub struct PreparationSpec {
     /// The gates that it has to pass.
     #[serde(default)]
     pub promotion: Gates,
+    /// What its Environment told the chart about the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub helm: Option<super::Capabilities>,
 }
 
 impl Preparation {

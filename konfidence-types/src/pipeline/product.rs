@@ -104,15 +104,41 @@ pub struct HelmRender {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "super::any_object")]
     pub values: Option<Map<String, Value>>,
+    /// What the chart is told about the cluster, unless the Environment says otherwise.
+    #[serde(flatten)]
+    pub capabilities: Capabilities,
+    /// Whether values that the chart's `values.schema.json` refuses are rendered all the same.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skip_schema_validation: bool,
+}
+
+/// What a chart sees as `.Capabilities` (K121).
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct Capabilities {
+    /// The version of Kubernetes, such as `1.33.2`. Absent: the one that Helm was built for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64), regex(pattern = r"^v?[0-9]+\.[0-9]+[-+.0-9A-Za-z]*$"))]
+    pub kube_version: Option<String>,
+    /// APIs besides the built-in ones, such as `monitoring.coreos.com/v1` or `monitoring.coreos.com/v1/ServiceMonitor`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 1024), inner(length(max = 256), regex(pattern = "^[-./0-9A-Za-z]+$")))]
+    pub api_versions: Vec<String>,
 }
 
 /// Settings of plain manifests.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[schemars(transform = schema::absent_not_null)]
 #[non_exhaustive]
 pub struct ManifestRender {
     /// `Single` joins all files into `manifest.yaml`, and `Multi` keeps them.
     #[serde(default)]
     pub layout: Layout,
+    /// Whether subfolders are read. Absent: they are in an artifact of Flux, and in another they cause a warning.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recurse: Option<bool>,
 }
 
 /// The files of a rendered artifact.

@@ -301,5 +301,7 @@ vocabulary! {
         SigningKeyCreated,
         /// Order, warning: a hook that would run when the Order is deleted was left out.
         HookDropped,
+        /// Order, warning: the source has manifests that were not read.
+        FilesIgnored,
     }
 }

@@ -1,6 +1,7 @@
 //! The program `helm`, run within limits, because a chart is a tenant's program (K109).
 
 use std::collections::HashMap;
+use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -14,8 +15,12 @@ use tokio::process::{Child, Command};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
+use super::schemas;
+
 /// Maximum number of programs that run at a time.
 const CONCURRENCY: usize = 4;
+/// The same for one namespace, so that its slow charts leave room for those of others.
+const PER_NAMESPACE: usize = CONCURRENCY - 1;
 /// Timeout for one run.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum resident memory of one run, in MiB. It is sampled, so only the container's limit is a hard bound.
@@ -32,7 +37,7 @@ pub(super) struct HelmProgram {
     named: Option<PathBuf>,
     timeout: Duration,
     running: Semaphore,
-    /// A namespace has no more charts running or in the common queue than can run at a time, so namespaces take turns.
+    /// The places of each namespace, for charts that run or wait in the common queue. So namespaces take turns.
     admitted: Mutex<HashMap<String, Weak<Semaphore>>>,
 }
 
@@ -45,7 +50,7 @@ impl HelmProgram {
         let mut admitted = self.admitted.lock().unwrap_or_else(PoisonError::into_inner);
         admitted.retain(|_, it| it.strong_count() > 0);
         let admission =
-            admitted.get(tenant).and_then(Weak::upgrade).unwrap_or_else(|| Semaphore::new(CONCURRENCY).into());
+            admitted.get(tenant).and_then(Weak::upgrade).unwrap_or_else(|| Semaphore::new(PER_NAMESPACE).into());
         admitted.insert(tenant.to_owned(), Arc::downgrade(&admission));
         admission
     }
@@ -101,11 +106,32 @@ impl Helm for HelmProgram {
         let unwritable =
             |error| format!("cannot write the chart into {}: {error}; set TMPDIR", env::temp_dir().display());
         let folder = tempfile::tempdir().map_err(unwritable)?;
-        fs::write(folder.path().join("chart.tgz"), &release.chart).map_err(unwritable)?;
+        let mut chart = release.chart.clone();
+        if !release.skip_schema_validation {
+            chart = tokio::task::spawn_blocking(move || schemas::confine(&chart))
+                .await
+                .map_err(|it| it.to_string())??
+                .into();
+        }
+        fs::write(folder.path().join("chart.tgz"), chart).map_err(unwritable)?;
         let child = start(&program, folder.path(), release);
         let child = child.map_err(|error| format!("cannot start {}: {error}; check --helm", program.display()))?;
-        self.finish(child, &release.values.to_string()).await
+        self.finish(child, &as_yaml(&release.values.to_string())).await
     }
+}
+
+/// Escapes the characters of a JSON text that Helm's YAML parser would take for line breaks, or refuse.
+fn as_yaml(json: &str) -> String {
+    let mut yaml = String::with_capacity(json.len());
+    for letter in json.chars() {
+        match letter {
+            '\x7f'..='\u{9f}' | '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}' => {
+                _ = write!(yaml, "\\u{:04x}", u32::from(letter));
+            }
+            _ => yaml.push(letter),
+        }
+    }
+    yaml
 }
 
 fn start(program: &Path, folder: &Path, release: &Release) -> io::Result<Child> {
@@ -116,8 +142,10 @@ fn start(program: &Path, folder: &Path, release: &Release) -> io::Result<Child> 
     // Helm contains a part of kubectl, which parses a catalogue of its help texts at every start. The English one takes a
     // third of a short run, and the French one is nearly empty. Helm's own messages have no translations.
     command.env("LC_MESSAGES", "fr_FR.UTF-8");
-    // With the validation, Helm would fetch any URL that the chart's schema refers to.
-    command.args(["template", "--skip-tests", "--skip-schema-validation", "--values=-"]);
+    command.args(["template", "--skip-tests", "--values=-"]);
+    command.args(release.skip_schema_validation.then_some("--skip-schema-validation"));
+    command.args(release.capabilities.kube_version.iter().map(|version| format!("--kube-version={version}")));
+    command.args(release.capabilities.api_versions.iter().map(|api| format!("--api-versions={api}")));
     command.arg(format!("--namespace={}", release.namespace)).args(release.include_crds.then_some("--include-crds"));
     // The name is a tenant's text, which must not be read as a flag.
     command.args(["--", &release.name, "./chart.tgz"]);
@@ -164,10 +192,10 @@ mod tests {
     use super::*;
 
     /// Returns the release of a chart with one template and further `files`.
-    fn release(template: &str, files: &[(&str, &str)]) -> Release {
+    fn release(template: &str, files: &[(&str, &[u8])]) -> Release {
         let folder = tempfile::tempdir().unwrap();
         let chart = [("Chart.yaml", "{apiVersion: v2, name: rye, version: 1.0.0}"), ("templates/it.yaml", template)];
-        for (name, text) in chart.iter().chain(files) {
+        for (name, text) in chart.map(|(name, text)| (name, text.as_bytes())).iter().chain(files) {
             let path = folder.path().join("rye").join(name);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, text).unwrap();
@@ -182,13 +210,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn k109_helm_gets_the_values_and_skips_tests_and_schemas() {
+    async fn k109_helm_gets_the_values_and_skips_tests() {
         let Some(helm) = real_helm() else { return };
         let files = [
-            ("values.schema.json", r#"{"required": ["absent"]}"#),
             ("templates/test.yaml", "{kind: Tasting, metadata: {annotations: {helm.sh/hook: test}}}"),
             ("crds/oven.yaml", "kind: Oven"),
-        ];
+        ]
+        .map(|(name, text)| (name, text.as_bytes()));
         let mut release = release("kind: {{ .Release.Name }}-{{ .Release.Namespace }}-{{ .Values.flour }}", &files);
         let kinds = async |release: &Release| {
             let output = helm.template(release).await.unwrap();
@@ -199,6 +227,48 @@ mod tests {
         assert_eq!(kinds(&release).await, "kind: Oven, kind: till-bakery-spelt");
         release.name = "--help".into();
         assert!(helm.template(&release).await.unwrap_err().contains("invalid release name"));
+    }
+
+    #[tokio::test]
+    async fn k85_k121_a_chart_sees_its_cluster_and_every_character() {
+        let Some(helm) = real_helm() else { return };
+        let seen = r#"a: {{ .Capabilities.KubeVersion.Minor }} {{ .Capabilities.APIVersions.Has "b/v1" }} {{ b64enc .Values.c }}"#;
+        let mut release = release(seen, &[]);
+        release.capabilities = serde_json::from_value(json!({"kubeVersion": "1.29", "apiVersions": ["b/v1"]})).unwrap();
+        release.values = json!({"c": "\u{85}\x7f"});
+        assert!(helm.template(&release).await.unwrap().contains("a: 29 true woV/"));
+    }
+
+    #[tokio::test]
+    async fn k109_values_are_validated_without_a_request() {
+        let Some(helm) = real_helm() else { return };
+        let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}/", server.local_addr().unwrap());
+        let properties = json!({"flour": {"oneOf": [{"$ref": url}, {"type": "string"}]}, "global": {"$ref": "file:///none"}, "rye": {}});
+        let schema = json!({"$schema": url, "properties": properties, "additionalProperties": false}).to_string();
+        let schema = ("values.schema.json", schema.as_bytes());
+        let mut release = release("kind: Oven", &[schema, ("charts/rye.tgz", &release("", &[schema]).chart)]);
+        helm.template(&release).await.unwrap();
+        for values in [json!({"flower": 1}), json!({"rye": {"flower": 1}})] {
+            release.values = values;
+            assert!(helm.template(&release).await.unwrap_err().contains("'flower' not allowed"));
+        }
+        release.skip_schema_validation = true;
+        helm.template(&release).await.unwrap();
+        server.set_nonblocking(true).unwrap();
+        assert!(server.accept().is_err());
+    }
+
+    #[tokio::test]
+    async fn k109_one_namespace_never_holds_every_slot() {
+        let Some(helm) = real_helm() else { return };
+        let (endless, mut other) = (release("{{ range 1000000000000 }}{{ end }}", &[]), release("kind: Oven", &[]));
+        other.tenant = "mill".into();
+        tokio::select! {
+            biased;
+            _ = futures::future::select_all((0..=CONCURRENCY).map(|_| helm.template(&endless))) => panic!("the other waited"),
+            output = helm.template(&other) => assert!(output.unwrap().contains("Oven")),
+        }
     }
 
     #[tokio::test]

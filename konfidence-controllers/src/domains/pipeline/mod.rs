@@ -4,6 +4,7 @@ mod explain;
 mod helm;
 mod metrics;
 mod probe;
+mod schemas;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -61,8 +62,9 @@ impl super::Flags {
 
 impl Assemble for Flags {
     fn assemble(&self, context: &Context, parts: &mut Parts) {
-        let shared =
-            Ports::new(self.settings(), context.registry(), context.cryptography()).with_hosts(context.hosts());
+        let shared = Ports::new(self.settings(), context.registry(), context.cryptography())
+            .with_hosts(context.hosts())
+            .with_shared_login(context.shared_login());
         let metrics = Arc::new(context.metrics.registry.add(PipelineMetrics::register));
         let orders = Orders::new(shared.clone(), Arc::new(HelmProgram::new(self.helm.clone())));
         parts.run(Controller::new(orders).observed_by(metrics.clone()));

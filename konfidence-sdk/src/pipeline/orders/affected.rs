@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use futures::future::BoxFuture;
 use konfidence_types::pipeline::condition_type::READY;
-use konfidence_types::pipeline::{Conditions, Order, OrderReason, Preparation, Product, Registry, Serving};
+use konfidence_types::pipeline::{
+    Conditions, Environment, Order, OrderReason, Preparation, Product, Registry, Serving,
+};
 use kube::core::ResourceExt;
 use serde::Deserialize;
 
@@ -12,7 +14,7 @@ use super::{Orders, Unit};
 use crate::kernel::{self, Changed, keys};
 use crate::pipeline::PipelineStore;
 use crate::pipeline::access::{DEFAULT_REGISTRY, Read};
-use crate::pipeline::indexes::{ORDERS_BY_PRODUCT, ORDERS_BY_UPSTREAM};
+use crate::pipeline::indexes::{ORDERS_BY_ENVIRONMENT, ORDERS_BY_PRODUCT, ORDERS_BY_UPSTREAM};
 use crate::store::{Index, Key, Object, ObjectStore, Query, StoreError};
 
 type Keys = kernel::Keys<Orders>;
@@ -43,6 +45,10 @@ pub(super) async fn by_product(read: &Read<'_>, changed: &Changed<Product>) -> F
     let mut found = units(read, orders, Unit::Order).await?;
     found.insert(Unit::Product(changed.key.clone()));
     Ok(found)
+}
+
+pub(super) async fn by_environment(read: &Read<'_>, changed: &Changed<Environment>) -> Found {
+    units(read, Query::within(changed.key.namespace()).by(ORDERS_BY_ENVIRONMENT, changed.key.name()), Unit::Order).await
 }
 
 /// Returns the Order, and those behind it whose validity it may have changed (K6).

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_types::pipeline::{Kitchen, NameRef, Order, Preparation, Product, Registry, Serving};
+use konfidence_types::pipeline::{Environment, Kitchen, NameRef, Order, Preparation, Product, Registry, Serving};
 
 pub use self::order::preparation_name;
 use super::access::Read;
@@ -228,13 +228,17 @@ impl Domain for Orders {
         kinds.kind(product.verbs([Get]).writing_status());
         let order = Row::<Order>::watched(|read, it| Box::pin(affected::by_order(read, it)));
         let order = order
-            .indexed([indexes::ORDERS_BY_PRODUCT, indexes::ORDERS_BY_UPSTREAM])
+            .indexed([indexes::ORDERS_BY_PRODUCT, indexes::ORDERS_BY_UPSTREAM, indexes::ORDERS_BY_ENVIRONMENT])
             .reading_metadata(&["delivery.kokumi.dev/"]);
         kinds.kind(order.verbs([Get, Patch]).writing_status());
         let preparation = Row::<Preparation>::watched(affected::by_preparation).indexed([affected::UNSIGNED]).packed();
         kinds.kind(preparation.verbs([Get, Create]).writing_status());
         kinds.kind(Row::<Serving>::watched(affected::by_serving).verbs([Get, Create, Delete]));
         kinds.kind(Row::<Registry>::watched(|read, it| Box::pin(affected::by_registry(read, it))).verbs([Get]));
+        let environment = Row::<Environment>::watched(|read, it| Box::pin(affected::by_environment(read, it)));
+        kinds.kind(
+            environment.indexed([indexes::ENVIRONMENTS_BY_PROJECT]).verbs([Get]).ignoring(&["status"]).skipping_noise(),
+        );
         let kitchen = Row::<Kitchen>::watched(|read, _| Box::pin(affected::unsigned(read, None)));
         kinds.kind(kitchen.verbs([Get]));
         kinds.kind(Row::<Secret>::live());

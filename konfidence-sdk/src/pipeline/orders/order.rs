@@ -5,8 +5,8 @@ use std::sync::Arc;
 use konfidence_types::Condition;
 use konfidence_types::condition_type::{READY, STALLED};
 use konfidence_types::pipeline::{
-    AccessReason, Conditions, NameRef, Order, OrderReason, OrderStatus, PipelineEvent, Preparation, PreparationSpec,
-    Product, ResolvedSource, RunningRender, Serving, ServingSpec, annotation, label,
+    AccessReason, Capabilities, Conditions, Environment, NameRef, Order, OrderReason, OrderStatus, PipelineEvent,
+    Preparation, PreparationSpec, Product, ResolvedSource, RunningRender, Serving, ServingSpec, annotation, label,
 };
 use kube::core::{ObjectMeta, ResourceExt};
 
@@ -118,8 +118,31 @@ async fn wanted(domain: &Orders, read: &Read<'_>, order: &Arc<Order>) -> Result<
         let message = format!("the default Registry {default} does not exist: create it, or set destination.url");
         return Ok(Err(Problem::new(AccessReason::RegistryNotFound, message)));
     };
-    let intent = Intent::new(order, product, revision, destination);
+    let mut intent = Intent::new(order, product, revision, destination);
+    intent.capabilities = capabilities(read, order, product).await?;
     Ok(Ok(Wanted { product: product.clone(), source: source.clone(), hash: intent.hash(), intent }))
+}
+
+fn environment_of(order: &Order) -> Key<Environment> {
+    Key::new(order.namespace().unwrap_or_default(), &order.spec.environment_ref.name)
+}
+
+/// Returns what the Order's Environment tells its chart (K121).
+async fn capabilities(read: &Read<'_>, order: &Order, product: &Product) -> Result<Option<Capabilities>, StoreError> {
+    if product.spec.render.as_ref().is_none_or(|render| render.helm.is_none()) {
+        return Ok(None);
+    }
+    Ok(match read.get(&environment_of(order)).await?.found() {
+        Some(environment) => environment.spec.helm.clone().filter(|it| *it != Capabilities::default()),
+        // An Environment that is being created anew must not cause a render that lacks objects.
+        None => latest(read, order).await?.and_then(|preparation| preparation.spec.helm.clone()),
+    })
+}
+
+async fn latest(read: &Read<'_>, order: &Order) -> Result<Option<Arc<Preparation>>, StoreError> {
+    let Some(name) = order.status.as_ref().and_then(|it| it.latest_preparation_name.as_ref()) else { return Ok(None) };
+    let seen = read.get(&Key::<Preparation>::new(order.namespace().unwrap_or_default(), name)).await?;
+    Ok(seen.found().filter(|preparation| is_controlled_by(&***preparation, order)).cloned())
 }
 
 pub(super) async fn still_exists(read: &Read<'_>, loaded: &Loaded) -> Result<bool, StoreError> {
@@ -142,10 +165,17 @@ pub(super) async fn start(
     {
         return Ok(None);
     }
+    // The Environment may have been applied together with the Order.
+    if read.not_live().get(&environment_of(order)).await?.is_absent()
+        && capabilities(read, order, product).await? != intent.capabilities
+    {
+        return Ok(None);
+    }
     // Cached Registries suffice: an attempt that fails with an old one is repeated when the cache has the new one.
     let (ports, namespace, read) = (&domain.ports, order.namespace().unwrap_or_default(), &read.not_live());
     let routes = ports.routes(read, &namespace, &names(&product.spec.registry_refs), None).await?;
     let destination = ports.reach(read, &namespace, &names(&order.spec.registry_refs), &intent.destination).await?;
+    let reusable = latest(read, order).await?.filter(|preparation| intent.has_manifests_of(preparation));
     let gather = || -> Result<Render, Problem> {
         let digest = source.digest.parse().map_err(|error| format!("the Product's digest is invalid: {error}"))?;
         let routes = repository(&intent.destination).map(|_| routes)??;
@@ -160,6 +190,7 @@ pub(super) async fn start(
             routes,
             destination: destination?,
             tag: suffix(order, *sequence),
+            reusable: reusable.and_then(|preparation| preparation.spec.artifact.digest.parse().ok()),
         })
     };
     Ok(Some(Start::new(unit, purpose, gather(), |render: Render| async {
@@ -308,18 +339,13 @@ fn create(loaded: &Loaded, wanted: &Wanted, rendered: &Rendered, notes: &Notes) 
     spec.artifact.registry_ref = rendered.registry_ref.as_ref().map(NameRef::new);
     (spec.images, spec.promotion) = (rendered.images.clone(), intent.gates.clone());
     spec.target_namespace.clone_from(&intent.target_namespace);
+    spec.helm.clone_from(&intent.capabilities);
 
     let (name, mut notes) = (preparation_name(order, loaded.sequence), notes.clone());
     let about = format!("Preparation {name} of revision {}", intent.product_revision);
     notes.normal(PipelineEvent::PreparationCreated, format!("created {about}"));
-    for target in &rendered.unmatched {
-        let (kind, name) = (&target.kind, &target.name);
-        notes.warn(PipelineEvent::PatchUnmatched, format!("{about} has no {kind} {name}: correct or remove its patch"));
-    }
-    if !rendered.hooks.is_empty() {
-        let hooks = crate::text::list(&rendered.hooks, ", ");
-        let text = format!("{about} does not run {hooks} on deletion, because deleting an Order keeps its workloads");
-        notes.warn(PipelineEvent::HookDropped, text);
+    for (reason, warning) in &rendered.warnings {
+        notes.warn(*reason, format!("{about} {warning}"));
     }
     let preparation = Preparation { metadata: owned(order, name), spec, status: None };
     let step = Step::write(Action::CreatePreparation, Write::create(&preparation));

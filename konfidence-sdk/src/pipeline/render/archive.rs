@@ -8,7 +8,7 @@ use flate2::Compression;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
 
-use super::MAX_BYTES;
+use super::{MAX_BYTES, yaml};
 
 /// Texts by file name.
 pub(super) type Files = BTreeMap<String, String>;
@@ -18,26 +18,53 @@ pub(super) fn check(layer: &[u8]) -> Result<(), String> {
     entries(layer, |_, _| Ok(()))
 }
 
-/// Returns the YAML files at the top of a source.
-pub(super) fn manifests(layer: &[u8]) -> Result<Files, String> {
-    let mut files = Files::new();
-    entries(layer, |path, content| {
+/// The manifests of a source.
+#[derive(Default)]
+pub(super) struct Found {
+    /// YAML, by path.
+    pub(super) files: Files,
+    /// The paths of those in subfolders that were not read.
+    pub(super) ignored: Vec<String>,
+}
+
+/// Returns the YAML and JSON files at the top of a source, and with `recurse` those in its subfolders.
+pub(super) fn manifests(layer: &[u8], recurse: bool) -> Result<Found, String> {
+    let mut found = Found::default();
+    entries(layer, |elements, content| {
+        let (Some((name, folders)), path) = (elements.split_last(), elements.join("/")) else { return Ok(()) };
         // macOS stores the attributes of a file beside it, under its name with this prefix.
-        let Some(name) = path.first().filter(|name| path.len() == 1 && !name.starts_with("._")) else { return Ok(()) };
+        if name.starts_with("._") || folders.iter().any(|folder| folder.starts_with('.')) {
+            return Ok(());
+        }
+        let extension = name.rsplit_once('.').map(|it| it.1).filter(|it| ["yaml", "yml", "json"].contains(it));
+        if !recurse && !folders.is_empty() {
+            found.ignored.extend(extension.map(|_| path));
+            return Ok(());
+        }
         if name.ends_with("Chart.yaml") || name.starts_with("kustomization.") || name.starts_with(".argocd-source") {
             return Err(format!(
-                "the source has the file {name}, which Argo CD would render again after the gates: publish plain \
-                 manifests, or push the chart with `helm push` and set render.helm"
+                "the source has the file {path}, which Argo CD would render again after the gates: publish plain \
+                 manifests, such as the output of `kustomize build`, or push the chart with `helm push` and set render.helm"
             ));
         }
-        if matches!(name.rsplit_once('.'), Some((_, "yaml" | "yml"))) {
-            let content = content.ok_or_else(|| format!("{name} of the source is not a regular file"))?;
-            let text = str::from_utf8(content).map_err(|_| format!("{name} is not UTF-8: save it as that"))?;
-            files.insert(name.clone(), text.to_owned());
-        }
+        let Some(extension) = extension else { return Ok(()) };
+        let content = content.ok_or_else(|| format!("{path} of the source is not a regular file"))?;
+        let text = str::from_utf8(content).map_err(|_| format!("{path} is not UTF-8: save it as that"))?;
+        let text = if extension == "json" {
+            yaml::from_json(text).map_err(|why| format!("{path}: {why}"))?
+        } else {
+            text.to_owned()
+        };
+        found.files.insert(path, text);
         Ok(())
     })?;
-    Ok(files)
+    Ok(found)
+}
+
+/// Returns the name that a file of the source has in the artifact, where Argo CD reads only YAML at the top.
+pub(super) fn flat_name(path: &str) -> String {
+    let is_json = matches!(path.rsplit_once('.'), Some((_, "json")));
+    path.replace('/', "_") + if is_json { ".yaml" } else { "" }
 }
 
 /// Calls `visit` with the path of each entry, and with its content if it is a regular file.

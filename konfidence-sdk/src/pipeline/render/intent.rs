@@ -1,6 +1,6 @@
 //! The Product revision and the intent of an Order: all that rendering depends on, and its hashes (K12 to K17).
 
-use konfidence_types::pipeline::{Gates, Order, Patch, Product, ProductSpec};
+use konfidence_types::pipeline::{Capabilities, Gates, Order, Patch, Preparation, Product, ProductSpec};
 use kube::core::ResourceExt;
 use serde_json::{Map, Value, json};
 
@@ -30,6 +30,8 @@ pub(crate) struct Intent {
     pub(crate) destination: String,
     pub(crate) target_namespace: String,
     pub(crate) gates: Gates,
+    /// Those of the Environment, if the source is a chart (K121).
+    pub(crate) capabilities: Option<Capabilities>,
     pub(super) values: Map<String, Value>,
     pub(super) patches: Vec<Patch>,
     pub(super) edits: Vec<Patch>,
@@ -49,14 +51,20 @@ impl Intent {
             destination,
             target_namespace: named.cloned().or_else(|| order.namespace()).unwrap_or_default(),
             gates,
+            capabilities: None,
             values: order.spec.values.clone().unwrap_or_default(),
             patches: order.spec.patches.clone(),
             edits: order.spec.edits.clone(),
         }
     }
 
+    /// Returns whether `preparation` was rendered from this intent, apart from its gates (K122).
+    pub(crate) fn has_manifests_of(&self, preparation: &Preparation) -> bool {
+        Self { gates: preparation.spec.promotion.clone(), ..self.clone() }.hash() == preparation.spec.config_hash
+    }
+
     pub(crate) fn hash(&self) -> String {
-        let members = json!({
+        let mut members = json!({
             "after": self.gates.after,
             "approvals": self.gates.approvals,
             "checks": self.gates.checks,
@@ -67,6 +75,9 @@ impl Intent {
             "targetNamespace": self.target_namespace,
             "values": self.values,
         });
+        if let Some(capabilities) = &self.capabilities {
+            members["helm"] = json!(capabilities);
+        }
         hash("kokumi.dev/order-intent/v1", &members)
     }
 }

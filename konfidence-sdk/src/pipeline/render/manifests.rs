@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_types::pipeline::{Layout, Patch, PatchTarget};
 
-use super::archive::Files;
+use super::archive::{Files, flat_name};
 use super::fields::{Fields, Rule};
 use super::path::{Element, Path};
 use super::yaml::{self, Budget, Node, Scalar};
@@ -105,15 +105,14 @@ impl Manifests {
     pub(super) fn into_files(mut self, layout: Layout) -> Result<Files, String> {
         // Argo CD would take an empty artifact for the wish to delete everything.
         if self.0.iter_mut().all(|document| objects(&mut document.root).is_empty()) {
-            return Err(
-                "the result has no object: a chart has to render one, and plain manifests have to be in *.yaml \
-                        or *.yml files at the top of the archive"
-                    .into(),
-            );
+            return Err("the result has no object: a chart has to render one, and plain manifests have to be in YAML \
+                 or JSON files; set the Product's render.manifest.recurse if those are in subfolders"
+                .into());
         }
         let mut files = Files::new();
         for Document { file, text, root } in self.0 {
-            let out = files.entry(if layout == Layout::Multi { file } else { SINGLE.to_owned() }).or_default();
+            let out =
+                files.entry(if layout == Layout::Multi { flat_name(&file) } else { SINGLE.to_owned() }).or_default();
             // Also before the first document: a file that begins with a brace would be read as JSON.
             out.push_str("---\n");
             match text {

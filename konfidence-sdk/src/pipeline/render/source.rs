@@ -10,6 +10,9 @@ use super::{MAX_BYTES, archive};
 use crate::pipeline::attempt::Problem;
 use crate::registry::{Digest, Location, Registry, RegistryExt, Repository, media_type};
 
+/// The type of the layer that `flux push artifact` writes.
+const FLUX_CONTENT: &str = "application/vnd.cncf.flux.content.v1.tar+gzip";
+
 /// Repository, credential, digest and layer type. What one credential fetched is never an answer to another.
 type SourceKey = (Repository, Digest, Digest, &'static str);
 
@@ -19,8 +22,14 @@ pub(crate) struct Sources(Arc<Mutex<HashMap<SourceKey, Weak<Source>>>>);
 
 #[derive(Debug, Default)]
 pub(super) struct Source {
-    layer: futures::lock::Mutex<Option<Bytes>>,
+    layer: futures::lock::Mutex<Option<Layer>>,
     pub(super) images: SharedDigests,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Layer {
+    pub(super) bytes: Bytes,
+    pub(super) is_of_flux: bool,
 }
 
 impl Sources {
@@ -41,7 +50,7 @@ impl Source {
         registry: &dyn Registry,
         (at, digest): &(Location, Digest),
         layer_type: &str,
-    ) -> Result<Bytes, Problem> {
+    ) -> Result<Layer, Problem> {
         let mut known = self.layer.lock().await;
         if let Some(layer) = &*known {
             return Ok(layer.clone());
@@ -49,10 +58,12 @@ impl Source {
         let (_, manifest) = registry.read_manifest(at, &(*digest).into()).await?;
         let of_type = |wanted: &str| manifest.layers.iter().filter(|it| it.media_type == wanted).collect::<Vec<_>>();
         let (layers, is_chart) = (of_type(layer_type), layer_type == media_type::HELM_CHART);
+        let is_of_flux = !is_chart && layers.is_empty();
+        let layers = if is_of_flux { of_type(FLUX_CONTENT) } else { layers };
         let [layer] = layers[..] else {
             let remedy = match (is_chart, of_type(media_type::HELM_CHART).len()) {
                 (true, _) => "push the chart with `helm push`, or remove render.helm",
-                (false, 0) => "push one archive as a layer of that type",
+                (false, 0) => "push one archive as a layer of that type, or use `flux push artifact`",
                 (false, _) => "it is a chart, so set render.helm",
             };
             let (source, count) = (&at.repository, layers.len());
@@ -62,6 +73,6 @@ impl Source {
         if is_chart {
             archive::check(&layer)?;
         }
-        Ok(known.insert(layer).clone())
+        Ok(known.insert(Layer { bytes: layer, is_of_flux }).clone())
     }
 }

@@ -174,3 +174,15 @@ fn k88_what_argo_cd_would_not_see_is_refused() {
         assert!(error.contains(cause), "{error}");
     }
 }
+
+#[test]
+fn k86_spellings_of_yaml_1_1_are_read() {
+    let read = |text| super::yaml::parse(text, 1, &mut super::yaml::Budget::default()).unwrap();
+    for (lenient, strict) in [
+        ("é: [tee, -, -]", "é: [tee, '-', '-']"),
+        ("a: \"b\"# note\nc: []# note", "{a: 'b', c: []}"),
+        ("a: |# note\n b\n", "a: \"b\\n\""),
+    ] {
+        assert_eq!(read(lenient), read(strict));
+    }
+}

@@ -4,12 +4,14 @@
 //! differently. So no scalar is interpreted here: one without quotes is written back as it was spelled, and one with
 //! quotes is written back with quotes (K86).
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::fmt::Write;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, Tag};
+use serde_json::Value;
+use serde_saphyr::granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, Tag};
 
 use super::MAX_BYTES;
 
@@ -218,13 +220,57 @@ pub(super) fn split(text: &str) -> Result<Vec<(usize, String)>, String> {
 
 /// Parses one document that begins in `first_line` of its file. Returns `None` if it is empty.
 pub(super) fn parse(text: &str, first_line: usize, budget: &mut Budget) -> Result<Option<Node>, String> {
-    let mut builder = Builder { open: Vec::new(), anchors: HashMap::new(), root: None, budget };
     let at = |line: usize, message: String| format!("line {}: {message}", (first_line + line).saturating_sub(1));
-    for event in Parser::new_from_str(text) {
-        let (event, span) = event.map_err(|error| at(error.marker().line(), error.info()))?;
-        builder.accept(event).map_err(|message| at(span.start.line(), message))?;
+    let (mut text, mut options) = (Cow::from(text), Options::default());
+    options.emit_comments = false;
+    loop {
+        let (mut builder, mut failure) =
+            (Builder { open: Vec::new(), anchors: HashMap::new(), root: None, budget }, None);
+        let events = Parser::new_from_str_with_options(&text, options.clone());
+        for (event, span) in events.map_while(|event| event.map_err(|error| failure = Some(error)).ok()) {
+            builder.accept(event).map_err(|message| at(span.start.line(), message))?;
+        }
+        let Some(error) = failure else { return Ok(builder.root.filter(|root| !root.is_null())) };
+        // Each repetition counts, so that a large document with many such places cannot take hours.
+        let respelled = respell(&text, &error).filter(|text| budget.spend(text.len()).is_ok());
+        text = respelled.ok_or_else(|| at(error.marker().line(), error.info()))?.into();
     }
-    Ok(builder.root.filter(|root| !root.is_null()))
+}
+
+/// Returns the text in YAML 1.2, if `error` is about a spelling that only the parser of Kubernetes accepts.
+fn respell(text: &str, error: &ScanError) -> Option<String> {
+    let (before, rest) = text.split_at_checked(error.marker().byte_offset()?)?;
+    match error.kind() {
+        ErrorKind::CommentNotSeparated => Some(format!("{before} #{}", rest.strip_prefix('#')?)),
+        ErrorKind::PlainScalarStartsWithDashFlowIndicator => Some(format!("{before}\"-\"{}", rest.strip_prefix('-')?)),
+        _ => None,
+    }
+}
+
+/// Returns the objects of a JSON file as YAML documents. Other JSON, such as a dashboard, gives none, as for Argo CD.
+pub(super) fn from_json(text: &str) -> Result<String, String> {
+    fn node(value: &Value) -> Node {
+        match value {
+            Value::String(text) => Node::Scalar(Scalar::string(text)),
+            Value::Array(items) => Node::List(items.iter().map(node).collect()),
+            Value::Object(members) => {
+                Node::Map(members.iter().map(|(key, it)| (Scalar::string(key), node(it))).collect())
+            }
+            other => Node::Scalar(Scalar::plain(&other.to_string())),
+        }
+    }
+    let mut documents = String::new();
+    if text.contains("\"apiVersion\"") && text.contains("\"kind\"") {
+        for value in serde_json::Deserializer::from_str(text.trim_start_matches('\u{feff}')).into_iter::<Value>() {
+            let value = value.map_err(|error| error.to_string())?;
+            let values = value.as_array().map_or(std::slice::from_ref(&value), Vec::as_slice);
+            for object in values.iter().filter(|it| it.get("apiVersion").or(it.get("kind")).is_some()) {
+                documents.push_str("---\n");
+                node(object).write(0, &mut documents);
+            }
+        }
+    }
+    Ok(documents)
 }
 
 struct Builder<'a> {

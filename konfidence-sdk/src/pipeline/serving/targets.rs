@@ -238,17 +238,28 @@ fn wanted(
         annotations: Some(annotations.map(|(key, value)| (key.to_owned(), value)).into()),
         ..ObjectMeta::default()
     };
+    let settings = &environment.spec.deployer.argo_cd;
+    let mut options = vec!["ServerSideApply=true", "CreateNamespace=true", "FailOnSharedResource=true"];
+    for option in &settings.sync_options {
+        options.retain(|earlier| earlier.split('=').next() != option.split('=').next());
+        options.push(option);
+    }
     let policy = json!({
         "automated": {"prune": true, "selfHeal": true},
-        "syncOptions": ["ServerSideApply=true", "CreateNamespace=true", "FailOnSharedResource=true"],
+        "syncOptions": options,
         // A rollback waits until a failing sync gives up, which takes one minute with these limits.
         "retry": {"limit": 5, "backoff": {"maxDuration": "10s"}},
     });
     let spec = [
-        ("project", json!(environment.spec.deployer.argo_cd.project)),
+        ("project", json!(settings.project)),
         ("source", json!({"repoURL": Subject::from(entry).url(), "targetRevision": entry.digest, "path": "."})),
         ("destination", json!({"server": target.server, "namespace": entry.target_namespace})),
         ("syncPolicy", policy),
     ];
-    Application::new(metadata, spec.into_iter().map(|(field, value)| (field.to_owned(), value)).collect())
+    let ignored =
+        (!settings.ignore_differences.is_empty()).then(|| ("ignoreDifferences", json!(settings.ignore_differences)));
+    Application::new(
+        metadata,
+        spec.into_iter().chain(ignored).map(|(field, value)| (field.to_owned(), value)).collect(),
+    )
 }

@@ -148,3 +148,20 @@ fn k81_k82_applications_go_with_their_cluster_or_their_serving() {
     world.settle();
     assert!(world.applications("dev").is_empty());
 }
+
+#[test]
+fn k123_an_environment_sets_sync_options_and_ignored_fields() {
+    let mut world = World::new();
+    world.stage("dev", after(&[]));
+    let ignored = json!([{"group": "apps", "kind": "Deployment", "jsonPointers": ["/spec/replicas"]}]);
+    let argocd = json!({"ignoreDifferences": ignored, "syncOptions": ["CreateNamespace=false"]});
+    let environment = world.get::<Order>("dev").spec.environment_ref.name.clone();
+    world.spec::<Environment>(&environment, json!({"deployer": {"argoCD": argocd}}));
+    world.settle();
+    let spec = json!(world.applications("dev")[0].spec);
+    assert_eq!(spec["ignoreDifferences"], ignored);
+    assert_eq!(
+        spec["syncPolicy"]["syncOptions"],
+        json!(["ServerSideApply=true", "FailOnSharedResource=true", "CreateNamespace=false"])
+    );
+}

@@ -30,7 +30,11 @@ pub(crate) struct Outside {
 #[async_trait]
 impl Helm for Outside {
     async fn template(&self, release: &Release) -> Result<String, String> {
-        self.releases.lock().unwrap().push(release.clone());
+        let mut releases = self.releases.lock().unwrap();
+        releases.push(release.clone());
+        if release.values["random"] == true {
+            return Ok(format!("{SETTINGS} # {}", releases.len()));
+        }
         release.values["fails"].as_str().map_or(Ok(SETTINGS.into()), |message| Err(message.into()))
     }
 }

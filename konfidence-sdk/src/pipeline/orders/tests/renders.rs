@@ -1,6 +1,6 @@
 //! What an artifact holds, and which sources are refused.
 
-use konfidence_types::pipeline::{Order, Product};
+use konfidence_types::pipeline::{Environment, Order, Product};
 use serde_json::{Value, json};
 
 use super::fixture::{Bakery, SETTINGS};
@@ -123,4 +123,66 @@ fn k88_k109_a_bad_source_is_refused_with_its_cause() {
         bakery.assert_ready::<Order>("dev", "ProcessingFailed", cause);
     }
     assert_eq!(bakery.preparations("dev").len(), 1);
+}
+
+#[test]
+fn k88_json_is_read_and_subfolders_are_read_or_named() {
+    let mut bakery = Bakery::new();
+    let files = [
+        ("a.json", r#"{"apiVersion": "v1", "kind": "Pod", "x": "\ud83e\udd50"}"#),
+        ("eu/b.yaml", SETTINGS),
+        (".ci/c.yaml", "["),
+    ];
+    let names = |bakery: &Bakery| bakery.rendered("dev").into_iter().map(|(name, _)| name).collect::<Vec<_>>();
+    bakery.release(&files, json!({"render": {"manifest": {"layout": "Multi"}}}));
+    bakery.order("dev", json!({}));
+    assert!(names(&bakery) == ["a.json.yaml"] && bakery.rendered("dev")[0].1.contains('🥐'));
+    assert_eq!(bakery.events.reasons(), ["PreparationCreated", "FilesIgnored"]);
+    bakery.publish("flux", "application/vnd.cncf.flux.content.v1.tar+gzip", &files);
+    for (version, recurse) in [("next", json!(true)), ("flux", Value::Null)] {
+        bakery.spec::<Product>(
+            "till",
+            json!({"source": {"version": version}, "render": {"manifest": {"recurse": recurse}}}),
+        );
+        bakery.assert_ready::<Order>("dev", "Ready", "");
+        assert_eq!(names(&bakery), ["a.json.yaml", "eu_b.yaml"]);
+    }
+}
+
+#[test]
+fn k121_a_chart_gets_the_capabilities_of_its_environment() {
+    let mut bakery = Bakery::new();
+    bakery.release(
+        &[("till/Chart.yaml", "")],
+        json!({"render": {"helm": {"kubeVersion": "1.30", "apiVersions": ["a/v1"]}}}),
+    );
+    bakery.order("dev", json!({}));
+    let (deployer, helm) = (
+        json!({"type": "ArgoCD", "argoCD": {"project": "default"}}),
+        json!({"kubeVersion": "1.31", "apiVersions": ["b/v1"]}),
+    );
+    bakery.spec::<Environment>("lab", json!({"clusterSelector": {}, "deployer": deployer, "helm": helm}));
+    bakery.delete::<Environment>("lab");
+    let told: Vec<_> = bakery.outside.releases.lock().unwrap().iter().map(|it| json!(it.capabilities)).collect();
+    assert_eq!(
+        told,
+        [
+            json!({"kubeVersion": "1.30", "apiVersions": ["a/v1"]}),
+            json!({"kubeVersion": "1.31", "apiVersions": ["a/v1", "b/v1"]})
+        ]
+    );
+
+    bakery.order(&"x".repeat(54), json!({}));
+    bakery.assert_ready::<Order>(&"x".repeat(54), "ProcessingFailed", "render.helm.releaseName");
+}
+
+#[test]
+fn k122_a_change_of_gates_alone_keeps_the_artifact() {
+    let mut bakery = Bakery::new();
+    bakery.release(&[("till/Chart.yaml", "")], json!({"render": {"helm": {"values": {"random": true}}}}));
+    bakery.order("dev", json!({}));
+    bakery.order("dev", json!({"promotion": {"approvals": {"requiredApprovals": 1, "allowedGroups": ["bakers"]}}}));
+    bakery.order("dev", json!({"targetNamespace": "shop"}));
+    let digests: Vec<_> = bakery.preparations("dev").iter().map(|it| it.spec.artifact.digest.clone()).collect();
+    assert!(digests[0] == digests[1] && digests[1] != digests[2], "{digests:?}");
 }
