@@ -261,7 +261,8 @@ async function send(form, path) {
     const answer = await response.json();
     const { then, done = "" } = form.dataset;
     if (then !== undefined && (response.ok || !dialog)) {
-      location.assign(dialog && then.endsWith("/") ? then + encodeURIComponent(answer.object.metadata.name) : then);
+      const page = dialog && then.endsWith("/") ? then + encodeURIComponent(answer.object.metadata.name) : then;
+      location.assign(answer.location ?? page);
       return;
     }
     if (dialog && response.ok) {

@@ -4,6 +4,7 @@ use std::io::IsTerminal;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Parser;
@@ -11,7 +12,9 @@ use konfidence_controllers::arguments::log_directives;
 use konfidence_controllers::domains::{self, Context, Entry, Flags};
 use konfidence_controllers::text::OneLineFields;
 use konfidence_kube::access::{Access, Choice};
+use konfidence_kube::store::KubeStore;
 use konfidence_sdk::BoxFuture;
+use konfidence_sdk::store::MemoryStore;
 use konfidence_sdk::text::OneLine;
 use konfidence_sdk::types::GoDuration;
 use konfidence_sdk::upgrade::UpgradeSettings;
@@ -22,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 use tracing_subscriber::EnvFilter;
 
-use crate::auth::{Auth, OidcFlags, is_loopback};
+use crate::auth::{Auth, OidcFlags, Sessions, Vault, is_loopback};
 use crate::http::{self, Site, Tls};
 use crate::service::{Service, Setup};
 
@@ -80,6 +83,11 @@ pub struct Arguments {
     #[arg(long, value_name = "DURATION", default_value = "8h", value_parser = lifetime)]
     session_lifetime: Duration,
 
+    /// Keep the sessions in the Secrets NAME-0 to NAME-7, which have to exist, so that replicas share them and a restart
+    /// ends none. Default: in memory.
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = namespaced_name)]
+    session_secrets: Option<(String, String)>,
+
     /// Disable all actions, for an account that may not impersonate.
     #[arg(long)]
     read_only: bool,
@@ -130,8 +138,14 @@ impl Arguments {
         let mut context = Context::default();
         context.snapshot_namespace = self.snapshot_namespace;
         self.flags.context(&context).keyring("")?;
+        let vault = match &self.session_secrets {
+            Some((namespace, name)) => Vault::new(Arc::new(KubeStore::direct(client.clone())), namespace, name),
+            None => Vault::in_memory(&MemoryStore::new()),
+        };
+        let sessions =
+            oidc.map(|provider| Sessions::new(provider, vault, self.session_lifetime, context.clock.clone()));
         let setup = Setup {
-            auth: Auth::cluster(client.clone(), self.token_audience, oidc, self.session_lifetime),
+            auth: Auth::cluster(client.clone(), self.token_audience, sessions),
             client,
             domains: self.domains,
             flags: self.flags,
@@ -174,6 +188,15 @@ fn public_url(text: &str) -> Result<Url, &'static str> {
     is_origin
         .then_some(url)
         .ok_or("it must consist of a scheme, a host and a port only: the console needs a host of its own")
+}
+
+fn namespaced_name(text: &str) -> Result<(String, String), &'static str> {
+    let parts = text
+        .split_once('/')
+        .filter(|(namespace, name)| !namespace.is_empty() && !name.is_empty() && !name.contains('/'));
+    parts
+        .map(|(namespace, name)| (namespace.into(), name.into()))
+        .ok_or("a namespace and a name are expected, such as konfidence-system/sessions")
 }
 
 fn lifetime(text: &str) -> Result<Duration, &'static str> {

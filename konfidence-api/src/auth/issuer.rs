@@ -1,19 +1,19 @@
-//! Requests to the OpenID provider.
+//! Requests to the OpenID provider. Answers are read as plain JSON, so that a member which is not used cannot fail them.
 
 use std::error::Error;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
-use konfidence_sdk::BoxFuture;
+use http::header::{ACCEPT, CONTENT_TYPE};
+use konfidence_sdk::condition::foreign;
 use openidconnect::url::Url;
-use openidconnect::{AsyncHttpClient, HttpRequest, HttpResponse};
-use tokio_rustls::rustls::crypto::ring;
+use reqwest::RequestBuilder;
+use serde_json::Value;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-use super::is_loopback;
+use super::{is_loopback, unauthenticated};
+use crate::problem::{Answer, Problem};
 
 /// Timeout for a request, and the maximum size of its answer.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -24,11 +24,39 @@ pub(super) fn is_confidential(url: &Url) -> bool {
 }
 
 /// Returns the messages of an error and its causes.
-pub(super) fn chain(error: &(dyn Error + 'static)) -> String {
+fn chain(error: &(dyn Error + 'static)) -> String {
     std::iter::successors(Some(error), |error| (*error).source())
         .map(ToString::to_string)
         .collect::<Vec<_>>()
         .join(": ")
+}
+
+/// Describes an `error` of the provider with its `error_description`.
+pub(super) fn refusal(error: &str, description: Option<&str>) -> Problem {
+    let description = description.map(|text| format!(": {}", foreign(text))).unwrap_or_default();
+    unauthenticated(format!("the provider answered with {}{description}", foreign(error)))
+}
+
+/// An answer that is not an outage.
+pub(super) struct Reply {
+    status: u16,
+    body: Value,
+}
+
+impl Reply {
+    /// Returns whether the provider has not accepted the client's secret in the way that it was sent.
+    pub(super) fn refuses_client(&self) -> bool {
+        self.status == 401 || self.body["error"] == "invalid_client" || self.body["error"] == "invalid_request"
+    }
+
+    pub(super) fn json(self) -> Answer<Value> {
+        match self.body["error"].as_str() {
+            Some(error) => Err(refusal(error, self.body["error_description"].as_str())),
+            None if self.status != 200 => Err(refusal(&format!("the status {}", self.status), None)),
+            None if !self.body.is_object() => Err(refusal("something other than JSON", None)),
+            None => Ok(self.body),
+        }
+    }
 }
 
 /// The client for the issuer's endpoints. It follows no redirection, which could lead anywhere (W54).
@@ -36,46 +64,56 @@ pub(super) struct Http(reqwest::Client);
 
 impl Http {
     pub(super) fn new(ca_file: Option<&Path>) -> Result<Self, String> {
-        let mut roots = RootCertStore::empty();
+        let mut roots = Vec::new();
         if let Some(file) = ca_file {
-            let certificates = CertificateDer::pem_file_iter(file).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-            let certificates = certificates.map_err(|error| format!("cannot read {}: {error}", file.display()))?;
-            if roots.add_parsable_certificates(certificates).0 == 0 {
+            let certificates =
+                CertificateDer::pem_file_iter(file).and_then(|all| all.map(|it| Ok(it?.to_vec())).collect());
+            roots = certificates.map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+            if roots.is_empty() {
                 return Err(format!("{} has no certificate in PEM", file.display()));
             }
-        } else {
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         }
-        let tls = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
-        let tls = tls.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
+        let tls = konfidence_registry::tls_config(&roots, ca_file.is_none())
+            .map_err(|error| format!("--oidc-ca-file: {error}"))?;
         let builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).timeout(REQUEST_TIMEOUT);
-        let builder = builder.tls_backend_preconfigured(tls.with_root_certificates(roots).with_no_client_auth());
+        let builder =
+            builder.tls_backend_preconfigured(tls).user_agent(concat!("konfidence/", env!("CARGO_PKG_VERSION")));
         builder.no_proxy().build().map(Self).map_err(|error| chain(&error))
     }
 
-    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, Box<dyn Error + Send + Sync>> {
-        let request = reqwest::Request::try_from(request)?;
-        if !is_confidential(request.url()) {
-            return Err(format!("{} does not use https", request.url()).into());
+    pub(super) async fn get(&self, url: &str, token: Option<&str>) -> Answer<Value> {
+        self.send(token.into_iter().fold(self.0.get(url), RequestBuilder::bearer_auth)).await?.json()
+    }
+
+    /// Posts a form, with a user and a password for basic authentication if there is a `login`.
+    pub(super) async fn post(&self, url: &str, form: &[(&str, &str)], login: Option<[&str; 2]>) -> Answer<Reply> {
+        let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
+        let mut request = self.0.post(url).header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(form);
+        if let Some(login) = login {
+            let [user, password] =
+                login.map(|text| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>());
+            request = request.basic_auth(user, Some(password));
         }
-        let mut received = self.0.execute(request).await?;
-        let mut response = HttpResponse::default();
-        (*response.status_mut(), *response.headers_mut()) = (received.status(), received.headers().clone());
-        while let Some(chunk) = received.chunk().await? {
-            response.body_mut().extend(chunk);
-            if response.body().len() > MAX_ANSWER {
-                return Err("the answer is larger than 1 MiB".into());
+        self.send(request).await
+    }
+
+    async fn send(&self, request: RequestBuilder) -> Answer<Reply> {
+        let failed = |error: reqwest::Error| Problem::unavailable(chain(&error));
+        let request = request.header(ACCEPT, "application/json").build().map_err(failed)?;
+        let url = request.url().clone();
+        if !is_confidential(&url) {
+            return Err(Problem::unavailable(format!("{url} does not use https")));
+        }
+        let (mut received, mut body) = (self.0.execute(request).await.map_err(failed)?, Vec::new());
+        while let Some(chunk) = received.chunk().await.map_err(failed)? {
+            body.extend(chunk);
+            if body.len() > MAX_ANSWER {
+                return Err(Problem::unavailable(format!("the answer of {url} is larger than 1 MiB")));
             }
         }
-        Ok(response)
-    }
-}
-
-impl<'c> AsyncHttpClient<'c> for Http {
-    type Error = std::io::Error;
-    type Future = BoxFuture<'c, Result<HttpResponse, Self::Error>>;
-
-    fn call(&'c self, request: HttpRequest) -> Self::Future {
-        Box::pin(async move { self.send(request).await.map_err(|error| std::io::Error::other(chain(&*error))) })
+        match received.status().as_u16() {
+            status @ (429 | 500..) => Err(Problem::unavailable(format!("{url} answered with the status {status}"))),
+            status => Ok(Reply { status, body: serde_json::from_slice(&body).unwrap_or_default() }),
+        }
     }
 }

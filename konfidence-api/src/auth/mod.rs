@@ -10,17 +10,16 @@ mod sign_in;
 
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use kube::Client;
 
 pub(crate) use self::oidc::OidcFlags;
-use self::oidc::Provider;
 use self::reviews::Reviews;
 pub(crate) use self::right::{Resource, Right};
-use self::sessions::{Session, Sessions};
+use self::sessions::Session;
+pub(crate) use self::sessions::{Sessions, Vault};
 pub(crate) use self::sign_in::{sign_in, sign_out};
 use crate::http::{cookie, header};
 use crate::problem::{Answer, Problem};
@@ -43,8 +42,8 @@ pub(crate) enum Auth {
 
 pub(crate) struct Cluster {
     reviews: Reviews,
-    sessions: Sessions,
-    provider: Option<Provider>,
+    /// `None` without a provider.
+    sessions: Option<Arc<Sessions>>,
 }
 
 pub(crate) struct User {
@@ -91,23 +90,26 @@ impl User {
         Err(Problem::new(403, "csrf", "a POST with a session needs the header X-CSRF-Token with `csrf` of /me"))
     }
 
-    /// Waits until the user's session ends; without one, for ever.
+    /// Waits until the user's session ends or gets other groups; without one, for ever.
     pub(crate) async fn session_ended(&self) {
         match self.session() {
-            Some(session) => session.ended().await,
+            Some(session) => session.changed(&self.groups).await,
             None => std::future::pending().await,
         }
     }
 }
 
 impl Auth {
-    pub(crate) fn cluster(client: Client, audience: String, provider: Option<Provider>, lifetime: Duration) -> Self {
-        let (reviews, sessions) = (Reviews::new(client, audience), Sessions::new(lifetime));
-        Self::Cluster(Box::new(Cluster { reviews, sessions, provider }))
+    pub(crate) fn cluster(client: Client, audience: String, sessions: Option<Arc<Sessions>>) -> Self {
+        Self::Cluster(Box::new(Cluster { reviews: Reviews::new(client, audience), sessions }))
+    }
+
+    fn sessions(&self) -> Option<&Arc<Sessions>> {
+        if let Self::Cluster(cluster) = self { cluster.sessions.as_ref() } else { None }
     }
 
     pub(crate) fn offers_sign_in(&self) -> bool {
-        matches!(self, Self::Cluster(cluster) if cluster.provider.is_some())
+        self.sessions().is_some()
     }
 
     pub(crate) async fn authenticate(&self, headers: &HeaderMap) -> Answer<Arc<User>> {
@@ -126,8 +128,7 @@ impl Auth {
             return cluster.reviews.user(token).await;
         }
         let id = cookie(headers, sessions::COOKIE).ok_or_else(|| unauthenticated("sign in, or send a bearer token"))?;
-        let ended = || Problem::new(401, "session-ended", "your session has ended: sign in again");
-        cluster.sessions.user(&id).ok_or_else(ended)
+        self.sessions().ok_or_else(sessions::ended)?.user(&id).await
     }
 
     /// Returns whether `user` has `right` in `namespace`, or everywhere if that is empty. The answer may be a minute old.

@@ -128,12 +128,8 @@ impl<K: Hash + Eq, V: Clone> Expiring<K, V> {
         Self { entries: Mutex::default(), lifetime, capacity }
     }
 
-    fn get(&self, key: &K) -> Option<V> {
+    pub(super) fn get(&self, key: &K) -> Option<V> {
         lock(&self.entries).get(key).filter(|(at, _)| at.elapsed() < self.lifetime).map(|(_, value)| value.clone())
-    }
-
-    pub(super) fn take(&self, key: &K) -> Option<V> {
-        lock(&self.entries).remove(key).filter(|(at, _)| at.elapsed() < self.lifetime).map(|(_, value)| value)
     }
 
     pub(super) fn insert(&self, key: K, value: V) {

@@ -8,8 +8,8 @@ use http::{HeaderMap, HeaderValue};
 
 use super::oidc::ATTEMPT_LIFETIME;
 use super::sessions::{COOKIE, random};
-use super::{Auth, Cluster};
-use crate::http::{Response, cookie, respond};
+use super::{Auth, Sessions};
+use crate::http::{Response, cookie, json, respond};
 use crate::pages;
 use crate::problem::{Answer, Problem};
 
@@ -18,44 +18,48 @@ const BROWSER: &str = "__Host-konfidence-sign-in";
 
 /// Answers `/auth/login` and `/auth/callback`.
 pub(crate) async fn sign_in(auth: &Auth, head: &Parts, parameters: &BTreeMap<String, String>) -> Answer<Response> {
-    let cluster = if let Auth::Cluster(cluster) = auth { Some(&**cluster) } else { None };
-    let Some(Cluster { provider: Some(provider), sessions, .. }) = cluster else {
+    let Some(sessions) = auth.sessions() else {
         return Err(Problem::new(404, "not-found", "this server has no sign-in: start it with --oidc-issuer"));
     };
-    let browser = cookie(&head.headers, BROWSER);
+    answer(sessions, head, parameters).await.map_err(|problem| {
+        tracing::warn!(target: "audit", verb = "sign-in", outcome = "refused", problem = problem.detail);
+        Problem { detail: format!("the sign-in failed: {}", problem.detail), ..problem }
+    })
+}
+
+async fn answer(sessions: &Sessions, head: &Parts, parameters: &BTreeMap<String, String>) -> Answer<Response> {
+    let (provider, now, browser) = (&sessions.provider, sessions.clock.now(), cookie(&head.headers, BROWSER));
     if head.uri.path() == "/auth/login" {
         // Kept, so that sign-ins in two tabs do not undo each other.
         let is_ours =
             |id: &String| id.len() == 43 && id.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it));
         let browser = browser.filter(is_ours).unwrap_or_else(random);
         let page = parameters.get("return").filter(|page| pages::exists(page)).map_or("/", String::as_str);
-        let location = provider.begin(&browser, page).await.inspect_err(log_outage)?;
+        let location = provider.begin(&browser, page, now).await?;
         return Ok(redirect(&location, &set(BROWSER, &browser, ATTEMPT_LIFETIME.as_secs())));
     }
-    let (name, groups, page) = provider.finish(browser.as_deref(), parameters).await.inspect_err(log_outage)?;
+    let (identity, page) = provider.finish(browser.as_deref(), parameters, now).await?;
     if let Some(earlier) = cookie(&head.headers, COOKIE) {
-        sessions.end(&earlier);
+        sessions.end(&earlier).await?;
     }
-    tracing::info!(target: "audit", user = name, ?groups, verb = "sign-in", outcome = "done");
+    let id = sessions.begin(identity.clone()).await?;
+    tracing::info!(target: "audit", user = identity.name, groups = ?identity.groups, verb = "sign-in", outcome = "done");
     // Without Max-Age the cookie outlasts its session, so that a page can say that this has ended.
-    let id = sessions.begin(name, groups);
     Ok(redirect(&page, &format!("{COOKIE}={id}; {ATTRIBUTES}")))
 }
 
-/// Logs a failure that the operator has to mend. A user's own mistakes are only shown to the user.
-fn log_outage(problem: &Problem) {
-    if problem.status >= 500 {
-        tracing::warn!(problem = problem.detail, "a sign-in has failed");
+/// Ends the session. The answer has the `location` at which the browser also signs out at the provider (W130).
+pub(crate) async fn sign_out(auth: &Auth, headers: &HeaderMap) -> Answer<Response> {
+    let mut answer = BTreeMap::new();
+    if let Some((sessions, id)) = auth.sessions().zip(cookie(headers, COOKIE))
+        && let Some(identity) = sessions.end(&id).await?
+    {
+        tracing::info!(target: "audit", user = identity.name, verb = "sign-out", outcome = "done");
+        answer.extend(sessions.provider.sign_out_url(&identity).await.map(|url| ("location", url)));
     }
-}
-
-pub(crate) fn sign_out(auth: &Auth, headers: &HeaderMap) -> Response {
-    if let (Auth::Cluster(cluster), Some(id)) = (auth, cookie(headers, COOKIE)) {
-        cluster.sessions.end(&id);
-    }
-    let mut response = respond(200, "application/json", "{}");
+    let mut response = respond(200, "application/json", json(&answer));
     response.headers_mut().extend(HeaderValue::from_str(&set(COOKIE, "", 0)).map(|value| (SET_COOKIE, value)));
-    response
+    Ok(response)
 }
 
 const ATTRIBUTES: &str = "Secure; HttpOnly; SameSite=Lax; Path=/";

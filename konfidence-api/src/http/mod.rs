@@ -72,7 +72,7 @@ async fn dispatch(service: &Arc<Service>, head: &Parts, body: Incoming) -> Answe
     let user = service.auth.authenticate(&head.headers).await?;
     if head.method == Method::POST && path == "/auth/logout" {
         check_post(head, &user)?;
-        return Ok(auth::sign_out(&service.auth, &head.headers));
+        return auth::sign_out(&service.auth, &head.headers).await;
     }
     let (project, name, part) = Default::default();
     let (service, parameters) = (service.clone(), parameters(head)?);

@@ -1,7 +1,8 @@
 //! The OpenAPI 3.1 document, generated from the table of routes (W12).
 
-use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
+use schemars::transform::RecursiveTransform;
+use schemars::{Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
 use super::{BASE, Handler, JSON, ROUTES, Route};
@@ -10,7 +11,9 @@ use crate::problem::Problem;
 pub(super) fn document() -> Value {
     let mut settings = SchemaSettings::draft2020_12();
     settings.definitions_path = "/components/schemas".into();
-    let mut responses = settings.clone().for_serialize().into_generator();
+    // A default of a kind is what the API server begins with, before it fills in the required members.
+    let without_defaults = RecursiveTransform(|schema: &mut Schema| drop(schema.remove("default")));
+    let mut responses = settings.clone().for_serialize().with_transform(without_defaults).into_generator();
     let mut requests = settings.for_deserialize().with(|it| it.inline_subschemas = true).into_generator();
     let mut paths = json!({});
     for route in ROUTES.iter() {

@@ -43,6 +43,7 @@ pub(crate) struct Installation {
     pub(crate) issuer: String,
     pub(crate) folder: TempDir,
     pub(crate) server: Server,
+    arguments: Vec<String>,
     _provider: Process,
 }
 
@@ -63,7 +64,8 @@ impl Installation {
         let (provider, issuer) = packages.provider(&origin).await;
         let install = "helm upgrade --install konfidence deploy/chart -n konfidence-system";
         let values = format!(
-            "-f konfidence-api/tests/cluster/values.yaml --set api.publicUrl={origin},api.oidc.issuer={issuer}"
+            "-f konfidence-api/tests/cluster/values.yaml --set api.publicUrl={origin},api.oidc.issuer={issuer} \
+             --set api.oidc.postLogoutUrl={origin},api.oidc.recheck=3s"
         );
         run(
             folder.path(),
@@ -90,7 +92,8 @@ impl Installation {
                 argument.replace("0.0.0.0:8443", &origin["http://".len()..]).replace("0.0.0.0:8080", "127.0.0.1:0");
             argument.replace("/etc/konfidence/oidc", folder.path().to_str().unwrap())
         });
-        let mut process = Process::start(binary(folder.path()).args(arguments));
+        let arguments: Vec<_> = arguments.collect();
+        let mut process = Process::start(binary(folder.path()).args(&arguments));
         process.after("--ops-listen").await;
         let line =
             process.output().lines().find(|line| line.contains("--ops-listen")).map(serde_json::from_str::<Value>);
@@ -100,7 +103,26 @@ impl Installation {
             (ready.status == 200).then_some(()).ok_or_else(|| ready.text() + &process.output())
         })
         .await;
-        Some(Self { process, api: Api::new(&origin), operations, issuer, folder, server, _provider: provider })
+        Some(Self {
+            process,
+            api: Api::new(&origin),
+            operations,
+            issuer,
+            folder,
+            server,
+            arguments,
+            _provider: provider,
+        })
+    }
+
+    /// Starts a further replica, and returns a client of it.
+    pub(crate) async fn replica(&self) -> (Process, Api) {
+        let (public, own) = (&self.api.origin()["http://".len()..], format!("127.0.0.1:{}", free_port()));
+        let arguments =
+            self.arguments.iter().map(|it| it.replace(&format!("--listen={public}"), &format!("--listen={own}")));
+        let mut process = Process::start(binary(self.folder.path()).args(arguments));
+        process.after("--ops-listen").await;
+        (process, Api::new(&format!("http://{own}")).with("host", public))
     }
 
     pub(crate) fn run(&self, script: &str) -> String {

@@ -12,7 +12,7 @@ use browser::node::Packages;
 
 use self::installation::Installation;
 
-/// W1, W6, W16, W28, W36, W40, W41, W42, W43, W44, W45, W48, W52, W57, W58, W59, W61, W68, W104, W119
+/// W1, W6, W16, W28, W36, W40, W41, W42, W43, W44, W45, W48, W52, W57, W58, W59, W61, W68, W104, W119, W129, W130
 #[tokio::test(flavor = "multi_thread")]
 async fn on_a_cluster_every_role_gets_the_answer_of_kubectl() {
     let Some(packages) = Packages::fetch("the API on a cluster") else { return };
@@ -23,6 +23,7 @@ async fn on_a_cluster_every_role_gets_the_answer_of_kubectl() {
     rights::the_account_can_do_nothing_else(&it);
     rights::users_add_no_watches(&it).await;
     sign_in::a_callback_works_once_in_its_browser(&it).await;
+    sign_in::replicas_share_a_session_that_follows_the_provider(&it).await;
     if let Some(browser) = Browser::start("signing in with a browser").await {
         sign_in::in_a_browser(&it, &browser, &packages.axe()).await;
     }

@@ -47,6 +47,10 @@ pub(crate) async fn a_callback_works_once_in_its_browser(it: &Installation) {
     refused(&other, &callback.replace("iss=http", "iss=https"), "another issuer").await;
     let (reserved, callback) = authorized(it, "system:ben", "/").await;
     refused(&reserved, &callback, "is reserved").await;
+    browser::until(async || {
+        it.process.output().contains("is reserved").then_some(()).ok_or_else(|| it.process.output())
+    })
+    .await;
 
     let (browser, callback) = authorized(it, "ben%2Bhead-bakers", "//evil.example").await;
     refused(&other, &callback, "began in another browser").await;
@@ -54,7 +58,7 @@ pub(crate) async fn a_callback_works_once_in_its_browser(it: &Installation) {
     assert_eq!((signed_in.status, signed_in.header("location")), (303, "/"), "{signed_in:?}");
     refused(&browser, &callback, "used already").await;
     let (cookie, attributes) = signed_in.header("set-cookie").split_once("; ").unwrap();
-    assert_eq!((cookie.len(), attributes), ("__Host-konfidence=".len() + 43, "Secure; HttpOnly; SameSite=Lax; Path=/"));
+    assert_eq!((cookie.len(), attributes), ("__Host-konfidence=".len() + 44, "Secure; HttpOnly; SameSite=Lax; Path=/"));
 
     let session = it.api.with("cookie", cookie);
     let me = session.get("/me").await.ok();
@@ -78,6 +82,25 @@ pub(crate) async fn a_callback_works_once_in_its_browser(it: &Installation) {
     assert!(!it.process.output().contains(cookie.split_once('=').unwrap().1));
 }
 
+pub(crate) async fn replicas_share_a_session_that_follows_the_provider(it: &Installation) {
+    let (browser, callback) = authorized(it, "cleo%2Bhead-bakers", "/").await;
+    let (name, value) = cookies(&browser.send("GET", &callback, "").await).next().unwrap();
+    let (_process, later) = it.replica().await;
+    let sessions = [&later, &it.api].map(|api| api.with("cookie", &format!("{name}={value}")));
+    for (group, projects) in [("head-bakers", json!(["mill"])), ("night", json!([])), ("head-bakers", json!(["mill"]))]
+    {
+        Api::new(&it.issuer).send("GET", &format!("/groups?user=cleo%2Bhead-bakers&group={group}"), "").await;
+        let sees = async |session: &Api| {
+            browser::until(async || {
+                let me = session.send("GET", "/konfidence/v1/me", "").await;
+                (me.json()["projects"] == projects).then_some(()).ok_or_else(|| me.text())
+            })
+            .await;
+        };
+        tokio::join!(sees(&sessions[0]), sees(&sessions[1]));
+    }
+}
+
 pub(crate) async fn in_a_browser(it: &Installation, browser: &Browser, axe: &str) {
     let page = "/p/mill/flows/gated?dialog=approve&of=gated-2";
     browser.open(&format!("{}{page}", it.api.origin())).await;
@@ -96,6 +119,7 @@ pub(crate) async fn in_a_browser(it: &Installation, browser: &Browser, axe: &str
     browser.open(it.api.origin()).await;
     browser.element(".me").await.click().await.unwrap();
     browser.click("#user", "", "Sign out").await;
+    browser.click("main", "", "Leave").await;
     browser.sees("h1", &["Sign in"]).await;
     client.close_window().await.unwrap();
     client.switch_to_window(first.clone()).await.unwrap();
@@ -110,6 +134,9 @@ pub(crate) async fn in_a_browser(it: &Installation, browser: &Browser, axe: &str
             .ok_or_else(|| "no new tab".to_owned())
     });
     client.switch_to_window(opened.await).await.unwrap();
+    // The provider asks again, because the sign-out has ended its session too.
+    browser.fill("[name=user]", "anna+head-bakers").await;
+    browser.click("form", "", "Continue").await;
     browser.sees("h1", &["Needs you"]).await;
     client.close_window().await.unwrap();
     client.switch_to_window(first).await.unwrap();

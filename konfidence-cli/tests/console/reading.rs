@@ -132,3 +132,15 @@ async fn w71_the_history_names_who_rolled_back() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn w12_a_real_validator_accepts_the_openapi_document() {
+    use real_apiserver::tools;
+
+    if tools::has(&["openapi-spec-validator"], "the OpenAPI document") {
+        let (api, file) = (browser::Api::new(&Server::shared().await.console), tempfile::NamedTempFile::new().unwrap());
+        std::fs::write(&file, api.send("GET", "/konfidence/v1/openapi.json", "").await.text()).unwrap();
+        let verdict = tools::command("openapi-spec-validator").arg(file.path()).output().unwrap();
+        assert!(verdict.status.success(), "{}", String::from_utf8_lossy(&[verdict.stdout, verdict.stderr].concat()));
+    }
+}

@@ -46,6 +46,7 @@ pub const TOOLS: &[Tool] = &[
     tool("cosign", "version", "v3.0.", Conda("cosign=3.0.4")),
     tool("oras", "version", " 1.2.", Conda("oras=1.2.3")),
     tool("shellcheck", "--version", "version: 0.11.", Conda("shellcheck=0.11.0")),
+    tool("openapi-spec-validator", "--version", " 0.8.", Conda("openapi-spec-validator=0.8.4")),
     // Argo CD has an interpreter of this version of the language.
     tool("lua", "-e print(_VERSION)", "Lua 5.1", Conda("lua=5.1.5")),
     tool("promtool", "--version", "", System("prometheus")),

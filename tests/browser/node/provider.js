@@ -8,17 +8,37 @@ await once(server, "listening");
 // The console is at 127.0.0.1, so that a sign-in crosses sites as it does in production.
 const issuer = `http://localhost:${server.address().port}`;
 
+// The groups that a user has been given since the sign-in, by `/groups?user=ID&group=NAME`.
+const changed = new Map();
+
 const provider = new Provider(issuer, {
-  clients: [{ client_id: "konfidence", client_secret: "dough", redirect_uris: [`${process.env.CONSOLE}/auth/callback`] }],
+  clients: [
+    {
+      client_id: "konfidence",
+      client_secret: "dough",
+      grant_types: ["authorization_code", "refresh_token"],
+      redirect_uris: [`${process.env.CONSOLE}/auth/callback`],
+      post_logout_redirect_uris: [`${process.env.CONSOLE}/`],
+    },
+  ],
+  issueRefreshToken: () => true,
+  rotateRefreshToken: true,
   pkce: { required: () => true },
-  conformIdTokenClaims: false,
   claims: { email: ["email", "email_verified"], groups: ["groups"] },
-  features: { devInteractions: { enabled: false } },
+  features: {
+    devInteractions: { enabled: false },
+    rpInitiatedLogout: {
+      logoutSource(context, form) {
+        context.body = `<link rel="icon" href="data:,"><main>${form}<button form="op.logoutForm" name="logout" value="yes">Leave</button></main>`;
+      },
+    },
+  },
   renderError(context, error) {
     context.body = error;
   },
   findAccount(_, id) {
-    const [name, ...groups] = id.split("+");
+    const [name, ...initial] = id.split("+");
+    const groups = changed.get(id) ?? initial;
     return { accountId: id, claims: () => ({ sub: id, email: `${name}@bakery.example`, email_verified: true, groups }) };
   },
 });
@@ -38,6 +58,10 @@ async function interact(request, response, user) {
 const answer = provider.callback();
 server.on("request", (request, response) => {
   const { pathname, searchParams } = new URL(request.url, issuer);
+  if (pathname === "/groups") {
+    changed.set(searchParams.get("user"), searchParams.getAll("group"));
+    return response.end();
+  }
   return pathname.startsWith("/interaction/") ? interact(request, response, searchParams.get("user")) : answer(request, response);
 });
 console.log(`issuer: ${issuer}`);

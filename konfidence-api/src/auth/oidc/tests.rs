@@ -1,11 +1,11 @@
-//! Claims, and ID tokens that no real provider would issue.
-
-use std::sync::Arc;
+//! Claims, and a provider that behaves as others than the real one of the tests do.
 
 use axum::Router;
-use base64::prelude::BASE64_STANDARD;
+use base64::Engine;
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
 use clap::{Args, Command, FromArgMatches};
-use openidconnect::core::{CoreEdDsaPrivateSigningKey, CoreHmacKey};
+use http::{StatusCode, Uri};
+use openidconnect::core::{CoreEdDsaPrivateSigningKey, CoreHmacKey, CoreJwsSigningAlgorithm as Algorithm};
 use openidconnect::{JsonWebKeyId, PrivateSigningKey};
 use serde_json::json;
 
@@ -23,7 +23,7 @@ fn identity(line: &str, claims: &Value) -> Result<String, String> {
 
 #[test]
 fn w59_names_are_those_of_kube_apiserver() {
-    let claims = json!({"sub": "7", "email": "anna@bakery.example", "teams": ["bakers"], "team": "night"});
+    let claims = json!({"sub": "7", "email": "anna@bakery.example", "teams": ["system:masters", " x", "a\nb", "", 7, "bakers"], "team": "night"});
     for (flags, expected) in [
         ("", "https://id.example#7 []"),
         ("username-prefix=-", "7 []"),
@@ -40,9 +40,9 @@ fn w59_unverified_and_reserved_names_fail() {
         (json!({"email": "anna@bakery.example", "email_verified": false}), "not verified"),
         (json!({"email": "anna@bakery.example", "email_verified": "true"}), "not verified"),
         (json!({"email": "system:admin"}), "reserved"),
-        (json!({"email": "anna", "groups": ["bakers", "system:masters"]}), "reserved"),
-        (json!({"email": "anna", "groups": [" system:masters"]}), "white space"),
-        (json!({"email": "anna", "groups": [7]}), "neither a text"),
+        (json!({"email": " anna"}), "white space"),
+        (json!({"email": "anna", "groups": 7}), "neither a text"),
+        (json!({"email": "anna", "_claim_names": {"groups": "src1"}}), "more groups than"),
         (json!({"sub": "7"}), "no claim email"),
     ] {
         let error = identity("username-claim=email groups-claim=groups", &claims).unwrap_err();
@@ -57,58 +57,141 @@ fn key(name: &str, byte: u8) -> CoreEdDsaPrivateSigningKey {
     CoreEdDsaPrivateSigningKey::from_ed25519_pem(&pem, Some(JsonWebKeyId::new(name.into()))).unwrap()
 }
 
+pub(crate) const NOW: Timestamp = Timestamp::constant(1000, 0);
+
+/// A provider that takes the client's secret only in the form. Its behaviour is a JSON object that tests change.
+pub(crate) struct Issuer {
+    url: String,
+    state: Arc<std::sync::Mutex<Value>>,
+    secret: tempfile::NamedTempFile,
+}
+
+impl Issuer {
+    pub(crate) async fn start() -> Self {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let state =
+            json!({"url": url, "published": 1, "signer": 1, "alg": "EdDSA", "info": {"error": "invalid_token"}});
+        let (state, secret) = (Arc::new(std::sync::Mutex::new(state)), tempfile::NamedTempFile::new().unwrap());
+        std::fs::write(&secret, "dough").unwrap();
+        let served = state.clone();
+        let answer = move |uri: Uri, form: String| {
+            let state = &mut *lock(&served);
+            let status = if state["down"] == true { StatusCode::BAD_GATEWAY } else { StatusCode::OK };
+            std::future::ready((status, Self::answer(state, uri.path(), &form).to_string()))
+        };
+        tokio::spawn(axum::serve(listener, Router::new().fallback(answer)).into_future());
+        Self { url, state, secret }
+    }
+
+    fn answer(state: &mut Value, path: &str, form: &str) -> Value {
+        let url = state["url"].as_str().unwrap().to_owned();
+        let [published, signer] = ["published", "signer"].map(|it| key("k", u8::deserialize(&state[it]).unwrap()));
+        match path {
+            "/info" => state["info"].clone(),
+            "/token" if !form.contains("client_secret=dough") => json!({"error": "invalid_client"}),
+            "/token"
+                if !form.contains("code=rye") && !form.contains(&format!("refresh_token={}&", state["refresh"])) =>
+            {
+                json!({"error": "invalid_grant", "error_description": "the oven is cold"})
+            }
+            "/token" => {
+                let mut claims =
+                    json!({"iss": url, "aud": "console", "sub": "7", "exp": 1_i64 << 35, "nonce": state["nonce"]});
+                claims.as_object_mut().unwrap().extend(state["claims"].as_object().cloned().unwrap());
+                let signed = [json!({"alg": state["alg"]}), claims]
+                    .map(|it| BASE64_URL_SAFE_NO_PAD.encode(it.to_string()))
+                    .join(".");
+                let signature = match state["alg"].as_str().unwrap() {
+                    "EdDSA" => signer.sign(&Algorithm::EdDsa, signed.as_bytes()).unwrap(),
+                    "HS256" => CoreHmacKey::new("dough").sign(&Algorithm::HmacSha256, signed.as_bytes()).unwrap(),
+                    _ => Vec::new(),
+                };
+                let refresh = state["refresh"].as_u64().map(|number| number + 1);
+                state["refresh"] = json!(refresh);
+                let id_token = format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature));
+                json!({"id_token": id_token, "access_token": "crumbs", "expires_in": "60", "refresh_token": refresh.map(|it| it.to_string())})
+            }
+            _ => json!({
+                "issuer": url, "authorization_endpoint": url, "token_endpoint": format!("{url}/token"), "jwks_uri": url,
+                "userinfo_endpoint": format!("{url}/info"), "keys": [{"kty": "odd"}, published.as_verification_key()],
+            }),
+        }
+    }
+
+    pub(crate) fn set(&self, name: &str, value: Value) {
+        lock(&self.state)[name] = value;
+    }
+
+    pub(crate) fn provider(&self) -> Provider {
+        let (url, secret) = (&self.url, self.secret.path().display());
+        let flags = flags(&format!("issuer={url} client-id=console client-secret-file={secret} groups-claim=groups"));
+        flags.provider(&"https://console.example".parse().unwrap()).unwrap().unwrap()
+    }
+
+    /// Begins a sign-in on another replica, and returns the parameters of its callback.
+    async fn callback(&self, more: &[(&str, &str)]) -> BTreeMap<String, String> {
+        let url: Url = self.provider().begin("browser", "/", NOW).await.unwrap().parse().unwrap();
+        let mut parameters: BTreeMap<_, _> = url.query_pairs().into_owned().collect();
+        self.set("nonce", json!(parameters["nonce"]));
+        parameters.extend(more.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
+        parameters
+    }
+
+    pub(in crate::auth) async fn sign_in(&self, provider: &Provider, claims: Value) -> Answer<Identity> {
+        self.set("claims", claims);
+        Ok(provider.finish(Some("browser"), &self.callback(&[("code", "rye")]).await, NOW).await?.0)
+    }
+}
+
 #[tokio::test]
 async fn w41_only_the_issuers_keys_and_claims_count() {
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let issuer = format!("http://{}", listener.local_addr().unwrap());
-    // One document answers the discovery, the request for keys and that for tokens.
-    let document = Arc::new(std::sync::Mutex::new(json!({
-        "issuer": issuer, "authorization_endpoint": issuer, "token_endpoint": issuer, "jwks_uri": issuer,
-        "response_types_supported": ["code"], "subject_types_supported": ["public"],
-        "id_token_signing_alg_values_supported": ["EdDSA", "HS256", "none"],
-        "keys": [key("old", 1).as_verification_key()], "access_token": "crumbs", "token_type": "bearer",
-    })));
-    let served = document.clone();
-    let answer = move || std::future::ready(([("content-type", "application/json")], lock(&served).to_string()));
-    tokio::spawn(axum::serve(listener, Router::new().fallback(answer)).into_future());
-    let secret = tempfile::NamedTempFile::new().unwrap();
-    fs::write(&secret, "dough").unwrap();
-    let flags = flags(&format!("issuer={issuer} client-id=console client-secret-file={}", secret.path().display()));
-    let provider = flags.provider(&"https://console.example".parse().unwrap()).unwrap().unwrap();
-
-    let sign_in = async |(name, byte, algorithm): (&str, u8, &str), change: Value| {
-        let url: Url = provider.begin("browser", "/").await.unwrap().parse().unwrap();
-        let mut parameters: BTreeMap<_, _> = url.query_pairs().into_owned().collect();
-        let mut claims = json!({"iss": issuer, "aud": "console", "sub": "7", "iat": 1, "exp": 1_i64 << 35, "nonce": parameters["nonce"]});
-        claims.as_object_mut().unwrap().extend(change.as_object().cloned().unwrap());
-        let signed = [json!({"alg": algorithm, "kid": name}), claims]
-            .map(|it| BASE64_URL_SAFE_NO_PAD.encode(it.to_string()))
-            .join(".");
-        let signature = match algorithm {
-            "EdDSA" => key(name, byte).sign(&Algorithm::EdDsa, signed.as_bytes()).unwrap(),
-            "HS256" => CoreHmacKey::new("dough").sign(&Algorithm::HmacSha256, signed.as_bytes()).unwrap(),
-            _ => Vec::new(),
-        };
-        lock(&document)["id_token"] = json!(format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature)));
-        parameters.insert("code".into(), "rye".into());
-        provider.finish(Some("browser"), &parameters).await.map_or_else(|problem| problem.detail, |user| user.0)
-    };
-    let (own, accepted) = (("old", 1, "EdDSA"), format!("{issuer}#7"));
-    for (signer, change, expected) in [
-        (own, json!({}), &*accepted),
-        (("old", 2, "EdDSA"), json!({}), "Signature verification failed"),
-        (("new", 2, "EdDSA"), json!({}), "No matching key"),
-        (("old", 1, "HS256"), json!({}), "Disallowed signature algorithm"),
-        (("old", 1, "none"), json!({}), "No signature"),
-        (own, json!({"aud": "kubernetes"}), "Invalid audiences"),
-        (own, json!({"aud": ["console", "kubernetes"], "azp": "kubernetes"}), "for another client"),
-        (own, json!({"iss": "https://id.example"}), "Invalid issuer"),
-        (own, json!({"exp": 2}), "Expired"),
-        (own, json!({"nonce": "stale"}), "Invalid nonce"),
-    ] {
-        let outcome = sign_in(signer, change).await;
+    let issuer = Issuer::start().await;
+    let provider = issuer.provider();
+    let expect = async |claims, expected: &str| {
+        let outcome = issuer
+            .sign_in(&provider, claims)
+            .await
+            .map_or_else(|it| it.detail, |it| format!("{} {:?}", it.name, it.groups));
         assert!(outcome.contains(expected), "{expected}: {outcome}");
+    };
+    for (claims, expected) in [
+        (json!({"updated_at": "2026-01-01T00:00:00Z", "address": "here", "exp": 900, "nbf": 1100}), "#7 []"),
+        (json!({"aud": "kubernetes"}), "for another client"),
+        (json!({"aud": ["console", "kubernetes"], "azp": "kubernetes"}), "for another client"),
+        (json!({"iss": "https://id.example"}), "is from the issuer"),
+        (json!({"exp": 800}), "has expired"),
+        (json!({"exp": null}), "has expired"),
+        (json!({"nbf": 1200}), "not valid yet"),
+        (json!({"nonce": "stale"}), "nonce of another"),
+    ] {
+        expect(claims, expected).await;
     }
-    lock(&document)["keys"] = json!([key("new", 2).as_verification_key()]);
-    assert_eq!(sign_in(("new", 2, "EdDSA"), json!({})).await, accepted);
+    for (name, value, expected) in [
+        ("signer", json!(2), "not signed by a key of the issuer"),
+        ("published", json!(2), "#7 []"),
+        ("info", json!({"sub": "7", "groups": ["bakers"]}), "#7 [\"bakers\"]"),
+        ("info", json!({"sub": "8", "groups": ["bakers"]}), "about another user"),
+        ("alg", json!("HS256"), "has the algorithm"),
+        ("alg", json!("none"), "has the algorithm"),
+    ] {
+        issuer.set(name, value);
+        expect(json!({}), expected).await;
+    }
+}
+
+#[tokio::test]
+async fn w41_a_refusal_has_the_providers_description() {
+    let issuer = Issuer::start().await;
+    for (more, seconds, expected) in [
+        (&[("code", "stale")][..], 0, "invalid_grant: the oven is cold"),
+        (&[("error", "access_denied"), ("error_description", "not assigned")], 0, "access_denied: not assigned"),
+        (&[("code", "rye")], 600, "has expired"),
+    ] {
+        let refused = issuer
+            .provider()
+            .finish(Some("browser"), &issuer.callback(more).await, NOW + Duration::from_secs(seconds))
+            .await;
+        assert!(refused.err().unwrap().detail.contains(expected), "{expected}");
+    }
 }
