@@ -54,6 +54,19 @@ registries:
   # What the NetworkPolicy opens besides DNS. Token services and blob stores count too. Empty peers: all.
   ports: [443]
   peers: []
+  # A Secret of the type kubernetes.io/dockerconfigjson in the release's namespace, with the controllers' own logins or
+  # credential helpers: see docs/assembly/registries.md.
+  loginSecret: ""
+  # Where projects may pull with it, and where they may also push, such as "registry.example/{project}". Empty: nowhere.
+  pull: []
+  push: []
+  # An image that has `cp` and a statically linked credential helper, and the helper's path in it.
+  helper:
+    image: ""
+    path: ""
+
+# Annotations of the controllers' service accounts, by which a cloud gives them an identity.
+serviceAccountAnnotations: {}
 
 # combined: one Deployment for all domains. separate: a Deployment and a service account for each.
 layout: combined
@@ -119,6 +132,8 @@ api:
   impersonation: constrained
   tokenAudience: konfidence
   sessionLifetime: 8h
+  replicas: 2
+  serviceAccountAnnotations: {}
   oidc:
     # Empty: no sign-in, and only bearer tokens work.
     issuer: ""
@@ -132,6 +147,10 @@ api:
     usernamePrefix: ""
     groupsClaim: ""
     groupsPrefix: ""
+    # How often a user's groups are confirmed. Empty: 2m. 0s: never.
+    recheck: ""
+    # The page after a sign-out, which has to be registered at the provider. Empty: the provider's own.
+    postLogoutUrl: ""
   # Where vectors and records may be read, such as registry.example.com/{project}. Empty: no differences are shown.
   registries: []
   # A Secret of the type kubernetes.io/dockerconfigjson in the release's namespace, with the logins for them.

@@ -1,6 +1,7 @@
 {{/*
 What one process needs because of its domains' `flags`, `usesRegistries`, `usesScratch` and `hook`, as JSON. Takes (list $ release account).
   arguments, volumes, mounts   for its container and pod
+  containers                   its init containers
   registries, hook             the values, if a domain of the process uses them
 */}}
 {{- define "konfidence.network" }}
@@ -27,9 +28,42 @@ What one process needs because of its domains' `flags`, `usesRegistries`, `usesS
   {{- $_ := set $network "volumes" (list (dict "name" "hook-token" "secret" (dict "secretName" .tokenSecret))) }}
   {{- $_ := set $network "mounts" (list (dict "name" "hook-token" "mountPath" "/var/run/konfidence/hook" "readOnly" true)) }}
 {{- end }}
+{{- with $network.registries }}
+  {{- if and (not .loginSecret) (or .pull .push) }}{{ fail "registries.pull and registries.push need registries.loginSecret" }}{{ end }}
+  {{- with .pull }}{{ $arguments = append $arguments (printf "--registry-pull=%s" (join "," .)) }}{{ end }}
+  {{- with .push }}{{ $arguments = append $arguments (printf "--registry-push=%s" (join "," .)) }}{{ end }}
+  {{- if .loginSecret }}
+    {{- $helper := include "konfidence.helper" .helper | fromJson }}
+    {{- $arguments = append $arguments "--registry-config=/var/run/konfidence/login/.dockerconfigjson" }}
+    {{- $_ := set $network "containers" $helper.containers }}
+    {{- $_ := set $network "volumes" (append (concat $network.volumes $helper.volumes) (dict "name" "shared-login" "secret" (dict "secretName" .loginSecret))) }}
+    {{- $_ := set $network "mounts" (append (concat $network.mounts $helper.mounts) (dict "name" "shared-login" "mountPath" "/var/run/konfidence/login" "readOnly" true)) }}
+  {{- end }}
+{{- end }}
 {{- if $network.scratch }}
   {{- $_ := set $network "volumes" (append $network.volumes (dict "name" "scratch" "emptyDir" (dict "sizeLimit" "256Mi"))) }}
   {{- $_ := set $network "mounts" (append $network.mounts (dict "name" "scratch" "mountPath" "/tmp")) }}
 {{- end }}
 {{- set $network "arguments" $arguments | toJson }}
+{{- end }}
+
+{{/* What brings a credential helper into a pod's $PATH, as JSON `{containers, volumes, mounts}`. Takes `registries.helper`. */}}
+{{- define "konfidence.helper" }}
+{{- if and . .image }}
+  {{- $confined := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+  {{- $copy := dict "name" "helper" "image" .image "command" (list "cp" (required "registries.helper.path is missing" .path) "/konfidence-helper/")
+    "volumeMounts" (list (dict "name" "credential-helper" "mountPath" "/konfidence-helper")) "securityContext" $confined
+    "resources" (dict "requests" (dict "cpu" "10m" "memory" "32Mi")) }}
+  {{- dict "containers" (list $copy) "volumes" (list (dict "name" "credential-helper" "emptyDir" dict))
+    "mounts" (list (dict "name" "credential-helper" "mountPath" "/usr/local/bin" "readOnly" true)) | toJson }}
+{{- else }}
+  {{- dict "containers" list "volumes" list "mounts" list | toJson }}
+{{- end }}
+{{- end }}
+
+{{/* The annotations of a service account, after its metadata. */}}
+{{- define "konfidence.accountAnnotations" }}
+{{- with include "konfidence.texts" (list .) }}
+  annotations:{{ nindent 4 . }}
+{{- end }}
 {{- end }}

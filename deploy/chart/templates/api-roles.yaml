@@ -10,6 +10,7 @@
 apiVersion: v1
 kind: ServiceAccount
 {{ include "konfidence.metadata" (list $ (first $accounts) .Release.Namespace) }}
+{{- include "konfidence.accountAnnotations" .Values.api.serviceAccountAnnotations }}
 
 {{- $identity := list
   (dict "apiGroups" (list "authentication.k8s.io") "resources" (list "tokenreviews") "verbs" (list "create"))
@@ -22,6 +23,20 @@ kind: ServiceAccount
   {{- $identity = append $identity (dict "apiGroups" (list "") "resources" (list "users" "groups" "serviceaccounts") "verbs" (list "impersonate")) }}
 {{- end }}
 {{- include "konfidence.grant" (list $ (printf "%s-identity" $name) "" $identity $accounts) }}
+
+{{- if .Values.api.oidc.issuer }}
+{{- /* They have no data here, so an upgrade leaves the sessions in them. */}}
+{{- $secrets := list }}
+{{- range until 8 }}
+{{- $secrets = append $secrets (printf "%s-api-sessions-%d" $.Release.Name .) }}
+---
+apiVersion: v1
+kind: Secret
+{{ include "konfidence.metadata" (list $ (last $secrets) $.Release.Namespace) }}
+{{- end }}
+{{- $rule := dict "apiGroups" (list "") "resources" (list "secrets") "resourceNames" $secrets "verbs" (list "get" "patch") }}
+{{- include "konfidence.grant" (list $ (printf "%s-sessions" $name) .Release.Namespace (list $rule) $accounts) }}
+{{- end }}
 
 {{- /* It reads what the controller of a domain reads, so that its explanations are the controller's. */}}
 {{- range $domain, $_ := $release.domains }}

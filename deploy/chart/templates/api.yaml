@@ -31,6 +31,7 @@
 {{- if .issuer }}
   {{- $_ := merge $flags (dict "oidc-issuer" .issuer "oidc-client-id" (required "api.oidc.clientId is missing" .clientId) "oidc-scopes" (join "," .scopes)
     "oidc-username-claim" .usernameClaim "oidc-username-prefix" .usernamePrefix "oidc-groups-claim" .groupsClaim "oidc-groups-prefix" .groupsPrefix) }}
+  {{- $_ := merge $flags (dict "oidc-recheck" .recheck "oidc-post-logout-url" .postLogoutUrl "session-secrets" (printf "%s/%s-sessions" $.Release.Namespace $name)) }}
   {{- $_ := merge $secrets (dict "oidc" .clientSecret "oidc-ca" .caSecret) }}
   {{- if .clientSecret }}{{ $_ := set $flags "oidc-client-secret-file" "/etc/konfidence/oidc/client-secret" }}{{ end }}
   {{- if .caSecret }}{{ $_ := set $flags "oidc-ca-file" "/etc/konfidence/oidc-ca/ca.crt" }}{{ end }}
@@ -38,8 +39,9 @@
 {{- end }}
 {{- range $flag, $value := $flags }}{{ if $value }}{{ $arguments = append $arguments (printf "--%s=%s" $flag $value) }}{{ end }}{{ end }}
 {{- if eq $api.impersonation "none" }}{{ $arguments = append $arguments "--read-only" }}{{ end }}
-{{- $volumes := list }}
-{{- $mounts := list }}
+{{- $helper := include "konfidence.helper" (and $api.registrySecret (.Values.registries).helper) | fromJson }}
+{{- $volumes := $helper.volumes }}
+{{- $mounts := $helper.mounts }}
 {{- range $volume, $secret := $secrets }}
   {{- if $secret }}
     {{- $volumes = append $volumes (dict "name" $volume "secret" (dict "secretName" $secret)) }}
@@ -51,9 +53,8 @@ apiVersion: apps/v1
 kind: Deployment
 {{ include "konfidence.metadata" (list $ $name .Release.Namespace) }}
 spec:
-  {{- /* Sessions are in the memory of one process, so two must never serve at once. */}}
-  replicas: 1
-  strategy: {type: Recreate}
+  replicas: {{ $api.replicas | default 2 }}
+  strategy: {type: RollingUpdate}
   selector:
     matchLabels:
       {{- $labels | nindent 6 }}
@@ -69,7 +70,7 @@ spec:
       serviceAccountName: {{ $name }}
       enableServiceLinks: false
       securityContext: {{ toJson .Values.podSecurityContext }}
-      {{- range $field, $value := merge (dict "imagePullSecrets" $image.pullSecrets "volumes" $volumes) (pick .Values "priorityClassName" "nodeSelector" "tolerations" "affinity") }}
+      {{- range $field, $value := merge (dict "imagePullSecrets" $image.pullSecrets "volumes" $volumes "initContainers" $helper.containers) (pick .Values "priorityClassName" "nodeSelector" "tolerations" "affinity") }}
       {{- if $value }}
       {{ $field }}: {{ toJson $value }}
       {{- end }}

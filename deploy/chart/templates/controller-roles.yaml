@@ -5,6 +5,7 @@
 apiVersion: v1
 kind: ServiceAccount
 {{ include "konfidence.metadata" (list $ $account $.Release.Namespace) }}
+{{- include "konfidence.accountAnnotations" $.Values.serviceAccountAnnotations }}
 {{- /* RBAC cannot restrict `create` to names. */}}
 {{- $leases := first $common.local }}
 {{- $create := merge (dict "verbs" (list "create")) $leases }}

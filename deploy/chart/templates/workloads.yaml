@@ -24,7 +24,7 @@ spec:
       serviceAccountName: {{ $name }}
       enableServiceLinks: false
       securityContext: {{ toJson $.Values.podSecurityContext }}
-      {{- range $field, $value := merge (dict "imagePullSecrets" $image.pullSecrets "volumes" (concat $network.volumes ($.Values.extraVolumes | default list))) (pick $.Values "priorityClassName" "nodeSelector" "tolerations" "affinity") }}
+      {{- range $field, $value := merge (dict "imagePullSecrets" $image.pullSecrets "initContainers" $network.containers "volumes" (concat $network.volumes ($.Values.extraVolumes | default list))) (pick $.Values "priorityClassName" "nodeSelector" "tolerations" "affinity") }}
       {{- if $value }}
       {{ $field }}: {{ toJson $value }}
       {{- end }}

@@ -53,11 +53,12 @@ fn upgrade_under_traffic() -> Project {
     run(&it.kubectl("wait kustomizations --all --for condition=Ready --timeout 1m"));
     assert_eq!(run(&pods), before, "the running vector keeps its pods");
 
+    let helper = provide_a_credential_helper();
     // This time a release is under way while the controllers are replaced.
     it.release("1.1.0", "");
     let api = "api.enabled=true,api.behindProxy=true,api.publicUrl=http://127.0.0.1:8443";
     run(&format!(
-        "kubectl create namespace kokumi; {UPGRADE} --set layout=separate,replicas=1,domains.pipeline.enabled=true,{api}"
+        "kubectl create namespace kokumi; {UPGRADE} --set layout=separate,replicas=1,domains.pipeline.enabled=true,{api},{helper}"
     ));
     clients.until_all_see("1.1.0");
     it.until_removed(&first);
@@ -65,6 +66,18 @@ fn upgrade_under_traffic() -> Project {
     let processes = run("kubectl -n konfidence-system get deployments -o name");
     assert_eq!(processes.lines().count(), 7, "six domains and the API: {processes}");
     it
+}
+
+/// Returns the values with which the deployer gets its login from a helper. The image has no shell for a script.
+fn provide_a_credential_helper() -> &'static str {
+    run(r#"cd $(mktemp -d)
+        musl-gcc -static -include stdio.h -x c -o docker-credential-test - <<END
+int main() { puts("{\"Username\": \"$REGISTRY_USER\", \"Secret\": \"$REGISTRY_PASSWORD\"}"); }
+END
+        node-image push $REGISTRY/helper:1 /bin/env busybox docker-credential-test
+        kubectl -n konfidence-system create secret generic helper \
+            --from-literal .dockerconfigjson="{\"credHelpers\": {\"$REGISTRY\": \"test\"}}""#);
+    "registries.loginSecret=helper,registries.helper.image=$REGISTRY/helper:1,registries.helper.path=/docker-credential-test"
 }
 
 fn the_console_answers_from_its_pod(it: &Project) {
