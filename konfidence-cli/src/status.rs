@@ -4,6 +4,7 @@ use clap::Args;
 use konfidence_sdk::promotion::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, split_vector,
 };
+use konfidence_types::delivery::condition_type::GATEWAY_PENDING;
 use konfidence_types::{Condition, ServingReason, SourceRef, StageReason, condition, condition_type};
 
 use crate::cluster::ClusterArgs;
@@ -167,8 +168,7 @@ fn serving_notes(overview: &ServingOverview) -> Vec<String> {
     let ready = unmet(overview, condition_type::READY).filter(|it| it.reason != StageReason::VectorEmpty.as_str());
     let serving = condition(&overview.conditions, condition_type::SERVING).and_then(|serving| {
         if serving.status == "True" {
-            // A move that waits, or targets that conflict (R64).
-            return serving.message.split_once("; ").map(|(_, note)| note.to_owned());
+            return condition(&overview.conditions, GATEWAY_PENDING).map(|pending| pending.message.clone());
         }
         let is_repeated = ready.is_some_and(|ready| ready.message.contains(&serving.message));
         (!is_repeated && serving.reason != ServingReason::NeverActivated.as_str()).then(|| line(serving))
@@ -258,8 +258,12 @@ mod tests {
 
     #[tokio::test]
     async fn each_obstacle_has_one_line() {
-        let (_, notes) = shown("True Active a", "True RouteProgrammed serving /a; activations wait; agree").await;
-        assert_eq!(notes, ["eu/dev: activations wait; agree"]);
+        let pending = [
+            ("Ready", "True Active a"),
+            ("Serving", "True RouteProgrammed a"),
+            ("GatewayPending", "True A activations wait; agree"),
+        ];
+        assert_eq!(super::notes(&overview(&pending).await.chains[0], "bakery"), ["eu/dev: activations wait; agree"]);
         let (_, notes) = shown("False Activating GatewayNotFound: create it", "False GatewayNotFound create it").await;
         assert_eq!(notes, ["eu/dev: Ready is False (Activating): GatewayNotFound: create it"]);
         assert!(shown("False VectorEmpty promote", "False NeverActivated not yet").await.1.is_empty());

@@ -57,6 +57,8 @@ pub mod catalogue;
 pub mod crds;
 pub mod delivery;
 pub mod deployer;
+pub mod extension;
+#[doc(hidden)]
 pub mod gateway;
 pub mod kratix;
 pub mod label;

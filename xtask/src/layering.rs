@@ -2,6 +2,7 @@
 //! crate, no domain of the SDK imports another, and imports inside the API server point down.
 
 mod domains;
+mod wording;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -60,7 +61,10 @@ pub(crate) fn check(root: &Path) -> TaskResult {
     let domains = domains::discover(&sdk);
     violations.extend(imports_across(&sdk, &domains));
     violations.extend(domains::omissions(root, &domains));
-    violations.extend(upward_imports(&read_sources(&root.join("konfidence-apiserver/src"))?));
+    violations.extend(wording::violations(root)?);
+    for folder in ["konfidence-api/src", "konfidence-apiserver/src"] {
+        violations.extend(upward_imports(&read_sources(&root.join(folder))?).iter().map(|it| format!("{folder}/{it}")));
+    }
     if violations.is_empty() {
         println!("the layers are kept; the domains are {}", domains.join(", "));
         return Ok(());
@@ -177,7 +181,7 @@ fn read_sources(root: &Path) -> TaskResult<BTreeMap<PathBuf, String>> {
     Ok(sources)
 }
 
-/// Returns the imports of the API server that do not point to a lower row of the table in its `lib.rs`.
+/// Returns the imports of a crate that do not point to a lower row of the table in its `lib.rs`.
 fn upward_imports(sources: &BTreeMap<PathBuf, String>) -> Vec<String> {
     let lib = sources.get(Path::new("lib.rs")).map_or("", String::as_str);
     let cells = lib.lines().filter_map(|line| line.strip_prefix("//! | ")?.split('|').next());
@@ -189,7 +193,7 @@ fn upward_imports(sources: &BTreeMap<PathBuf, String>) -> Vec<String> {
     let mut violations = Vec::new();
     // Tests may drive the whole server.
     for (path, text) in sources.iter().filter(|(path, _)| !path.ends_with("lib.rs") && !path.ends_with("tests.rs")) {
-        let file = format!("konfidence-apiserver/src/{}", path.display());
+        let file = path.display();
         let module = path.iter().next().and_then(|first| Path::new(first).file_stem()?.to_str()).unwrap_or_default();
         let Some(row) = rows.iter().position(|row| row.contains(&module)) else {
             violations.push(format!("{file}: add {module} to the table of layers in lib.rs"));

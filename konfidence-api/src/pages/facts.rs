@@ -1,12 +1,12 @@
 //! Explanations on a page. Facts are laid out by their topic, not printed as a tree (W63).
 
 use konfidence_sdk::Timestamp;
-use konfidence_sdk::kernel::{Fact, FactState};
-use konfidence_sdk::types::upgrade::WaitReason;
+use konfidence_sdk::kernel::{Fact, FactState, Remedy};
 use maud::{Markup, html};
 
 use super::parts::{Look, NEXT, card};
 use super::text::{countdown, sentence};
+use crate::call::encode;
 
 /// Returns the first time after `now` at which a fact of the tree changes by itself.
 pub(super) fn earliest(fact: &Fact, now: Timestamp) -> Option<Timestamp> {
@@ -25,7 +25,9 @@ pub(super) fn about<'a>(root: &'a Fact, topics: &[&'static str]) -> Vec<&'a Fact
 pub(super) fn plain(fact: &Fact) -> &str {
     let reason = fact.details.get("reason").and_then(|reason| reason.as_str()).unwrap_or(fact.reason);
     match fact.text.split_once(": ") {
-        Some(("deployed", "nothing yet")) => "nothing is deployed yet",
+        _ if (fact.topic, fact.state, fact.reason) == ("deployed", FactState::Note, "Pending") => {
+            "nothing is deployed yet"
+        }
         Some((label, text)) if label == fact.topic && fact.topic != "next" => text,
         Some((label, text)) if !reason.is_empty() && label.split(' ').next() == Some(reason) => text,
         _ => &fact.text,
@@ -39,21 +41,31 @@ pub(super) fn statement(fact: &Fact, now: Timestamp) -> Markup {
         @if let Some(until) = fact.until.filter(|until| *until > now) {
             " " span.nowrap { "In " b { (countdown(until, now)) } "." }
         }
-        @for remedy in fact.about("remedy") { p.dim { (sentence(own_remedy(fact).unwrap_or(plain(remedy)))) } }
+        @for remedy in &fact.remedies { (button(remedy)) }
+        @for remedy in fact.about("remedy") { p.dim { (statement(remedy, now)) } }
     }
 }
 
-/// Returns the remedy for a wait of a run where the SDK's says to delete the run, which the console calls cancelling.
-fn own_remedy(fact: &Fact) -> Option<&'static str> {
-    // Other domains have reasons of the same names.
-    fact.about("remedy").find(|remedy| remedy.text.contains("delete"))?;
-    match fact.reason.parse().ok()? {
-        WaitReason::Approval => Some("approve the group, or cancel the run"),
-        WaitReason::Suspended => Some("resume the run, or cancel it"),
-        WaitReason::Queued => Some("let that run end, or cancel it; a suspended run keeps its turn"),
-        WaitReason::StatusContradicts => Some("cancel the run and start a new one"),
-        _ => None,
-    }
+/// Shows the button that opens the dialog of a remedy. If the user lacks the right, the dialog says so.
+fn button(remedy: &Remedy) -> Markup {
+    let page = |namespace: &str, kind: &str, name: &str| format!("/p/{}/{kind}/{}", encode(namespace), encode(name));
+    let of_run = |run: &str| format!("/upgrade/runs/{}", encode(run));
+    let (label, page, dialog, of) = match remedy {
+        Remedy::ResumeTemplate { namespace, template, .. } => {
+            ("Resume", page(namespace, "templates", template), "resume", "")
+        }
+        Remedy::RefreshTemplate { namespace, template, .. } => {
+            ("Refresh", page(namespace, "templates", template), "refresh", "")
+        }
+        Remedy::PromoteOrder { namespace, order, preparation, .. } => {
+            ("Promote", page(namespace, "orders", order), "promote", &**preparation)
+        }
+        Remedy::ApproveGroup { run, group, .. } => ("Approve", of_run(run), "approve", &**group),
+        Remedy::ResumeRun { run, .. } => ("Resume", of_run(run), "resume", ""),
+        Remedy::CancelRun { run, .. } => ("Cancel run", of_run(run), "cancel", ""),
+        other => return html! { " " code { (other.command()) } },
+    };
+    html! { " " a.button.quiet href={ (page) "?dialog=" (dialog) "&of=" (encode(of)) } { (label) "…" } }
 }
 
 /// Shows what an object waits for and what happens next; nothing if no fact says either.

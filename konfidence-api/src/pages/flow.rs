@@ -192,10 +192,10 @@ fn decision(promotion: &VectorPromotion) -> Option<(&str, &str)> {
     if let Some(rejection) = &status.rejection {
         return Some((&rejection.rejected_by, &rejection.reason));
     }
-    let approver = &status.approval.as_ref()?.approved_by;
-    let message = condition(&status.conditions, condition_type::APPROVED).map_or("", |approved| &approved.message);
-    let before = format!("vector {} is approved by {approver}: ", promotion.spec.vector);
-    Some((approver, message.strip_prefix(&before).unwrap_or_default()))
+    Some((
+        &status.approval.as_ref()?.approved_by,
+        konfidence_sdk::promotion::approval_comment(promotion).unwrap_or_default(),
+    ))
 }
 
 fn ended_promotions(

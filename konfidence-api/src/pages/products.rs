@@ -171,11 +171,11 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
 fn open_promotion(call: &Call, promotion: &OpenPromotion) -> Markup {
     let opener = |label, dialog| Opener::new(call, label, dialog, &promotion.preparation);
     html! { li.item data-key=(promotion.order) {
-        (if promotion.waits_for == "promote" { NOTE } else { BLOCKED }.shape())
+        (if promotion.is_approved { NOTE } else { BLOCKED }.shape())
         div {
             a href=(link(&call.project, "preparations", &promotion.preparation)) { b { (promotion.order) } }
             " " code.dim { (short(&promotion.revision)) }
-            p { (sentence(if promotion.waits_for == "promote" { "waits to be promoted" } else { &promotion.waits_for })) }
+            p { (sentence(if promotion.is_approved { "waits to be promoted" } else { &promotion.waits_for })) }
         }
         @match promotion.step {
             Some(UserStep::Review) => (opener("Review", "approve").style("primary").show(&Can::yes())),

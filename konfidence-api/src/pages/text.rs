@@ -13,13 +13,6 @@ use super::gates::short;
 /// Number of colours that mark vectors. Further vectors share a grey.
 const COLOURS: usize = 3;
 
-/// Commands that the SDK's remedies name, each with the button that does the same on the page of their object.
-const BUTTONS: [(&str, &str); 3] = [
-    ("konfidence pipeline promote", "Promote"),
-    ("konfidence resume", "Resume"),
-    ("konfidence vector refresh", "Refresh"),
-];
-
 /// Shows the control and invisible characters of a whole document as the command line does. No template has any of its
 /// own, and so none can forget this.
 pub(super) fn visible(document: String) -> String {
@@ -46,23 +39,18 @@ pub(super) fn capital(text: &str) -> String {
     text
 }
 
-/// Shows a message as a sentence, with its times in the browser's zone and its commands as buttons or as code.
+/// Shows a message as a sentence, with its times in the browser's zone and its commands as code.
 pub(super) fn sentence(text: &str) -> Markup {
     let text = capital(text);
     let parts: Vec<_> = text.split('`').collect();
     // A vector or a name may have backquotes too, but no space between them.
     let is_command = |place: usize| place % 2 == 1 && place + 1 < parts.len() && parts[place].contains(' ');
     html! { @for (place, part) in parts.iter().enumerate() {
-        @if is_command(place) { (command(part)) } @else {
+        @if is_command(place) { code { (part) } } @else {
             @if place > 0 && !is_command(place - 1) { "`" }
             (words(part))
         }
     } }
-}
-
-fn command(text: &str) -> Markup {
-    let button = BUTTONS.iter().find(|(command, _)| text.starts_with(command));
-    html! { @if let Some((_, label)) = button { "“" (label) "”" } @else { code { (text) } } }
 }
 
 fn words(text: &str) -> Markup {

@@ -181,7 +181,7 @@ impl From<registry::Failure> for Failure {
             RegistryError::Unauthorized | RegistryError::Forbidden => {
                 Self::Refused(format!("{failure}: log in with `docker login {}`", failure.repository.host()))
             }
-            RegistryError::Certificate { why } if why.contains("unknown authority") => {
+            RegistryError::Certificate { why } if *why == RegistryError::UNKNOWN_AUTHORITY => {
                 Self::Other(format!("{failure}: name its CA with --ca-file"))
             }
             RegistryError::Unavailable { class: Outage::Timeout } => {

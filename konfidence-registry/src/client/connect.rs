@@ -109,13 +109,16 @@ fn distrust(error: &rustls::Error) -> Option<&'static str> {
     use CertificateError as Why;
     Some(match error {
         rustls::Error::InvalidCertificate(why) => match why {
-            Why::UnknownIssuer | Why::BadSignature => "is signed by an unknown authority",
+            Why::UnknownIssuer | Why::BadSignature => RegistryError::UNKNOWN_AUTHORITY,
+            Why::Other(other) if other.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity) => {
+                RegistryError::UNKNOWN_AUTHORITY
+            }
             Why::Expired | Why::ExpiredContext { .. } => "has expired",
             Why::NotValidYet | Why::NotValidYetContext { .. } => "is not valid yet",
             Why::NotValidForName | Why::NotValidForNameContext { .. } => {
                 "is for another host: its subjectAltName has to name this one"
             }
-            _ => "is self-signed by an unknown authority, or is not meant for a server",
+            _ => "is not valid for a server",
         },
         rustls::Error::InvalidMessage(_) => RegistryError::NO_TLS,
         _ => return None,

@@ -1,12 +1,12 @@
 //! The explanation of a template: the cause of `Ready` with its remedy, its vector and its reservation (A87).
 
-use konfidence_types::{
-    Condition, VectorTemplate, VectorTemplateReason as Reason, annotation, condition, condition_type,
-};
+use konfidence_types::extension::{MODE, Mode};
+use konfidence_types::{Condition, VectorTemplate, VectorTemplateReason as Reason, condition, condition_type};
+use kube::core::ResourceExt;
 
+use super::latest_vector;
 use super::record::Record;
-use super::{annotated, latest_vector};
-use crate::kernel::{Fact, FactState};
+use crate::kernel::{Fact, FactState, Remedy};
 
 const TOPIC: &str = "assembly";
 
@@ -46,7 +46,7 @@ pub fn explain(template: &VectorTemplate) -> Option<Fact> {
 /// Returns whether a template is assembled, as far as that can be seen without the flags of the controller.
 pub(super) fn looks_assembled(template: &VectorTemplate) -> bool {
     let has_reported = || ready(template).is_some() || Record::stored(template).is_some();
-    annotated(&template.metadata, annotation::MODE).map_or_else(has_reported, |mode| mode == annotation::MODE_ASSEMBLE)
+    MODE.read(&template.metadata).map_or_else(has_reported, |mode| mode == Ok(Mode::Assemble))
 }
 
 /// Returns `Ready` if it has a reason of this domain.
@@ -61,37 +61,44 @@ fn readiness(template: &VectorTemplate) -> Fact {
  takes longer, check that the controllers run the domain assembly";
         return Fact::new(TOPIC, FactState::Waiting, text).reason("Pending");
     };
-    let (state, remedy) = remedy(reason, &ready.message);
+    let (state, remedy) = remedy(reason, template);
+    let (namespace, name) = (template.namespace().unwrap_or_default(), template.name_any());
+    let operation = match reason {
+        Reason::Suspended => Some(Remedy::ResumeTemplate { namespace, template: name }),
+        Reason::SecretInvalid => Some(Remedy::RefreshTemplate { namespace, template: name }),
+        _ => None,
+    };
     let mut fact = Fact::new(TOPIC, state, format!("assembly: {}", ready.message)).reason(reason.as_str());
-    fact.facts.extend(remedy.map(|remedy| Fact::new("remedy", state, remedy)));
+    fact.facts.extend(remedy.map(|remedy| Fact::new("remedy", state, remedy).remedied(operation)));
     if ready.observed_generation.is_some_and(|seen| Some(seen) < template.metadata.generation) {
         fact.facts.push(Fact::new("generation", FactState::Active, "the spec has changed since, and is being checked"));
     }
     fact
 }
 
-fn remedy(reason: Reason, message: &str) -> (FactState, Option<&'static str>) {
+fn remedy(reason: Reason, template: &VectorTemplate) -> (FactState, Option<&'static str>) {
     let waiting = |remedy| (FactState::Waiting, Some(remedy));
     let remedy = match reason {
         Reason::VectorCreated | Reason::VectorAdopted | Reason::NoDriftDetected => return (FactState::Done, None),
         Reason::WaitingForBase => return waiting("it continues when the base has a vector; explain the base"),
         Reason::RateLimited => return waiting("it continues by itself; a login or a longer reconcileInterval helps"),
         Reason::RegistryUnavailable => return waiting("it continues when the controller reaches the registry"),
-        Reason::Suspended => "`konfidence resume template/NAME` continues it",
+        Reason::Suspended => "resume the template to continue",
         Reason::InvalidReference => "correct the reference: host/path:tag, or host/path//component:version for OCM",
         Reason::DuplicateComponent => "remove one of the entries, or give it another name with `as`",
         Reason::UploadTargetConflict => "give each template an uploadTarget of its own",
         Reason::BaseCycle => "these bases form a cycle or too long a chain: remove spec.base from one of the templates",
         Reason::BaseNotFound => "create the base in this namespace, or correct spec.base",
         Reason::SecretNotFound => "create the Secret in the template's namespace",
-        Reason::SecretInvalid => "correct the Secret; `konfidence vector refresh` has it read at once",
+        Reason::SecretInvalid => "correct the Secret, and refresh the template to have it read at once",
         Reason::Unauthorized => "name a Secret with a login for this repository in spec.credentials.ocm.refs",
-        Reason::TagNotFound if message.contains(".x: not found") => {
-            "that is read as a tag; write a range as ^1 or ~1.4"
+        Reason::TagNotFound if template.spec.components.iter().any(|it| it.name.rsplit('.').next() == Some("x")) => {
+            "a version such as 1.x is read as a tag; write the range as 1.*"
         }
         Reason::TagNotFound => "push the tag, or correct the reference",
-        Reason::CertificateInvalid if message.contains("does not use TLS") => "begin the reference with http://",
-        Reason::CertificateInvalid => "name a Secret with the registry's CA as ca.crt in spec.credentials.ocm.refs",
+        Reason::CertificateInvalid => {
+            "if the registry has TLS, name a Secret with its CA as ca.crt in spec.credentials.ocm.refs"
+        }
         Reason::InvalidArtifact => "push the artifact again, or name another",
         Reason::NotDigestible => "add the digests with `ocm hash` or `ocm sign`, and push the component again",
         Reason::VerificationFailed => {

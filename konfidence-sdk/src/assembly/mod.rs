@@ -17,7 +17,8 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use konfidence_types::{VectorTemplate, annotation};
+use konfidence_types::VectorTemplate;
+use konfidence_types::extension::{MODE, Mode};
 use kube::core::ObjectMeta;
 
 use self::checks::Checks;
@@ -70,7 +71,7 @@ impl Settings {
     /// Returns whether the controller assembles the template with this metadata (A2, A100).
     pub fn assembles(&self, template: &ObjectMeta) -> bool {
         template.deletion_timestamp.is_none()
-            && annotated(template, annotation::MODE).map_or(self.by_default, |mode| mode == annotation::MODE_ASSEMBLE)
+            && MODE.read(template).map_or(self.by_default, |mode| mode == Ok(Mode::Assemble))
     }
 }
 

@@ -11,6 +11,7 @@ use super::apply::Ports;
 use super::domain::{Domain, Facts, Plan};
 use super::read::Reader;
 use super::reconcile::{Decided, decide};
+use super::remedy::Remedy;
 use crate::clock::Clock;
 use crate::event::NoEvents;
 use crate::store::{ObjectRef, StoreError};
@@ -52,6 +53,9 @@ pub struct Fact {
     /// The subordinate facts, in reading order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub facts: Vec<Fact>,
+    /// The operations of which a user can choose one. Their commands are printed after the text.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remedies: Vec<Remedy>,
 }
 
 /// Classification of a [`Fact`], the same for all domains.
@@ -75,8 +79,18 @@ pub enum FactState {
 impl Fact {
     /// Creates a fact without subordinate facts.
     pub fn new(topic: &'static str, state: FactState, text: impl Into<String>) -> Self {
-        let (details, facts) = Default::default();
-        Self { topic, state, reason: "", text: text.into(), object: None, until: None, details, facts }
+        let (details, facts, remedies) = Default::default();
+        Self { topic, state, reason: "", text: text.into(), object: None, until: None, details, facts, remedies }
+    }
+
+    #[must_use]
+    pub(crate) fn remedied(self, remedies: impl IntoIterator<Item = Remedy>) -> Self {
+        Self { remedies: remedies.into_iter().collect(), ..self }
+    }
+
+    /// Returns the text without the topic, with which it may begin for the sake of a terminal.
+    pub fn statement(&self) -> &str {
+        self.text.strip_prefix(self.topic).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(&self.text)
     }
 
     /// Sets the machine-readable cause.
@@ -121,6 +135,9 @@ impl Fact {
 
     fn print(&self, f: &mut fmt::Formatter<'_>, indent: usize) -> fmt::Result {
         write!(f, "{:indent$}{}", "", OneLine(&self.text))?;
+        for (number, remedy) in self.remedies.iter().enumerate() {
+            write!(f, "{} `{}`", if number == 0 { ":" } else { " or" }, OneLine(remedy.command()))?;
+        }
         self.facts.iter().try_for_each(|fact| writeln!(f).and_then(|()| fact.print(f, indent + 2)))
     }
 }

@@ -120,7 +120,7 @@ pub use objects::source_gate::awaits_source;
 pub use objects::state::{Phase, conditions_of, gate_is_open, needs_approval};
 pub use operations::{
     Chain, FlowOverview, FlowState, FlowSummary, Overview, PromotionOverview, Refusal, ResolvedVector, ServingOverview,
-    StageNamespaces, StageOverview, TemplateOverview, WaitOverview, is_version, split_vector,
+    StageNamespaces, StageOverview, TemplateOverview, WaitOverview, approval_comment, is_version, split_vector,
 };
 #[cfg(any(test, feature = "mock"))]
 pub use overlay::PromotionOverlay;

@@ -92,6 +92,9 @@ impl RegistryError {
     /// name its scheme, callers give a remedy of their own.
     pub const NO_TLS: &str = "is missing, because the host does not use TLS; for plain HTTP write http://";
 
+    /// The `why` of a [`Certificate`](Self::Certificate) error that a further trusted certificate would end.
+    pub const UNKNOWN_AUTHORITY: &str = "is signed by an unknown authority";
+
     /// Creates [`Invalid`](Self::Invalid). A long text is cut, since it may quote what a registry sent.
     pub fn invalid(why: impl fmt::Display) -> Self {
         Self::Invalid { why: why.to_string().chars().take(300).collect() }
@@ -213,7 +216,7 @@ impl Failure {
             RegistryError::Unauthorized | RegistryError::Forbidden => {
                 format!("{self}: the file of --registry-config needs a login that may pull it")
             }
-            RegistryError::Certificate { why } if why.contains("unknown authority") => {
+            RegistryError::Certificate { why } if why == RegistryError::UNKNOWN_AUTHORITY => {
                 format!("{self}: pass that authority with --registry-ca-file")
             }
             _ => self.to_string(),

@@ -30,7 +30,7 @@ use super::run::{RunExt, Stored};
 use super::view::unreadable_message;
 use super::{UpgradeAction, UpgradeView, Upgrades};
 use crate::kernel::FactState::{self, Active, Blocked, Done, Failed, Note};
-use crate::kernel::{self, Explain, Fact, Facts, Op, Plan, Reconciler, Target, Task};
+use crate::kernel::{self, Explain, Fact, Facts, Op, Plan, Reconciler, Remedy, Target, Task};
 use crate::store::{Key, Object, ObjectRef, StoreError};
 use crate::text::list;
 
@@ -168,12 +168,12 @@ fn wait(run: &UpgradeRun, waiting: &Condition) -> Fact {
         WaitReason::RevisionNotFound => (Blocked, "install that version of the Promise"),
         WaitReason::KindNotServed => (Blocked, "check the installation of Kratix"),
         WaitReason::WriteRefused => (Blocked, "correct what the API server objects to"),
-        WaitReason::StatusContradicts => (Blocked, "delete the run and create a new one"),
+        WaitReason::StatusContradicts => (Blocked, "cancel the run and start a new one"),
         WaitReason::SnapshotTooLarge => (Blocked, "select fewer resources, or each in fewer groups"),
         WaitReason::SnapshotNameTaken => (Blocked, "delete that ConfigMap, or create a run of another name"),
-        WaitReason::Suspended => (Blocked, "resume the run, or delete it to cancel it"),
-        WaitReason::Queued => (Waiting, "let that run end, or delete it; a suspended run keeps its turn"),
-        WaitReason::Approval => (Blocked, "approve the group, or delete the run to cancel it"),
+        WaitReason::Suspended => (Blocked, "resume the run, or cancel it"),
+        WaitReason::Queued => (Waiting, "let that run end, or cancel it; a suspended run keeps its turn"),
+        WaitReason::Approval => (Blocked, "approve the group, or cancel the run"),
         WaitReason::Window => (Waiting, "a change of the group's windows in the plan applies at once"),
         WaitReason::StartRefused => (Blocked, "correct what refuses the patches, or skip these resources"),
         WaitReason::InFlight => (Active, "skip a resource that will not finish"),
@@ -183,7 +183,15 @@ fn wait(run: &UpgradeRun, waiting: &Condition) -> Fact {
     let opening = run.stored().rollout_groups.iter().find_map(|group| Some(group.next_window_at.as_ref()?.0));
     let fact = reported("wait", state, waiting).reason(reason.as_str());
     let fact = fact.until(opening.filter(|_| reason == WaitReason::Window));
-    fact.with((!remedy.is_empty()).then(|| Fact::new("remedy", Note, remedy)))
+    let group = run.stored().rollout_groups.iter().find(|group| !group.is_closed()).map(|group| group.name.clone());
+    let (cancel, run) = (Remedy::CancelRun { run: run.name().to_owned() }, run.name().to_owned());
+    let operations = match reason {
+        WaitReason::Approval => vec![Remedy::ApproveGroup { run, group: group.unwrap_or_default() }, cancel],
+        WaitReason::Suspended => vec![Remedy::ResumeRun { run }, cancel],
+        WaitReason::StatusContradicts => vec![cancel],
+        _ => Vec::new(),
+    };
+    fact.with((!remedy.is_empty()).then(|| Fact::new("remedy", Note, remedy).remedied(operations)))
 }
 
 /// Describes the decided steps, all or those of one run, or why they are unknown.

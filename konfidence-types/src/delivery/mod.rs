@@ -68,6 +68,10 @@ pub const VECTOR_HEADER: &str = "x-vector-id";
 
 /// Condition types of these kinds, besides [`READY`](crate::condition_type::READY) and the [phases](ActivationPhase).
 pub mod condition_type {
+    /// Stage and VectorActivation: the wait with this reason has lasted for more than five minutes (R48).
+    pub const OVERDUE: &str = "Overdue";
+    /// Stage: its Gateway is to change, and cannot yet (R64).
+    pub const GATEWAY_PENDING: &str = "GatewayPending";
     /// StageVersion: its vector became the Stage's active one.
     pub const VECTOR_ACTIVATED: &str = "VectorActivated";
     /// VectorDeployment: the workloads are running.

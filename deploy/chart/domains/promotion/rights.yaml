@@ -100,7 +100,7 @@ policies:
         variables.after.?rejection != variables.before.?rejection
         || variables.is.exists(c, c.reason == 'PromotionRejected' && !(c in variables.was))
     - name: written
-      expression: "(variables.approves ? ['Approved'] : []) + (variables.rejects ? ['Succeeded'] : [])"
+      expression: "(variables.approves ? ['Approved', 'Commented'] : []) + (variables.rejects ? ['Succeeded'] : [])"
     - name: state
       expression: >-
         variables.rejects ? 'Failed' : !variables.approves ? variables.before.?state.orValue('')

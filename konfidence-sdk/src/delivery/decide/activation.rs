@@ -188,12 +188,10 @@ impl<'a> Rules<'a> {
         }
         // Such keys are reconciled as soon as the kind is served.
         self.draft.plan.retry |= reason == GatewayAPIMissing;
-        let (message, is_newly_stalled) = self.draft.mark_stalled(stored, reason.as_str(), &wait.message);
+        let mut notes = Notes::of(STYLE, activation, self.draft.now());
+        let message = self.draft.mark_overdue(&mut notes, stored, reason.as_str(), &wait.message);
         self.wait = Some(wait);
-        let mut notes = self.phase_notes(activation, InProgress, reason, None, &message);
-        if is_newly_stalled {
-            notes.warn(DeliveryEvent::ActivationStalled, format!("{reason}: {message}"));
-        }
+        let notes = Self::with_phase(notes, InProgress, reason, None, &message);
         let is_shown = activation.status.as_ref().is_some_and(|status| status.conditions == notes.conditions);
         (!is_shown || plan.is_some() || warm.is_some())
             .then(|| write_status(Action::ReportActivation, activation, notes, plan, warm))
@@ -231,6 +229,17 @@ impl<'a> Rules<'a> {
         message: &str,
     ) -> Notes {
         let mut notes = Notes::of(STYLE, activation, self.draft.now());
+        notes.remove(condition_type::OVERDUE);
+        Self::with_phase(notes, phase, reason, programmed, message)
+    }
+
+    fn with_phase(
+        mut notes: Notes,
+        phase: ActivationPhase,
+        reason: ActivationReason,
+        programmed: Option<ActivationReason>,
+        message: &str,
+    ) -> Notes {
         ActivationPhase::ALL.iter().filter(|other| **other != phase).for_each(|other| notes.remove(*other));
         notes.set(condition_type::ROUTE_PROGRAMMED, programmed.is_some(), programmed.unwrap_or(reason), "");
         notes.set(phase, true, reason, message);

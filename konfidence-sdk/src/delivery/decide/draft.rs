@@ -2,20 +2,22 @@
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_types::Condition;
+use konfidence_types::delivery::DeliveryEvent;
+use konfidence_types::delivery::condition_type::OVERDUE;
 
 use super::Checked;
 use crate::clock::after;
 use crate::delivery::memory::since;
 use crate::delivery::steps::Step;
 use crate::delivery::{Action, Check, Delivery};
-use crate::kernel::{Facts, Failure, LiveChecks, Plan, Task};
+use crate::kernel::{Facts, Failure, LiveChecks, Notes, Plan, Task};
 
 /// Minimum and maximum interval at which objects that are not watched are read again (R45).
 const LOOK_AGAIN: (SignedDuration, SignedDuration) = (SignedDuration::from_secs(1), SignedDuration::from_secs(15));
 /// Time in one reason after which a wait is reported as stalled (R48).
 const STALLED_AFTER: SignedDuration = SignedDuration::from_mins(5);
 /// The end of the message of a stalled wait.
-pub(super) const STALLED: &str = " (stalled)";
+const STALLED: &str = " (stalled)";
 
 pub(super) struct Draft<'a> {
     pub(super) facts: Facts<'a, Delivery>,
@@ -86,14 +88,23 @@ impl<'a> Draft<'a> {
         self.plan.wake_at(after(self.now(), waited.clamp(LOOK_AGAIN.0, LOOK_AGAIN.1)));
     }
 
-    /// Returns the message of a wait, marked if the wait is stalled, and whether that mark is new (R48).
-    pub(super) fn mark_stalled(&mut self, stored: Option<&Condition>, reason: &str, message: &str) -> (String, bool) {
+    /// Sets or removes `Overdue` for a wait whose condition is `stored`, and returns the wait's message (R48).
+    pub(super) fn mark_overdue(
+        &mut self,
+        notes: &mut Notes,
+        stored: Option<&Condition>,
+        reason: &str,
+        message: &str,
+    ) -> String {
         // A mark stays, so that two processes with different clocks do not overwrite each other.
-        let is_marked = stored.is_some_and(|stored| stored.reason == reason && stored.message.ends_with(STALLED));
-        if is_marked || self.has_come(after(self.waiting_since(stored, reason), STALLED_AFTER)) {
-            (format!("{message}{STALLED}"), !is_marked)
-        } else {
-            (message.to_owned(), false)
+        let is_marked = [stored, notes.get(OVERDUE)].iter().all(|it| it.is_some_and(|it| it.reason == reason));
+        if !is_marked && !self.has_come(after(self.waiting_since(stored, reason), STALLED_AFTER)) {
+            notes.remove(OVERDUE);
+            return message.to_owned();
         }
+        if notes.set(OVERDUE, true, reason, "it has waited for more than five minutes") {
+            notes.warn(DeliveryEvent::ActivationStalled, format!("{reason}: {message}{STALLED}"));
+        }
+        format!("{message}{STALLED}")
     }
 }

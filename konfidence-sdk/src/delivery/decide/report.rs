@@ -2,15 +2,15 @@
 
 use konfidence_types::condition_type::{READY, SERVING, STALLED};
 use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
+use konfidence_types::delivery::condition_type::{GATEWAY_PENDING, OVERDUE};
 use konfidence_types::delivery::{
     ActivationPhase, ActivationReason, ActiveVector, DeliveryEvent, DeploymentReason, VectorDeployment,
 };
 use konfidence_types::gateway::HttpRoute;
-use konfidence_types::{Condition, GROUP, ServingReason, StageReason, VectorDeploymentRef};
+use konfidence_types::{Condition, Conditions, GROUP, ServingReason, StageReason, VectorDeploymentRef};
 use kube::core::Resource;
 
 use super::activation::is_unwatched;
-use super::draft;
 use super::gateway::not_found;
 use super::preflight::unexposed;
 use super::{Reference, Rules, Wait};
@@ -37,11 +37,7 @@ impl Rules<'_> {
         let stored = self.view.condition(READY).filter(|stored| !is_of_previous(stored));
         let (reason, mut message) = self.ready();
         if matches!(reason, StageReason::Deploying | StageReason::MigrationRequired | StageReason::NameOccupied) {
-            let is_newly_stalled;
-            (message, is_newly_stalled) = self.draft.mark_stalled(stored, reason.as_str(), &message);
-            if is_newly_stalled {
-                notes.warn(DeliveryEvent::ActivationStalled, format!("{reason}: {message}"));
-            }
+            message = self.draft.mark_overdue(&mut notes, stored, reason.as_str(), &message);
         }
         if self.migration.is_some() {
             self.draft.look_again(stored, reason.as_str());
@@ -100,6 +96,9 @@ impl Rules<'_> {
 
     /// Sets or removes `Stalled`, by the `Ready` and `Serving` of `notes`.
     pub(super) fn note_stall(&self, notes: &mut Notes) {
+        if notes.get(OVERDUE).map(|it| &it.reason) != notes.get(READY).map(|it| &it.reason) {
+            notes.remove(OVERDUE);
+        }
         let Some(ready) = notes.get(READY) else { return };
         let is_stalled = match ready.reason.parse() {
             Ok(StageReason::Active) => {
@@ -111,7 +110,10 @@ impl Rules<'_> {
                 let deployment = self.current.as_ref().and_then(|current| current.deployment.own());
                 deployment.and_then(|it| reported(it, STALLED)).is_some_and(|it| it.status == "True")
             }
-            Ok(StageReason::Activating | StageReason::NameOccupied) => ready.message.ends_with(draft::STALLED),
+            Ok(StageReason::NameOccupied) => notes.get(OVERDUE).is_some(),
+            Ok(StageReason::Activating) => {
+                self.current.as_ref().and_then(|current| current.activation.own()).is_some_and(|it| it.is(OVERDUE))
+            }
             _ => ready.status != "True",
         };
         notes.stall(READY, is_stalled);
@@ -183,6 +185,10 @@ impl Rules<'_> {
         }
         let status = (reason != ServingReason::RouteUpdating).then_some(reason == ServingReason::RouteProgrammed);
         notes.set(SERVING, status, reason, message);
+        match self.gateway_pending() {
+            Some((reason, message)) => _ = notes.set(GATEWAY_PENDING, true, reason, message),
+            None => notes.remove(GATEWAY_PENDING),
+        }
     }
 
     /// R64
@@ -199,16 +205,24 @@ impl Rules<'_> {
                 None => (ServingReason::NeverActivated, "no vector has been active yet".into()),
             }),
         };
+        match self.gateway_pending().filter(|_| reason != ServingReason::GatewayRefConflict) {
+            Some((_, pending)) => (reason, format!("{message}; {pending}")),
+            None => (reason, message),
+        }
+    }
+
+    /// Returns why the route cannot follow a change of its Gateway.
+    fn gateway_pending(&self) -> Option<(ActivationReason, String)> {
         match (self.pending_move(), Reference::of(self.view)) {
-            (Some((gateway, Some(wait))), _) => {
-                (reason, format!("{message}; the move to gateway {gateway} waits: {}: {}", wait.reason, wait.message))
+            (Some((gateway, Some(Wait { reason, message, .. }))), _) => {
+                Some((reason, format!("the move to gateway {gateway} waits: {reason}: {message}")))
             }
             // Otherwise the conflict would come to light only with the next vector.
-            (_, Reference::Conflict(conflict)) if reason != ServingReason::GatewayRefConflict => {
-                let reason_of_wait = ActivationReason::GatewayRefConflict;
-                (reason, format!("{message}; activations wait with {reason_of_wait}: {conflict}"))
+            (_, Reference::Conflict(conflict)) => {
+                let reason = ActivationReason::GatewayRefConflict;
+                Some((reason, format!("activations wait with {reason}: {conflict}")))
             }
-            _ => (reason, message),
+            _ => None,
         }
     }
 
@@ -252,7 +266,8 @@ impl Rules<'_> {
         let (namespace, name, paths) = (&gateway.namespace, &gateway.name, route::paths(route).join(", "));
         let serving = format!("serving vector {id} through gateway {namespace}/{name}: {paths}");
         // A warm or a clean write changes nothing that users get, so the Gateway's silence about it is no news.
-        let was_serving = self.view.condition(SERVING).is_some_and(|it| it.message.split(';').next() == Some(&serving))
+        let was_serving = self.view.condition(SERVING).is_some_and(|it| it.status == "True")
+            && self.is_recorded(id)
             && route::has_report(route, &gateway, controller);
         match self.verdict_of(route, &gateway) {
             Verdict::Rejected { message, .. } => {

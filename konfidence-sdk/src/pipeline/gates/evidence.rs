@@ -29,7 +29,7 @@ pub(crate) fn evaluate(case: &Case<'_>, witness: &dyn Witness) -> Gate {
     let held = parts.into_iter().filter_map(|(what, work)| {
         let subject = format!("the {what} of {name}");
         let Some(work) = work else {
-            return Some(Gate::closed(EvidenceReason::SignatureMissing, format!("{subject} is not written yet")));
+            return Some(Gate::unwritten(format!("{subject} is not written yet")));
         };
         Some(
             witness

@@ -26,6 +26,16 @@ pub(crate) struct Gate {
     pub(crate) state: State,
     pub(crate) reason: &'static str,
     pub(crate) message: String,
+    pub(crate) cause: Option<Cause>,
+}
+
+/// What is known about a record beyond the reason of its gate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// The controller has yet to write it.
+    Unwritten,
+    /// It is signed by a key that is not trusted.
+    UnknownKey,
 }
 
 /// Of several parts with the same reason, the first state in this order is that of their gate.
@@ -41,7 +51,11 @@ pub(crate) enum State {
 
 impl Gate {
     pub(crate) fn new(state: State, reason: impl Into<&'static str>, message: impl Into<String>) -> Self {
-        Self { state, reason: reason.into(), message: message.into() }
+        Self { state, reason: reason.into(), message: message.into(), cause: None }
+    }
+
+    pub(crate) fn unwritten(message: String) -> Self {
+        Self { cause: Some(Cause::Unwritten), ..Self::closed(EvidenceReason::SignatureMissing, message) }
     }
 
     pub(crate) fn open(reason: impl Into<&'static str>, message: impl Into<String>) -> Self {
@@ -74,7 +88,7 @@ impl Gate {
     pub(crate) fn remedied(self, otherwise: &str) -> Self {
         let remedy = match self.reason.parse().ok().filter(|_| self.state == State::Closed) {
             Some(EvidenceReason::SignatureMissing) => "restore it, or",
-            Some(EvidenceReason::SignatureInvalid) if self.message.ends_with("known key") => {
+            Some(EvidenceReason::SignatureInvalid) if self.cause == Some(Cause::UnknownKey) => {
                 "if an earlier key of the Kitchen signed it, add that key to trustedKeys; otherwise"
             }
             Some(EvidenceReason::SignatureInvalid) => "find out who changed the status that names it, and",

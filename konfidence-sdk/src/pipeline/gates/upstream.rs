@@ -171,7 +171,7 @@ fn verify<'a>(case: &Case<'a>, stage: &mut Passage<'a>, witness: &dyn Witness) {
         let subject = format!("the deployment record of {} in {name}", entry.preparation_name);
         let Some(record) = &entry.deployment_record else {
             let message = format!("{subject} is not written yet: see the condition Recorded of Serving {name}");
-            return Err(Gate::closed(EvidenceReason::SignatureMissing, message));
+            return Err(Gate::unwritten(message));
         };
         let claim = Claim::deployment(record, &case.full_name(name), entry);
         let remedy = "deploy the revision there again";

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::{Claim, Report, scan};
 use crate::pipeline::Ports;
 use crate::pipeline::access::Denied;
-use crate::pipeline::gates::Gate;
+use crate::pipeline::gates::{Cause, Gate};
 use crate::pipeline::keys::Keys;
 use crate::registry::cosign::{self, Expected, Statement, VerifyError};
 use crate::registry::{Cryptography, Digest, Location, PublicKey, Registry, RegistryExt};
@@ -143,7 +143,10 @@ fn parse(text: &str, subject: Digest) -> Statement {
 fn unread(error: VerifyError) -> Gate {
     match error {
         VerifyError::Missing => Gate::closed(EvidenceReason::SignatureMissing, "is not in the registry"),
-        VerifyError::Invalid(why) => Gate::closed(EvidenceReason::SignatureInvalid, why),
+        VerifyError::Invalid(why) => {
+            let cause = cosign::UNKNOWN_KEY.contains(&&*why).then_some(Cause::UnknownKey);
+            Gate { cause, ..Gate::closed(EvidenceReason::SignatureInvalid, why) }
+        }
         VerifyError::Registry(failure) => trouble("cannot be read", &failure),
     }
 }

@@ -12,11 +12,11 @@ use konfidence_types::pipeline::{
 use kube::core::ResourceExt;
 
 use super::{Pipelines, named, waiting_with};
-use crate::kernel::{Fact, FactState};
+use crate::kernel::{Fact, FactState, Remedy};
 use crate::pipeline::Refusal;
 use crate::pipeline::backend::Barred;
 use crate::pipeline::gates::candidate::{candidate, is_own, lacking, newest};
-use crate::pipeline::gates::{Case, Gate, Stage, State, Witness, approvals, checks, evidence, short, upstream};
+use crate::pipeline::gates::{Case, Cause, Gate, Stage, State, Witness, approvals, checks, evidence, short, upstream};
 use crate::pipeline::records::{Found, Request};
 use crate::store::{Key, ObjectRef};
 
@@ -113,10 +113,18 @@ impl Pipelines {
             (Err(it), _) if it.reason != QueuedReason::NothingQueued.as_str() => {
                 (FactState::Blocked, format!("is not promoted; the requested {}", it.message))
             }
-            _ => (FactState::Blocked, format!("is not promoted: `konfidence pipeline promote {order}` queues it")),
+            _ => {
+                remedy = Some(Remedy::PromoteOrder {
+                    namespace: self.namespace.clone(),
+                    order,
+                    preparation: preparation.name_any(),
+                });
+                (FactState::Blocked, "is not promoted".into())
+            }
         };
         let (name, revision) = (preparation.name_any(), &preparation.spec.product_revision);
-        let fact = Fact::new("queue", progress, format!("next: {name} (revision {}) {text}", short(revision)));
+        let fact = Fact::new("queue", progress, format!("next: {name} (revision {}) {text}", short(revision)))
+            .remedied(remedy);
         fact.reason(queued.map_or("", reason_of)).object(ObjectRef::of(preparation)).detail("revision", &**revision)
     }
 
@@ -217,7 +225,7 @@ fn gate(topic: &'static str, gate: &Gate, stored: Option<&Condition>) -> Fact {
     ];
     let state = match status {
         Some(true) => FactState::Done,
-        Some(false) if !passes_by_itself.contains(&reason) && !message.contains("is not written yet") => {
+        Some(false) if !passes_by_itself.contains(&reason) && gate.cause != Some(Cause::Unwritten) => {
             FactState::Blocked
         }
         _ => FactState::Waiting,

@@ -60,6 +60,8 @@ pub struct OpenPromotion {
     pub since: Timestamp,
     /// What it needs, such as `2 approvals from head-bakers, then promote`.
     pub waits_for: String,
+    /// Whether it needs no further vote, and only has to be promoted.
+    pub is_approved: bool,
     /// What the viewer can do about it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step: Option<UserStep>,
@@ -101,6 +103,7 @@ impl Pipelines {
         }
         let review = (!votes.is_open() && viewer.can_review(preparation)).then_some(UserStep::Review);
         Some(OpenPromotion {
+            is_approved: votes.is_open(),
             namespace: self.namespace.clone(),
             order: stage.order.name_any(),
             product: stage.order.spec.product_ref.name.clone(),

@@ -1,7 +1,7 @@
 //! The annotations of the source gate, with which a promotion waits until its source has served the vector (R70).
 
 use konfidence_types::annotation::{REQUIRE_SOURCE_ACTIVE, SOURCE_ACTIVE};
-use konfidence_types::{GoDuration, SourceKind, SourceRef, VectorPromotion, VectorPromotionConfig};
+use konfidence_types::{GoDuration, SourceKind, SourceRef, VectorPromotion, VectorPromotionConfig, extension};
 use kube::core::ResourceExt;
 
 use super::new_promotion::requires_approval;
@@ -19,14 +19,13 @@ pub fn awaits_source(promotion: &VectorPromotion) -> bool {
 /// # Errors
 /// A description of what is wrong with the annotation, and the remedy.
 pub(crate) fn soak(object: &impl ResourceExt, source: &SourceRef) -> Result<Option<GoDuration>, String> {
-    let Some(text) = object.annotations().get(REQUIRE_SOURCE_ACTIVE) else { return Ok(None) };
+    let Some(soak) = extension::REQUIRE_SOURCE_ACTIVE.read(object.meta()) else { return Ok(None) };
     if source.kind != SourceKind::Stage {
         return Err(format!(
             "the annotation {REQUIRE_SOURCE_ACTIVE} needs a Stage as the source, and {source} serves nothing: remove it"
         ));
     }
-    let invalid = |error: String| format!("the annotation {REQUIRE_SOURCE_ACTIVE} is invalid: {}", foreign(&error));
-    text.parse::<GoDuration>().map(Some).map_err(|error| invalid(error.to_string()))
+    soak.map(Some).map_err(|invalid| foreign(&invalid.to_string()))
 }
 
 /// Returns what is wrong with the source gate of `config`, if anything is.

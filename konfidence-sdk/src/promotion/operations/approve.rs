@@ -93,10 +93,30 @@ fn approval(
         Moves::OnReason,
         now,
     );
-    let conditions = with(before, opened);
+    let mut conditions = with(before, opened.clone());
+    if !comment.is_empty() {
+        conditions = with(
+            &conditions,
+            konfidence_types::Condition { type_: COMMENTED.into(), message: comment.into(), ..opened },
+        );
+    }
     let approval = Approval { approved_by: approver.to_owned(), approved_at: Time(to_the_second(now)) };
     let state = Phase::with_conditions(promotion, &conditions).state().as_str();
     Ok(json!({"status": {"conditions": conditions, "approval": approval, "state": state}}))
+}
+
+/// The condition whose message is the comment of an approval, and nothing else.
+const COMMENTED: &str = "Commented";
+
+/// Returns the comment with which a promotion was approved.
+pub fn approval_comment(promotion: &VectorPromotion) -> Option<&str> {
+    let status = promotion.status.as_ref()?;
+    let of_older_client = || {
+        let before =
+            format!("vector {} is approved by {}: ", promotion.spec.vector, status.approval.as_ref()?.approved_by);
+        condition(&status.conditions, condition_type::APPROVED)?.message.strip_prefix(&before)
+    };
+    condition(&status.conditions, COMMENTED).map(|comment| &*comment.message).or_else(of_older_client)
 }
 
 fn message(promotion: &VectorPromotion, approver: &str, comment: &str) -> String {

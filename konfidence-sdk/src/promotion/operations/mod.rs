@@ -22,6 +22,7 @@ use std::sync::Arc;
 use konfidence_types::{EventReason, VectorPromotion, VectorPromotionConfig};
 use serde_json::Value;
 
+pub use approve::approval_comment;
 pub use overview::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, TemplateOverview, WaitOverview,
 };

@@ -72,7 +72,7 @@ pub struct ServingOverview {
     /// The active vector, if there is one and `Ready` does not report its record as unreadable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vector: Option<String>,
-    /// Those of the conditions `Ready`, `Serving` and `Stalled` that the Stage has.
+    /// Those of the conditions `Ready`, `Serving`, `Stalled` and `GatewayPending` that the Stage has.
     pub conditions: Vec<Condition>,
 }
 

@@ -1,6 +1,6 @@
 //! Publication of a vector, for pipelines that build vectors themselves.
 
-use konfidence_types::{VectorTemplate, annotation};
+use konfidence_types::{VectorTemplate, extension};
 use kube::core::ResourceExt;
 use serde_json::json;
 
@@ -29,7 +29,7 @@ impl Reconciler<Promotions> {
     ) -> Result<Edited<VectorTemplate>, Refusal> {
         let not_found = || Refusal::TemplateNotFound { template: template.clone() };
         let judge = |read: &VectorTemplate| {
-            if read.annotations().get(annotation::MODE).is_some_and(|mode| mode == annotation::MODE_ASSEMBLE) {
+            if extension::MODE.read(&read.metadata) == Some(Ok(extension::Mode::Assemble)) {
                 return Err(Refusal::Assembled { template: template.clone() });
             }
             let vector =

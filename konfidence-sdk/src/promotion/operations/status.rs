@@ -74,7 +74,7 @@ impl Reconciler<Promotions> {
 }
 
 fn wait(fact: &Fact) -> WaitOverview {
-    let text = fact.text.strip_prefix("drift: ").unwrap_or(&fact.text).to_owned();
+    let text = if fact.topic == "drift" { fact.statement() } else { &fact.text }.to_owned();
     WaitOverview { reason: if fact.reason.is_empty() { "Refused" } else { fact.reason }, state: fact.state, text }
 }
 
@@ -135,7 +135,12 @@ fn serving(stage: &Stage) -> Option<ServingOverview> {
     let ready = condition(&status.conditions, condition_type::READY);
     let is_trusted = ready.is_none_or(|ready| ready.reason != StageReason::RecordUnreadable.as_str());
     let vector = status.active.as_ref().filter(|_| is_trusted).map(|active| active.vector.clone());
-    let types = [condition_type::READY, condition_type::SERVING, condition_type::STALLED];
+    let types = [
+        condition_type::READY,
+        condition_type::SERVING,
+        condition_type::STALLED,
+        konfidence_types::delivery::condition_type::GATEWAY_PENDING,
+    ];
     let conditions: Vec<_> = types.iter().filter_map(|type_| condition(&status.conditions, type_)).cloned().collect();
     (vector.is_some() || !conditions.is_empty()).then_some(ServingOverview { vector, conditions })
 }

@@ -116,7 +116,7 @@ impl<'a> Expected<'a> {
         let message = signed_bytes(&payload);
         let signatures = envelope["signatures"].as_array().into_iter().flatten().take(MAX_SIGNATURES);
         let key = signatures.filter_map(|it| decode(&it["sig"])).find_map(|it| self.signer(&message, &it));
-        let key = key.ok_or("is not signed by a known key")?;
+        let key = key.ok_or(super::NO_KNOWN_SIGNER)?;
         let mut statement: Value = serde_json::from_slice(&payload).map_err(|_| "holds no in-toto statement")?;
         if !STATEMENTS.iter().any(|known| statement["_type"] == *known) {
             return Err("holds no in-toto statement");

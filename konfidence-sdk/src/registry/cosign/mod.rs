@@ -16,6 +16,11 @@ use super::{
 
 /// Maximum number of bundles that are read for one manifest; the last ones of the list are taken.
 const MAX_BUNDLES: usize = 256;
+const NO_KNOWN_SIGNER: &str = "is not signed by a known key";
+const NO_KNOWN_BUNDLE: &str = "has no bundle of a known key";
+/// The values of [`VerifyError::Invalid`] that another key would avoid.
+#[cfg(feature = "pipeline")]
+pub(crate) const UNKNOWN_KEY: [&str; 2] = [NO_KNOWN_SIGNER, NO_KNOWN_BUNDLE];
 const SIMPLE_SIGNING: &str = "application/vnd.dev.cosign.simplesigning.v1+json";
 
 /// A statement that verified.
@@ -138,7 +143,7 @@ pub async fn verify(
 }
 
 fn of_no_known_key() -> VerifyError {
-    VerifyError::Invalid("has no bundle of a known key".to_owned())
+    VerifyError::Invalid(NO_KNOWN_BUNDLE.to_owned())
 }
 
 async fn verify_bundles(registry: &dyn Registry, at: &Location, expected: &Expected<'_>) -> Result<(), VerifyError> {

@@ -21,13 +21,13 @@ async fn u110_a_plan_is_explained_ahead_of_the_controller() {
       next trigger at 2027-03-02T02:00:00Z
       run monday is InProgress, 2/3 upgraded
         Approval: Group "shops": waiting for approval
-          approve the group, or delete the run to cancel it
+          approve the group, or cancel the run: `konfidence upgrade approve monday` or `kubectl delete upgraderun monday`
       run ovens-20270301-1800 is not started
         waits until plan ovens records it as the run of 2027-03-01T18:00:00Z
           that needs the plan, and that time to have come; a run of another name does not wait
       run tuesday is Pending
         Queued: Waiting for run "monday" of the same plan
-          let that run end, or delete it; a suspended run keeps its turn
+          let that run end, or cancel it; a suspended run keeps its turn
       next: monday reports its status; the plan reports its status
     "#);
     assert_eq!((explained.state, bakery.store.writes()), (FactState::Blocked, vec![]));

@@ -1,0 +1,49 @@
+//! What a user can do about a fact, as data from which a command line prints a command and a page draws a button.
+
+use serde::Serialize;
+
+/// An operation that moves an object on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "operation")]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "each field is the name of an object, or its namespace")]
+pub enum Remedy {
+    /// Continues the assembly of a suspended template.
+    #[non_exhaustive]
+    ResumeTemplate { namespace: String, template: String },
+    /// Reads the Secrets of a template and checks its tags at once.
+    #[non_exhaustive]
+    RefreshTemplate { namespace: String, template: String },
+    /// Queues a Preparation of an Order.
+    #[non_exhaustive]
+    PromoteOrder { namespace: String, order: String, preparation: String },
+    /// Approves the group that an upgrade run waits at.
+    #[non_exhaustive]
+    ApproveGroup { run: String, group: String },
+    /// Continues a suspended upgrade run.
+    #[non_exhaustive]
+    ResumeRun { run: String },
+    /// Deletes an upgrade run.
+    #[non_exhaustive]
+    CancelRun { run: String },
+}
+
+impl Remedy {
+    /// Returns the command that does it. It has only names of objects, which need no quotes.
+    pub fn command(&self) -> String {
+        match self {
+            Self::ResumeTemplate { namespace, template } => {
+                format!("konfidence resume template/{template} -n {namespace}")
+            }
+            Self::RefreshTemplate { namespace, template } => {
+                format!("konfidence vector refresh {template} -n {namespace}")
+            }
+            Self::PromoteOrder { namespace, order, preparation } => {
+                format!("konfidence pipeline promote {order} {preparation} -n {namespace}")
+            }
+            Self::ApproveGroup { run, .. } => format!("konfidence upgrade approve {run}"),
+            Self::ResumeRun { run } => format!("konfidence upgrade resume {run}"),
+            Self::CancelRun { run } => format!("kubectl delete upgraderun {run}"),
+        }
+    }
+}

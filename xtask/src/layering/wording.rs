@@ -1,0 +1,75 @@
+//! The rule that code does not search messages, which may change in any release.
+
+use std::path::Path;
+
+use super::read_sources;
+use crate::{TaskResult, pattern};
+
+const CRATES: [&str; 7] = ["api", "cli", "controllers", "kube", "registry", "sdk", "types"];
+
+/// The files that may, each with its number of such places.
+const EXCEPTIONS: [(&str, usize); 10] = [
+    // They read the messages of another program or of a library.
+    ("api/src/routes/mod.rs", 1),
+    ("cli/src/dev.rs", 1),
+    ("cli/src/manifest/document.rs", 2),
+    ("kube/src/store/answer.rs", 1),
+    // They lay a message out in lines.
+    ("cli/src/upgrade/draw.rs", 1),
+    ("sdk/src/assembly/explain.rs", 1),
+    // It reads the comments that 8397d8f stored.
+    ("sdk/src/promotion/operations/approve.rs", 1),
+    // They keep the stored text of a refusal that repeats. Another wording costs one write.
+    ("sdk/src/landscape/decide.rs", 1),
+    ("sdk/src/promotion/memory.rs", 1),
+    // The status of a run has no field for the Promise that it waits for, so U72 fixes this message.
+    ("sdk/src/upgrade/run.rs", 1),
+];
+
+/// Returns the files that search messages more or less often than they may.
+pub(super) fn violations(root: &Path) -> TaskResult<Vec<String>> {
+    let (mut violations, is_test, searches) = (Vec::new(), pattern(r"\b(tests?|sim|conformance)\b"), searches());
+    for name in CRATES {
+        for (path, text) in read_sources(&root.join(format!("konfidence-{name}/src")))? {
+            let file = format!("{name}/src/{}", path.display());
+            let allowed = EXCEPTIONS.iter().find(|(exempt, _)| *exempt == file).map_or(0, |(_, count)| *count);
+            let code = text.split("mod tests {").next().unwrap_or_default();
+            let found: Vec<_> = searches.find_iter(code).map(|it| it.as_str()).collect();
+            if found.len() != allowed && !is_test.is_match(&file) {
+                violations.push(format!(
+                    "konfidence-{file} searches a message in {} places, not {allowed} ({}); use a reason, a condition \
+                     or a field, or correct the exceptions in xtask/src/layering/wording.rs",
+                    found.len(),
+                    found.join(", ")
+                ));
+            }
+        }
+    }
+    Ok(violations)
+}
+
+/// Matches code that takes a message apart, or compares it with fixed words.
+fn searches() -> regex::Regex {
+    let apart = r"(starts_with|ends_with|strip_prefix|strip_suffix|r?split|r?split_once|r?find)\(";
+    let fixed = r#"(&?format!|"[^"]*[a-z]{2}|[A-Z_]{3})"#;
+    pattern(&format!(
+        r#"\bmessage\s*\.{apart}|(\bmessage|\bwhy|\bremedy|\.text|\.detail)\s*(\.({apart}|contains\(){fixed}| [=!]= "[a-z])"#
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn fixed_words_are_found_and_values_are_not() {
+        let searches = super::searches();
+        for code in [
+            "it.message\n.ends_with(mark)",
+            "fact.text.contains(\"delete\")",
+            "why.contains(LOST)",
+            "message == \"gone\"",
+        ] {
+            assert!(searches.is_match(code), "{code}");
+        }
+        assert!(!searches.is_match("message.contains(&version) || stored.message == message"));
+    }
+}
