@@ -12,7 +12,8 @@ use super::keys::Keys;
 use super::push::Pushed;
 use super::record::Record;
 use super::{Assembly, AssemblyStore, Memory, Settings, Template, TemplateKey, affected, latest_vector};
-use crate::kernel::{JobState, Reader, Seen};
+use crate::kernel::task::Attempt;
+use crate::kernel::{Reader, Seen};
 use crate::store::{Key, Query, StoreError};
 
 /// Maximum number of templates in a chain of bases, the dependent included (A36).
@@ -31,7 +32,7 @@ pub struct Snapshot {
     pub(super) checks: BTreeMap<Question, Checked>,
     /// Number of checks that have ended in this process, by which Secrets are known to be newer than a failure.
     pub(super) serial: u64,
-    pub(super) push: Option<JobState<Pushed>>,
+    pub(super) push: Option<Attempt<Pushed, Fault>>,
     /// How far the push has copied components, if it copies any.
     pub(super) progress: Option<String>,
     /// The content of the Secrets, if this decision has read them.
@@ -84,7 +85,7 @@ pub(super) async fn load(
         base,
         checks,
         serial,
-        push: memory.push.as_ref().map(|push| push.job.state()),
+        push: memory.push.as_ref().map(|push| push.task.attempt()),
         progress: progress.filter(|it| it.total() > 0).map(ToString::to_string),
         keys: None,
     })

@@ -12,7 +12,8 @@ use super::push::{self, Order, Pushed};
 use super::record::Record;
 use super::steps::{Requests, Work};
 use super::{Action, Assembly, Effect, Snapshot, Template, annotated};
-use crate::kernel::{Job, JobState, Written};
+use crate::kernel::Written;
+use crate::kernel::task::Task;
 use crate::registry::Digest;
 use crate::registry::ocm::Progress;
 
@@ -59,7 +60,7 @@ pub(super) struct Drifting {
 
 pub(super) struct Push {
     pub(super) order: Arc<Order>,
-    pub(super) job: Job<Pushed>,
+    pub(super) task: Task<Pushed, Fault>,
     pub(super) progress: Progress,
     pub(super) reported_at: Timestamp,
     /// Whether a refresh has asked for the next attempt at once.
@@ -114,10 +115,10 @@ impl Memory {
             Work::Push(order) => {
                 let progress = Progress::default();
                 let work = push::push(domain.ports.clone(), Arc::clone(order), progress.clone());
-                let job = domain.background.spawn([order.key.clone()], work);
+                let task = Task::start(&domain.background, order.key.clone(), None, work);
                 self.push = Some(Push {
                     order: Arc::clone(order),
-                    job,
+                    task,
                     progress,
                     reported_at: order.started,
                     is_hurried: false,
@@ -146,8 +147,8 @@ impl Memory {
             }
             Action::Publish { .. } => {
                 (self.collisions, self.drift) = (0, None);
-                if let Some(Push { order, job, .. }) = self.push.take()
-                    && let JobState::Done(Pushed::Stored { held, .. }) = job.state()
+                if let Some(Push { order, task, .. }) = self.push.take()
+                    && let Some(Ok(Pushed::Stored { held, .. })) = task.attempt().result
                 {
                     let (keyring, vector) = (&order.desired.keys.keyring, &order.vector);
                     let signed =

@@ -12,6 +12,7 @@ use super::keys::Keys;
 use super::record::Reservation;
 use super::version::Version;
 use super::{Ports, Template, TemplateKey};
+use crate::kernel::task::Interrupted;
 use crate::registry::cosign::{self, Statement};
 use crate::registry::ocm::{self, CopyError, Progress};
 use crate::registry::vector::{self, Content, Format, Vector};
@@ -72,21 +73,19 @@ impl PartialEq for Order {
 #[derive(Clone, Debug)]
 pub(super) enum Pushed {
     /// The registry has confirmed the whole vector.
-    Stored {
-        held: Arc<Held>,
-        was_there: bool,
-    },
+    Stored { held: Arc<Held>, was_there: bool },
     /// Something else has the tag.
     Collision,
-    Failed(Failing),
 }
 
-pub(super) async fn push(ports: Ports, order: Arc<Order>, progress: Progress) -> Pushed {
-    let pushed = attempt(&ports, &order, &progress).await;
-    pushed.unwrap_or_else(|fault| Pushed::Failed(Failing::after(order.failing.as_ref(), fault)))
+impl Interrupted for Fault {
+    fn interrupted() -> Self {
+        Self::new(Reason::VectorCreationFailed, "the push stopped; see the controller's log")
+    }
 }
 
-async fn attempt(ports: &Ports, order: &Order, progress: &Progress) -> Result<Pushed, Fault> {
+pub(super) async fn push(ports: Ports, order: Arc<Order>, progress: Progress) -> Result<Pushed, Fault> {
+    let (ports, order, progress) = (&ports, &*order, &progress);
     let (registry, desired, keys) = (&*ports.registry, &order.desired, &order.desired.keys);
     let (tag, created) = (order.reservation.version.to_string(), order.reservation.version.time());
     let at = keys.keyring.location(&order.vector).for_push();

@@ -6,17 +6,18 @@
 use std::fmt;
 use std::sync::Arc;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use konfidence_types::delivery::VectorDeployment;
 
 use crate::condition::foreign;
-use crate::kernel::{BackOff, Job, JobState};
+use crate::kernel::BackOff;
+use crate::kernel::task::Interrupted;
 use crate::registry::vector::{self, Content};
 use crate::registry::{HostPolicy, Keyring, Prefix, Reference, Registry};
 use crate::store::Key;
 
 /// Delay before a vector that could not be read is read again.
-const RETRIES: BackOff = BackOff::new(SignedDuration::from_secs(5), SignedDuration::from_mins(5));
+pub(super) const RETRIES: BackOff = BackOff::new(SignedDuration::from_secs(5), SignedDuration::from_mins(5));
 
 /// The content of a vector, or why it cannot be read.
 pub(super) type Outcome = Result<Arc<Content>, String>;
@@ -83,30 +84,8 @@ impl ReadVector {
     }
 }
 
-/// What a process remembers of its attempts to read one vector.
-#[derive(Debug, Default)]
-pub(super) struct Attempts {
-    pub(super) job: Option<Job<Outcome>>,
-    failures: u32,
-    /// The last error, and the time of the next attempt.
-    pub(super) failed: Option<(String, Timestamp)>,
-}
-
-impl Attempts {
-    /// Returns the error of an attempt that has just ended in `state`, and the time of the next one.
-    pub(super) fn failure(&self, state: &JobState<Outcome>, now: Timestamp) -> Option<(String, Timestamp)> {
-        let error = match state {
-            JobState::Done(Err(error)) => error.clone(),
-            JobState::Lost => "the read was interrupted".into(),
-            JobState::Running | JobState::Done(Ok(_)) => return None,
-        };
-        Some((error, RETRIES.until(self.failures.saturating_add(1), now)))
-    }
-
-    /// Notes the `state` that a decision has seen.
-    pub(super) fn note(&mut self, state: &JobState<Outcome>, now: Timestamp) {
-        if let Some(failed) = self.failure(state, now) {
-            *self = Self { job: None, failures: self.failures.saturating_add(1), failed: Some(failed) };
-        }
+impl Interrupted for String {
+    fn interrupted() -> Self {
+        "the read was interrupted".into()
     }
 }

@@ -14,7 +14,8 @@ use super::record::Record;
 use super::snapshot::{Origin, Reading, Slot, Subject, Verdict, View, is_given_up, is_owned, keeps_its_objects};
 use super::template::{self, Objects, Template};
 use super::{DeployerStore, Memory, ReadVector, Settings, Snapshot, WorkloadKind, spec};
-use crate::kernel::{Job, Reader, Seen, controller_of};
+use crate::kernel::task::Task;
+use crate::kernel::{Reader, Seen, controller_of};
 use crate::naming::{fnv, split_vector_id};
 use crate::registry::Reference;
 use crate::store::{Key, Listed, Namespace, Query, StoreError};
@@ -78,15 +79,17 @@ async fn view(
     if !matches!(view.origin, Origin::Template(_)) || Needs::of(view.slots().map(|slot| &slot.wanted)).is_nothing() {
         return Ok(view);
     }
-    match (plain_vector(&view.deployment.spec.vector), memory.attempts.job.as_ref().map(Job::state)) {
+    match (plain_vector(&view.deployment.spec.vector), memory.reading.as_ref().map(Task::attempt)) {
         (Err(why), _) => {
             view.objects = Err((InvalidVector, format!("the template names the content of the vector, but {why}")));
         }
-        (Ok(_), Some(state)) => view.vector = Some(Reading::Started(state)),
-        (Ok(reference), None) => {
+        (Ok(_), Some(attempt)) if attempt.failures() == 0 => {
+            view.vector = Some(Reading { effect: None, attempt: Some(attempt) })
+        }
+        (Ok(reference), attempt) => {
             let namespace = read.get(&Key::<Namespace>::cluster(key.namespace())).await?;
             let project = namespace.found().and_then(|it| it.labels().get(label::PROJECT)).cloned().unwrap_or_default();
-            view.vector = Some(Reading::Wanted(ReadVector { reference, deployment: key, project }));
+            view.vector = Some(Reading { effect: Some(ReadVector { reference, deployment: key, project }), attempt });
         }
     }
     Ok(view)

@@ -7,14 +7,15 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_types::deployer::DeployerEvent;
 use serde_json::Value;
 
-use super::components::Attempts;
 use super::readiness::Readiness;
-use super::snapshot::{Reading, Slot, Subject};
+use super::snapshot::{Slot, Subject};
 use super::steps::{STYLE, write_id};
 use super::{Action, Deployer, Snapshot};
 use crate::clock::after;
 use crate::event::{Event, Severity};
+use crate::kernel::task::Task;
 use crate::kernel::{RefusedWrites, Report, Task, WriteId};
+use crate::registry::vector::Content;
 use crate::store::ObjectRef;
 
 /// Minimum time between two equal updates of an object, so that a writer who keeps undoing them causes few writes.
@@ -24,7 +25,7 @@ const UPDATES_APART: SignedDuration = SignedDuration::from_secs(10);
 #[derive(Debug, Default)]
 pub struct Memory {
     pub(super) refused: RefusedWrites<WriteId>,
-    pub(super) attempts: Attempts,
+    pub(super) reading: Option<Task<std::sync::Arc<Content>, String>>,
     /// The last update of each object, by [`Slot::title`].
     updates: BTreeMap<String, Update>,
     /// The last failure of each object that has not been ready since. Flux drops its message during the next attempt.
@@ -67,10 +68,9 @@ impl Memory {
         self.retired_since = matches!(snapshot.0, Subject::Retired(..)).then_some(since);
         self.updates.values_mut().for_each(|update| update.at = update.at.min(now));
         let view = snapshot.view();
-        match view.and_then(|view| view.vector.as_ref()) {
-            Some(Reading::Started(state)) => self.attempts.note(state, now),
-            Some(Reading::Wanted(_)) => {}
-            None => self.attempts = Attempts::default(),
+        match (&mut self.reading, view.and_then(|view| view.vector.as_ref()?.attempt.as_ref())) {
+            (Some(task), Some(seen)) => task.decided(seen, now),
+            (reading, _) => *reading = None,
         }
         let Some(view) = view else { return };
         for slot in view.slots() {

@@ -8,11 +8,12 @@ use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::delivery::condition_type::{SUPERSEDED, VECTOR_DEPLOYED};
 use konfidence_types::deployer::{DeployerReason, Workload};
 
-use super::components::Outcome;
 use super::readiness::Readiness;
 use super::record::Record;
 use super::{ReadVector, WorkloadKind};
-use crate::kernel::{JobState, Seen};
+use crate::kernel::Seen;
+use crate::kernel::task::Attempt;
+use crate::registry::vector::Content;
 use crate::store::{Key, ObjectRef};
 
 /// A reason of `VectorDeployed`, and its message.
@@ -67,9 +68,10 @@ pub(super) enum Origin {
 }
 
 /// The read of the vector from its registry (R89).
-pub(super) enum Reading {
-    Wanted(ReadVector),
-    Started(JobState<Outcome>),
+pub(super) struct Reading {
+    /// What starts an attempt. `None` while one runs, and after one has succeeded.
+    pub(super) effect: Option<ReadVector>,
+    pub(super) attempt: Option<Attempt<Arc<Content>, String>>,
 }
 
 /// One wanted object, and what is stored under its name.

@@ -54,6 +54,7 @@ mod runner;
 pub mod schedule;
 mod step;
 mod stored;
+pub(crate) mod task;
 mod write;
 
 #[cfg(test)]

@@ -12,7 +12,8 @@ use konfidence_types::pipeline::condition_type::READY;
 
 use super::access::Denied;
 use crate::condition::Moves;
-use crate::kernel::{BackOff, Background, DomainKey, Job, JobState, NoteStyle, Notes};
+use crate::kernel::task::{self, Interrupted, Task};
+use crate::kernel::{BackOff, Background, DomainKey, NoteStyle, Notes};
 use crate::registry::Failure;
 
 /// The style of the conditions and events that report attempts. Their messages quote charts and servers.
@@ -25,25 +26,25 @@ pub(crate) struct Problem {
     pub(super) reason: Option<&'static str>,
     pub(super) message: String,
     /// Whether something is only missing or does not answer. Otherwise a user has to act, and the object is `Stalled`.
-    pub(super) may_pass: bool,
+    pub(super) is_transient: bool,
 }
 
 impl Problem {
     pub(super) fn new(reason: impl Into<&'static str>, message: impl Into<String>) -> Self {
         let reason = reason.into();
-        let may_pass = matches!(reason.parse(), Ok(AccessReason::RegistryNotFound | AccessReason::SecretNotFound));
-        Self { reason: Some(reason), message: message.into(), may_pass }
+        let is_transient = matches!(reason.parse(), Ok(AccessReason::RegistryNotFound | AccessReason::SecretNotFound));
+        Self { reason: Some(reason), message: message.into(), is_transient }
     }
 
     /// Describes a problem with the general reason that may pass by itself.
-    pub(super) fn passing(message: impl Into<String>) -> Self {
-        Self { reason: None, message: message.into(), may_pass: true }
+    pub(super) fn transient(message: impl Into<String>) -> Self {
+        Self { reason: None, message: message.into(), is_transient: true }
     }
 
     /// Sets `Ready=False` and `Stalled`, and returns whether the reason or the message is new.
     pub(super) fn report(&self, notes: &mut Notes, general: impl Into<&'static str>) -> bool {
         let is_new = notes.set(READY, false, self.reason_or(general), &self.message);
-        notes.stall(READY, !self.may_pass);
+        notes.stall(READY, !self.is_transient);
         is_new
     }
 
@@ -52,9 +53,15 @@ impl Problem {
     }
 }
 
+impl Interrupted for Problem {
+    fn interrupted() -> Self {
+        Self::transient("the controller was interrupted, and tries again")
+    }
+}
+
 impl From<String> for Problem {
     fn from(message: String) -> Self {
-        Self { reason: None, message, may_pass: false }
+        Self { reason: None, message, is_transient: false }
     }
 }
 
@@ -66,8 +73,8 @@ impl From<Denied> for Problem {
 
 impl From<Failure> for Problem {
     fn from(failure: Failure) -> Self {
-        let may_pass = failure.error.is_transient() || failure.is_not_found();
-        Denied::of(&failure).map_or_else(|| Self { may_pass, ..failure.to_string().into() }, Self::from)
+        let is_transient = failure.error.is_transient() || failure.is_not_found();
+        Denied::of(&failure).map_or_else(|| Self { is_transient, ..failure.to_string().into() }, Self::from)
     }
 }
 
@@ -87,8 +94,8 @@ pub(super) fn report_progress(
 pub(super) struct Purpose {
     /// All that its result depends on. An attempt for another goal is dropped.
     pub(super) goal: String,
-    /// The versions of what could mend a failure. When they change, a failed attempt is repeated at once.
-    pub(super) means: String,
+    /// Versions of the objects whose change retries a failed attempt at once.
+    pub(super) retry_trigger: String,
 }
 
 /// The start of an attempt, as the effect of a step.
@@ -128,9 +135,7 @@ impl<K: fmt::Debug, T> fmt::Debug for Start<K, T> {
 }
 
 /// What a process remembers of a key: its latest attempt.
-pub struct Memory<T>(Option<(Work<T>, Attempt<T>)>);
-
-type Work<T> = Job<Result<T, Problem>>;
+pub struct Memory<T>(Option<(Purpose, Task<T, Problem>)>);
 
 impl<T> Default for Memory<T> {
     fn default() -> Self {
@@ -142,54 +147,33 @@ impl<T> Default for Memory<T> {
 #[derive(Clone, Debug)]
 pub(super) struct Attempt<T> {
     purpose: Purpose,
-    /// `None` while it runs.
-    pub(super) result: Option<Result<T, Problem>>,
-    /// Number of attempts for the same goal that failed in a row just before it.
-    pub(super) earlier_failures: u32,
-    /// When a decision first saw its result.
-    ended: Option<Timestamp>,
+    pub(super) run: task::Attempt<T, Problem>,
 }
 
 impl<T: Clone + Send + 'static> Memory<T> {
     /// Returns the attempt for `goal`, if that is the latest.
     pub(super) fn attempt(&self, goal: &str) -> Option<Attempt<T>> {
-        let (job, attempt) = self.0.as_ref().filter(|(_, attempt)| attempt.purpose.goal == goal)?;
-        let result = match job.state() {
-            JobState::Running => None,
-            JobState::Done(result) => Some(result),
-            JobState::Lost => Some(Err(Problem::passing("the controller was interrupted, and tries again"))),
-        };
-        Some(Attempt { result, ..attempt.clone() })
+        let (purpose, task) = self.0.as_ref().filter(|(purpose, _)| purpose.goal == goal)?;
+        Some(Attempt { purpose: purpose.clone(), run: task.attempt() })
     }
 
-    /// Notes when the attempt was first `seen` to have ended, and cancels one that is no longer wanted.
+    /// Notes the attempt that a decision has `seen`, and cancels one that is no longer wanted.
     pub(super) fn decided(&mut self, seen: Option<&Attempt<T>>, now: Timestamp) {
         match (&mut self.0, seen) {
-            (Some((_, attempt)), Some(seen)) => attempt.ended = seen.result.as_ref().map(|_| seen.ended(now)),
+            (Some((_, task)), Some(seen)) => task.decided(&seen.run, now),
             (latest, _) => *latest = None,
         }
     }
 
     pub(super) fn start<K: DomainKey>(&mut self, start: &Start<K, T>, background: &Background<K>) {
-        let earlier_failures = self.attempt(&start.purpose.goal).map_or(0, |before| before.failures());
-        let attempt = Attempt { purpose: start.purpose.clone(), result: None, earlier_failures, ended: None };
-        self.0 = Some((background.spawn([start.key.clone()], (start.work)()), attempt));
+        let before = self.0.as_ref().filter(|(purpose, _)| purpose.goal == start.purpose.goal).map(|(_, task)| task);
+        self.0 = Some((start.purpose.clone(), Task::start(background, start.key.clone(), before, (start.work)())));
     }
 }
 
 impl<T> Attempt<T> {
-    /// Returns the number of failures in a row, up to and including this attempt.
-    pub(super) fn failures(&self) -> u32 {
-        if matches!(self.result, Some(Err(_))) { self.earlier_failures.saturating_add(1) } else { 0 }
-    }
-
-    /// Returns when it ended. A clock that was set back does not move that into the future.
-    pub(super) fn ended(&self, now: Timestamp) -> Timestamp {
-        self.ended.map_or(now, |ended| ended.min(now))
-    }
-
     /// Returns when a failed attempt is repeated.
     pub(super) fn retry_at(&self, purpose: &Purpose, now: Timestamp) -> Timestamp {
-        if self.purpose == *purpose { BackOff::PROMPT.until(self.failures(), self.ended(now)) } else { now }
+        self.run.retry_at(BackOff::PROMPT, now).filter(|_| self.purpose == *purpose).unwrap_or(now)
     }
 }

@@ -18,7 +18,8 @@ use crate::assembly::version::Version;
 use crate::assembly::{Action, Effect, Template};
 use crate::clock::{after, trusted};
 use crate::event::Severity;
-use crate::kernel::{JobState, Step, Write};
+use crate::kernel::task::Attempt;
+use crate::kernel::{Step, Write};
 use crate::store::ObjectRef;
 
 /// Number of consecutive collisions that is reported (A26).
@@ -34,16 +35,16 @@ impl Decider<'_> {
     /// A push goes on when a tag moves meanwhile; otherwise frequent changes could keep a slow push from ever ending
     /// (A111).
     pub(super) fn end_push(&mut self) -> bool {
-        let (Some(Push { order, .. }), Some(state)) = (&self.memory.push, &self.snapshot.push) else { return false };
+        let (Some(Push { order, .. }), Some(attempt)) = (&self.memory.push, &self.snapshot.push) else { return false };
         let (spec, before) = (&self.template.spec, &order.template.spec);
         let unsuspended = |spec: &VectorTemplateSpec| VectorTemplateSpec { suspend: None, ..spec.clone() };
-        let is_under_way = matches!(state, JobState::Running | JobState::Done(Pushed::Stored { .. }));
+        let is_under_way = matches!(attempt.result, None | Some(Ok(Pushed::Stored { .. })));
         let is_wanted = self.record.open(self.template) == Some(&order.reservation)
             && (spec == before || unsuspended(spec) == unsuspended(before))
             && (is_under_way || spec.suspend != Some(true));
-        match state {
+        match &attempt.result {
             _ if !is_wanted => self.remember(Work::Abandon),
-            JobState::Done(Pushed::Stored { held, was_there }) => self.publish(order, held, *was_there),
+            Some(Ok(Pushed::Stored { held, was_there })) => self.publish(order, held, *was_there),
             _ => return false,
         }
         true
@@ -51,7 +52,7 @@ impl Decider<'_> {
 
     /// Takes the next step towards publishing `desired`.
     pub(super) fn converge(&mut self, desired: Desired, latest: Option<&Question>) -> Result<(), Stop> {
-        if matches!(self.snapshot.push, Some(JobState::Running)) {
+        if self.snapshot.push.as_ref().is_some_and(Attempt::is_running) {
             self.report_progress();
             return Err(Stop::Wait);
         }
@@ -148,11 +149,12 @@ impl Decider<'_> {
     /// Pushes the reserved vector, or reacts to the last attempt.
     fn resume(&mut self, reserved: Reservation, desired: Desired, latest: Option<&Question>) -> Result<(), Stop> {
         let mut failing = None;
-        if let (Some(push), Some(state)) = (&self.memory.push, &self.snapshot.push) {
+        if let (Some(push), Some(attempt)) = (&self.memory.push, &self.snapshot.push) {
             let (now, started) = (self.now, push.order.started);
             let again =
                 |wait: SignedDuration| if push.is_hurried || started > now { now } else { after(started, wait) };
-            if matches!(state, JobState::Done(Pushed::Collision)) {
+            // A push that runs or has succeeded does not come here, so one without a fault has collided.
+            let Some(Err(fault)) = &attempt.result else {
                 if self.memory.collisions + 1 >= MAX_COLLISIONS {
                     let message =
                         format!("{} refused tag (the version is taken, again and again)", desired.target.host());
@@ -161,13 +163,8 @@ impl Decider<'_> {
                 let drift = Drift { published: self.record.published.clone(), damage: None };
                 self.reserve(&desired, Version::next(now, self.record.floor(self.template)), drift, true);
                 return Ok(());
-            }
-            let last = if let JobState::Done(Pushed::Failed(failing)) = state {
-                failing.clone()
-            } else {
-                let lost = Fault::new(Reason::VectorCreationFailed, "the push stopped; see the controller's log");
-                Failing::after(push.order.failing.as_ref(), lost)
             };
+            let last = Failing::after(push.order.failing.as_ref(), fault.clone());
             self.wait_until(again(last.delay(self.interval)), last.confirmed.clone())?;
             // The attempt may have taken longer than the delay. Its failure is reported all the same.
             if let Some(fault) = &last.confirmed {

@@ -49,7 +49,7 @@ impl Orders {
         Self { ports, helm, sources: Sources::default(), background: Background::default() }
     }
 
-    /// Returns the versions of the Registries `refs` and of the default one, as the means of a [`Purpose`].
+    /// Returns the versions of the Registries `refs` and of the default one, as the retry trigger of a [`Purpose`].
     async fn registries(&self, read: &Read<'_>, namespace: &str, refs: &[&str]) -> Result<String, StoreError> {
         let mut versions = Vec::new();
         for key in refs.iter().map(|name| Key::new(namespace, *name)).chain([self.ports.default_registry()]) {
@@ -252,11 +252,11 @@ fn pursue<'a>(
 ) -> Result<Option<&'a Result<Outcome, Problem>>, LiveChecks<Check>> {
     let snapshot = facts.snapshot;
     if let Some(attempt) = &snapshot.attempt {
-        let Some(Err(_)) = &attempt.result else { return Ok(attempt.result.as_ref()) };
+        let Some(Err(_)) = &attempt.run.result else { return Ok(attempt.run.result.as_ref()) };
         let retry_at = attempt.retry_at(&snapshot.purpose, facts.now);
         if facts.now < retry_at {
             plan.wake_at(retry_at);
-            return Ok(attempt.result.as_ref());
+            return Ok(attempt.run.result.as_ref());
         }
     }
     plan.steps.extend(start(facts)?);

@@ -73,7 +73,8 @@ pub(super) async fn load(
     if let Some(wanted) = wanted.as_ref().ok().filter(|wanted| has_begun || latest != Some(&wanted.hash)) {
         let refs = [names(&order.spec.registry_refs), names(&wanted.product.spec.registry_refs)].concat();
         purpose.goal = format!("{} with {}", suffix(&order, sequence), wanted.hash);
-        purpose.means = format!("{refs:?} {} {}", wanted.source.url, domain.registries(read, namespace, &refs).await?);
+        purpose.retry_trigger =
+            format!("{refs:?} {} {}", wanted.source.url, domain.registries(read, namespace, &refs).await?);
     }
     let serving = read.get(&Key::new(namespace, key.name())).await?;
     let awaits_product = wanted.is_err() && awaits_product(read, &order).await?;
@@ -98,13 +99,13 @@ async fn wanted(domain: &Orders, read: &Read<'_>, order: &Arc<Order>) -> Result<
     let seen = read.get(&Key::<Product>::new(&*namespace, &**name)).await?;
     let Some(product) = seen.present() else {
         let problem = Problem::new(OrderReason::ProductNotFound, format!("Product {name} does not exist: create it"));
-        return Ok(Err(Problem { may_pass: true, ..problem }));
+        return Ok(Err(Problem { is_transient: true, ..problem }));
     };
     let Some((source, revision)) = product::current(product) else {
         let failed = product.condition(READY).filter(|it| it.observed_generation == product.metadata.generation);
         let why = failed.map_or("its latest change is being resolved", |ready| &ready.message);
         let problem = Problem::new(OrderReason::ProductNotReady, format!("Product {name} is not Ready: {why}"));
-        return Ok(Err(Problem { may_pass: failed.is_none() || !product.is(STALLED), ..problem }));
+        return Ok(Err(Problem { is_transient: failed.is_none() || !product.is(STALLED), ..problem }));
     };
     if let Err(message) = overrides::check(&product.spec, order) {
         return Ok(Err(message.into()));

@@ -35,7 +35,7 @@ pub(super) async fn load(
     if resolved(&product).is_none() {
         let (source, refs) = (&product.spec.source, names(&product.spec.registry_refs));
         purpose.goal = format!("{} {} of {:?}", source.url, source.version, product.uid());
-        purpose.means = format!("{refs:?} {}", domain.registries(read, key.namespace(), &refs).await?);
+        purpose.retry_trigger = format!("{refs:?} {}", domain.registries(read, key.namespace(), &refs).await?);
     }
     Ok(Some((Subject::Product(product), purpose)))
 }
@@ -66,7 +66,7 @@ async fn resolve((registry, at, version): (Arc<dyn Registry>, Location, String))
     };
     found.map(Outcome::Digest).map_err(|failure| {
         if failure.is_not_found() {
-            Problem::passing(format!("{failure}: push it, or correct source"))
+            Problem::transient(format!("{failure}: push it, or correct source"))
         } else {
             failure.into()
         }

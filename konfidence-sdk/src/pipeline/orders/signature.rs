@@ -30,9 +30,9 @@ pub(super) async fn load(
         return Ok(None);
     };
     let kitchen = read.get(&domain.ports.kitchen()).await?.found().map(|kitchen| Version::of(&**kitchen));
-    let means = format!("{kitchen:?} {}", domain.registries(read, key.namespace(), &refs(&preparation)).await?);
+    let retry_trigger = format!("{kitchen:?} {}", domain.registries(read, key.namespace(), &refs(&preparation)).await?);
     let goal = format!("the signature of {:?}", preparation.uid());
-    Ok(Some((Subject::Signature(preparation), Purpose { goal, means })))
+    Ok(Some((Subject::Signature(preparation), Purpose { goal, retry_trigger })))
 }
 
 pub(super) async fn start(
@@ -51,7 +51,7 @@ pub(super) async fn start(
             reach.map(|reach| (ports.clone(), keys, reach.at, preparation.clone())).map_err(Problem::from)
         }
         // A new installation has its key a moment later. A lost key is reported by the Kitchen.
-        Err(message) => Err(Problem::passing(message)),
+        Err(message) => Err(Problem::transient(message)),
     };
     Ok(Start::new(unit, purpose, input, sign))
 }

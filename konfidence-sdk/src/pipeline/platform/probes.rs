@@ -47,7 +47,7 @@ pub(super) fn keep_own(key: &Key<Cluster>, cluster: Option<&Cluster>) -> Step<Pl
 pub(super) fn purpose(subject: &Subject) -> Purpose {
     let of = |it: &ObjectMeta| Purpose {
         goal: format!("the probe of {:?} {:?}", it.uid, it.generation),
-        means: String::new(),
+        retry_trigger: String::new(),
     };
     match subject {
         Subject::Registry(registry) => of(&registry.metadata),
@@ -110,7 +110,7 @@ async fn ask_readyz((probe, secret, kubeconfig): (Arc<dyn ClusterProbe>, String,
             format!("the server refuses the credentials: renew Secret {secret}"),
         ),
         ProbeError::Unreachable(why) => {
-            Problem::passing(format!("the server of Secret {secret} cannot be used: {why}"))
+            Problem::transient(format!("the server of Secret {secret} cannot be used: {why}"))
         }
     })
 }
@@ -125,8 +125,8 @@ fn latest<'a>(
 ) -> Result<Option<&'a Attempt<String>>, LiveChecks<Secrets>> {
     let (snapshot, now) = (facts.snapshot, facts.now);
     if let Some(attempt) = &snapshot.attempt {
-        let Some(result) = &attempt.result else { return Ok(None) };
-        let mut due = after(attempt.ended(now), interval);
+        let Some(result) = &attempt.run.result else { return Ok(None) };
+        let mut due = after(attempt.run.ended(now), interval);
         if result.is_err() && !is_ready {
             due = due.min(attempt.retry_at(&snapshot.purpose, now));
         }
@@ -146,7 +146,7 @@ pub(super) fn decide_registry(
     plan: &mut Plan<Platform>,
 ) -> Result<(), LiveChecks<Secrets>> {
     let mut notes = Notes::of(STYLE, registry, facts.now);
-    match latest(facts, REGISTRY_INTERVAL, registry.is_ready(), plan)?.and_then(|attempt| attempt.result.as_ref()) {
+    match latest(facts, REGISTRY_INTERVAL, registry.is_ready(), plan)?.and_then(|attempt| attempt.run.result.as_ref()) {
         Some(Ok(host)) => report_progress(&mut notes, true, PlatformReason::Connected, format!("{host} answers")),
         Some(Err(problem)) => _ = problem.report(&mut notes, PlatformReason::Unreachable),
         None => return Ok(()),
@@ -173,12 +173,12 @@ pub(super) fn decide_cluster(
         let Some(attempt) = latest(facts, CLUSTER_INTERVAL, is_ready, plan)? else { return Ok(()) };
         let is_of_secret =
             |problem: &Problem| problem.reason.is_some_and(|reason| reason.parse::<AccessReason>().is_ok());
-        match &attempt.result {
+        match &attempt.run.result {
             Some(Ok(server)) => {
                 status.server = Some(server.clone());
                 report_progress(&mut notes, true, PlatformReason::Ready, "the server answers /readyz");
             }
-            Some(Err(problem)) if !is_ready || is_of_secret(problem) || attempt.failures() >= CLUSTER_FAILURES => {
+            Some(Err(problem)) if !is_ready || is_of_secret(problem) || attempt.run.failures() >= CLUSTER_FAILURES => {
                 problem.report(&mut notes, PlatformReason::Unreachable);
             }
             _ => return Ok(()),

@@ -8,7 +8,7 @@ use konfidence_types::pipeline::argocd::{AppProject, Application};
 use konfidence_types::pipeline::{AccessReason, Approval, Cluster, Order, Preparation, Product, Serving};
 use kube::core::ResourceExt;
 
-use super::desk::{Answers, ServingMemory};
+use super::requests::{Answers, ServingMemory};
 use super::targets::{Site, application_name};
 use super::{ServingUnit, Servings};
 use crate::kernel::{Seen, is_controlled_by};

@@ -11,8 +11,8 @@
 
 mod affected;
 mod decide;
-mod desk;
 mod load;
+mod requests;
 mod targets;
 
 use std::fmt;
@@ -25,8 +25,8 @@ use konfidence_types::pipeline::{
     Approval, Cluster, Environment, Kitchen, Mode, Order, Preparation, Product, Registry, Serving,
 };
 
-pub use self::desk::{ServingEffect, ServingMemory};
 pub use self::load::{ServingCheck, ServingSnapshot};
+pub use self::requests::{ServingEffect, ServingMemory};
 pub use self::targets::application_name;
 use super::{PipelineStore, Ports, indexes};
 use crate::clock::Clock;

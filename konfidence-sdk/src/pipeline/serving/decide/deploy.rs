@@ -9,8 +9,8 @@ use crate::condition::foreign;
 use crate::kernel::{Decision, Failure, OnFailure, Plan, Step, Target as Written, Task, Then, Write};
 use crate::pipeline::gates::{Gate, State, Witness};
 use crate::pipeline::records::{Claim, Subject, Work};
-use crate::pipeline::serving::desk::Desk;
 use crate::pipeline::serving::load::Scope;
+use crate::pipeline::serving::requests::RegistryRequests;
 use crate::pipeline::serving::targets::{Target, application_name, is_allowed};
 use crate::pipeline::serving::{ServingAction, Servings};
 use crate::store::{Key, Version};
@@ -50,7 +50,7 @@ fn delete(application: &Application) -> Step<Servings> {
 impl Draft<'_> {
     /// Checks the record of the deployed entry before an Application is the first to get its artifact, so that a forged
     /// history deploys nothing (K63).
-    fn vouch(&self, wanted: &Application, desk: &Desk<'_>) -> Result<(), Gate> {
+    fn vouch(&self, wanted: &Application, requests: &RegistryRequests<'_>) -> Result<(), Gate> {
         let Some((entry, record)) = self.status.deployed().and_then(|it| Some((it, it.promotion_record.as_ref()?)))
         else {
             return Ok(());
@@ -58,11 +58,11 @@ impl Draft<'_> {
         let has_it = |stored: &Application| {
             is_allowed(stored, self.key) && stored.spec.get("source") == wanted.spec.get("source")
         };
-        if self.objects.site.applications.values().any(|it| has_it(it)) || desk.has_stored(&entry.digest, record) {
+        if self.objects.site.applications.values().any(|it| has_it(it)) || requests.has_stored(&entry.digest, record) {
             return Ok(());
         }
         let claim = Claim::promotion(record, &self.key.to_string(), entry);
-        let answer = desk.ask(&Subject::from(entry).request(Work::Verify(claim)));
+        let answer = requests.ask(&Subject::from(entry).request(Work::Verify(claim)));
         let remedy = "promote another Preparation";
         answer
             .map(drop)
@@ -70,7 +70,11 @@ impl Draft<'_> {
     }
 
     /// Returns the writes of Applications. One that has failed in this pass is left for a retry, and its target says so.
-    pub(super) fn applications(&mut self, targets: &mut [Target], desk: &Desk<'_>) -> Vec<Step<Servings>> {
+    pub(super) fn applications(
+        &mut self,
+        targets: &mut [Target],
+        requests: &RegistryRequests<'_>,
+    ) -> Vec<Step<Servings>> {
         let (site, facts, key) = (&self.objects.site, self.facts, self.key);
         let failure = |application: &Application| {
             let target = Written::of(&Key::of(application));
@@ -83,7 +87,7 @@ impl Draft<'_> {
             // No watch maps the change of a foreign Application to this Serving.
             self.retry |= target.is(TargetReason::OptInRequired);
             let Some(wanted) = target.wanted.take().filter(|_| may_deploy) else { continue };
-            if let Err(gate) = self.vouch(&wanted, desk) {
+            if let Err(gate) = self.vouch(&wanted, requests) {
                 let reason =
                     if gate.state == State::Closed { TargetReason::Rejected } else { TargetReason::Progressing };
                 if gate.state != State::Pending {

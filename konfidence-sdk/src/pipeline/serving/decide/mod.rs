@@ -21,8 +21,8 @@ use konfidence_types::pipeline::{
 };
 use kube::core::ResourceExt;
 
-use super::desk::Desk;
 use super::load::{Check, Objects, Scope, ServingCheck};
+use super::requests::RegistryRequests;
 use super::targets::{Target, health};
 use super::{ServingAction, ServingUnit, Servings, Transition};
 use crate::condition::Moves;
@@ -133,17 +133,17 @@ impl<'a> Draft<'a> {
 
     fn decide(mut self) -> Decision<Servings> {
         let (facts, objects, stored) = (self.facts, self.objects, self.status.clone());
-        let desk = Desk::new(&facts.snapshot.answers, facts.now);
+        let requests = RegistryRequests::new(&facts.snapshot.answers, facts.now);
         let has_changed_health = self.observe();
-        self.record_deployments(&desk);
-        let queue = self.queue(&desk);
+        self.record_deployments(&requests);
+        let queue = self.queue(&requests);
         let mut targets = self.targets();
-        let writes = self.applications(&mut targets, &desk);
+        let writes = self.applications(&mut targets, &requests);
         self.report(&targets, queue);
 
         let others =
             |digest: &str| records::named(digest, objects.preparations.iter().map(|it| &**it), &stored.history);
-        let mut plan = desk.into_plan(facts.key, queue == queue::Outcome::Settled, others)?;
+        let mut plan = requests.into_plan(facts.key, queue == queue::Outcome::Settled, others)?;
         self.wake_up.iter().for_each(|at| plan.wake_at(*at));
         plan.retry |= self.retry;
         let is_step = stored.promotion != self.status.promotion
@@ -210,14 +210,14 @@ impl<'a> Draft<'a> {
     }
 
     /// Stores the deployment records that the stored history lacks, and enters those that are stored (K77).
-    fn record_deployments(&mut self, desk: &Desk<'_>) {
+    fn record_deployments(&mut self, requests: &RegistryRequests<'_>) {
         for entry in &mut self.status.history {
             let Some(request) = records::deployment(&self.key.to_string(), entry) else { continue };
             // A record must not be signed for a `healthyTime` that may never be written.
             let is_stored =
                 |it: &HistoryEntry| records::deployment(&self.key.to_string(), it).as_ref() == Some(&request);
             let answer = if self.serving.history().iter().any(is_stored) {
-                desk.ask(&request)
+                requests.ask(&request)
             } else {
                 Err(Gate::unknown("", "is being stored"))
             };

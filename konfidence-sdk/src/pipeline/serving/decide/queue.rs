@@ -20,7 +20,7 @@ use crate::pipeline::gates::{Case, Gate, State, Witness, approvals, checks, evid
 use crate::pipeline::history::{self, Health};
 use crate::pipeline::records::{self, PROMOTION_RECORD, Subject, Work};
 use crate::pipeline::serving::Transition;
-use crate::pipeline::serving::desk::Desk;
+use crate::pipeline::serving::requests::RegistryRequests;
 use crate::pipeline::serving::targets::health;
 use crate::store::Key;
 
@@ -57,7 +57,7 @@ impl Passed<'_> {
 }
 
 impl Draft<'_> {
-    pub(super) fn queue(&mut self, desk: &Desk<'_>) -> Outcome {
+    pub(super) fn queue(&mut self, requests: &RegistryRequests<'_>) -> Outcome {
         let (objects, requested) = (self.objects, self.serving.spec.preparation_name.as_deref());
         let preparation = match candidate(self.order, requested, self.status.deployed(), &objects.preparations) {
             Ok(preparation) => &**preparation,
@@ -93,20 +93,25 @@ impl Draft<'_> {
                 self.status.promotion = None;
                 Outcome::Settled
             }
-            None => self.advance(&case, pending.as_ref(), desk),
+            None => self.advance(&case, pending.as_ref(), requests),
         }
     }
 
     /// Takes a Ready candidate as far as its gates let it.
-    fn advance(&mut self, case: &Case<'_>, pending: Option<&PendingPromotion>, desk: &Desk<'_>) -> Outcome {
-        let (mut passed, backend) = (self.pass(case, desk), self.backend());
+    fn advance(
+        &mut self,
+        case: &Case<'_>,
+        pending: Option<&PendingPromotion>,
+        requests: &RegistryRequests<'_>,
+    ) -> Outcome {
+        let (mut passed, backend) = (self.pass(case, requests), self.backend());
         let is_open = |passed: &Passed<'_>| passed.held().is_none() && backend.is_ok();
         if is_open(&passed) {
             match pending.filter(|it| it.statement == statement(case, &passed, it.entry.started_time.0)) {
-                Some(pending) => return self.complete(case, &passed, pending, desk),
-                None => desk.insist_on_fresh(),
+                Some(pending) => return self.complete(case, &passed, pending, requests),
+                None => requests.insist_on_fresh(),
             }
-            passed = self.pass(case, desk);
+            passed = self.pass(case, requests);
         }
         if let Some((reason, gate)) = passed.held() {
             if gate.state == State::Pending && self.may_defer(case.preparation) {
@@ -130,8 +135,8 @@ impl Draft<'_> {
     }
 
     /// Evaluates the gates in their order (K32).
-    fn pass<'c>(&mut self, case: &Case<'c>, desk: &Desk<'_>) -> Passed<'c> {
-        let mut upstream = upstream::evaluate(case, desk);
+    fn pass<'c>(&mut self, case: &Case<'c>, requests: &RegistryRequests<'_>) -> Passed<'c> {
+        let mut upstream = upstream::evaluate(case, requests);
         if let Some(name) = self.lagging(&upstream).filter(|_| upstream.gate.is_open()) {
             let message = format!("{name} is not healthy any more, and its Serving has yet to record that");
             upstream.gate = Gate::new(State::Pending, UpstreamReason::Soaking, message);
@@ -142,13 +147,13 @@ impl Draft<'_> {
         // Behind a pending gate the others are evaluated too, so that their requests run side by side.
         let goes_on = |gates: &[Gate]| gates.iter().all(|gate| gate.state >= State::Pending);
         if goes_on(&passed.gates) {
-            let checks = checks::evaluate(case, desk);
+            let checks = checks::evaluate(case, requests);
             self.wake_up.extend(checks.expires);
             passed.checks = checks.evidence;
             passed.gates.extend([checks.gate, approvals::evaluate(case.preparation)]);
         }
         if goes_on(&passed.gates) {
-            passed.gates.push(evidence::evaluate(case, desk));
+            passed.gates.push(evidence::evaluate(case, requests));
         }
         let open = passed.gates.iter().take_while(|gate| gate.is_open()).count();
         passed.gates.truncate(open + 1);
@@ -184,11 +189,11 @@ impl Draft<'_> {
         case: &Case<'_>,
         passed: &Passed<'_>,
         pending: &PendingPromotion,
-        desk: &Desk<'_>,
+        requests: &RegistryRequests<'_>,
     ) -> Outcome {
         let (mut entry, statement) = (pending.entry.clone(), pending.statement.clone());
         let work = Work::Store { statement, created: entry.started_time.0, completes: None };
-        match desk.ask(&Subject::from(&entry).request(work)) {
+        match requests.ask(&Subject::from(&entry).request(work)) {
             Err(gate) => self.record(case, passed, gate),
             Ok(found) => {
                 entry.promotion_record = found.digest();

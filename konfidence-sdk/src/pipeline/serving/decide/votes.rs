@@ -14,20 +14,22 @@ use crate::kernel::{Decision, Notes, OnFailure, Step, Write, controller_of};
 use crate::pipeline::gates::approvals::{Tally, tally, verdict};
 use crate::pipeline::gates::{State, Witness};
 use crate::pipeline::records::{self, Subject};
-use crate::pipeline::serving::desk::Desk;
 use crate::pipeline::serving::load::Scope;
+use crate::pipeline::serving::requests::RegistryRequests;
 use crate::pipeline::serving::{ServingAction, Servings};
 
 pub(super) fn decide(facts: &Input<'_>) -> Decision<Servings> {
     let objects = &facts.snapshot.objects;
     let preparation = objects.preparations.first().map(|it| &**it);
     let Tally { state, verdicts } = tally(preparation, &objects.approvals);
-    let desk = Desk::new(&facts.snapshot.answers, facts.now);
+    let requests = RegistryRequests::new(&facts.snapshot.answers, facts.now);
     // The Order's reconciler writes the first status. A write before it would only make that one conflict.
-    let counted =
-        preparation.filter(|it| !it.conditions().is_empty()).map(|it| count(facts, it, state, &desk)).transpose()?;
+    let counted = preparation
+        .filter(|it| !it.conditions().is_empty())
+        .map(|it| count(facts, it, state, &requests))
+        .transpose()?;
     let history = objects.serving.as_ref().map_or(&[][..], |serving| serving.history());
-    let mut plan = desk.into_plan(facts.key, false, |digest| records::named(digest, preparation, history))?;
+    let mut plan = requests.into_plan(facts.key, false, |digest| records::named(digest, preparation, history))?;
     plan.steps.extend(counted.flatten());
     plan.steps.extend(objects.approvals.iter().filter_map(|it| answer(facts, it, *verdicts.get(&it.name_any())?)));
     // Only an attestation that is being stored needs a memory.
@@ -52,7 +54,7 @@ fn count(
     facts: &Input<'_>,
     preparation: &Preparation,
     mut state: Option<ApprovalState>,
-    desk: &Desk<'_>,
+    requests: &RegistryRequests<'_>,
 ) -> Result<Option<Step<Servings>>, Needs> {
     if state.is_none() && preparation.is(APPROVED) {
         return Ok(None);
@@ -75,7 +77,7 @@ fn count(
                 Some(storing)
             }
             Some(sealed) if state.attestation.is_none() => {
-                match desk.ask(&records::approval(preparation, state, sealed.0)) {
+                match requests.ask(&records::approval(preparation, state, sealed.0)) {
                     Ok(found) => {
                         let url = Subject::from(preparation).url();
                         state.attestation =

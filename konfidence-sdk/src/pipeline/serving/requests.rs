@@ -1,6 +1,6 @@
 //! The requests of one unit to registries: which are running, what was answered, and what a decision asks next.
 //!
-//! A decision asks as if the answers were at hand. The [`Desk`] returns those that have arrived, and turns the other
+//! A decision asks as if the answers were at hand. The [`RegistryRequests`] returns those that have arrived, and turns the other
 //! questions into steps. Answers that a decision no longer asks for are forgotten, so a stage at rest holds none.
 
 use std::cell::{Cell, RefCell};
@@ -13,7 +13,8 @@ use konfidence_types::pipeline::EvidenceReason;
 use super::load::{Check, ServingCheck};
 use super::{ServingAction, ServingUnit, Servings};
 use crate::clock::after;
-use crate::kernel::{BackOff, Job, JobState, LiveChecks, Plan, Step};
+use crate::kernel::task::{Interrupted, Task};
+use crate::kernel::{BackOff, LiveChecks, Plan, Step};
 use crate::pipeline::access::Denied;
 use crate::pipeline::gates::{Gate, State, Witness};
 use crate::pipeline::keys::Keys;
@@ -26,6 +27,12 @@ const PATIENCE: SignedDuration = SignedDuration::from_secs(2);
 const FRESH: SignedDuration = SignedDuration::from_mins(10);
 
 type Answer = Result<Found, Gate>;
+
+impl Interrupted for Gate {
+    fn interrupted() -> Self {
+        Self::unknown(EvidenceReason::SignatureMissing, "got no answer, which is retried")
+    }
+}
 
 /// How far a request is.
 #[derive(Clone, Debug)]
@@ -45,7 +52,7 @@ struct Progress {
 
 /// What a process remembers of a unit of [`Servings`]: its requests to registries.
 #[derive(Debug, Default)]
-pub struct ServingMemory(BTreeMap<Request, (Job<Answer>, Progress)>);
+pub struct ServingMemory(BTreeMap<Request, (Task<Found, Gate>, Progress)>);
 
 /// A step of [`Servings`] that is not a write.
 #[derive(Clone, Debug)]
@@ -85,9 +92,11 @@ impl ServingMemory {
             Effect::Ask(attempt) => {
                 let Attempt { unit, request, progress, at, keys, others } = (**attempt).clone();
                 let ports = domain.ports.clone();
-                let job =
-                    domain.background.spawn([unit], async move { request.send(&ports, &keys, &at, &others).await });
-                self.0.insert(attempt.request.clone(), (job, progress));
+                let before =
+                    self.0.get(&request).filter(|(_, before)| before.keys == progress.keys).map(|(task, _)| task);
+                let work = async move { request.send(&ports, &keys, &at, &others).await };
+                let task = Task::start(&domain.background, unit, before, work);
+                self.0.insert(attempt.request.clone(), (task, progress));
             }
             Effect::Forget { gone, old } => {
                 self.0.retain(|request, _| !gone.contains(request));
@@ -98,16 +107,12 @@ impl ServingMemory {
 
     /// Returns the state of the requests, for a snapshot.
     pub(super) fn answers(&self, keys: Result<Arc<Keys>, String>) -> Answers {
-        let progress = self.0.iter().map(|(request, (job, begun))| {
-            let ended = |answer| Progress { answer: Some(answer), is_running: false, ..begun.clone() };
-            let progress = match job.state() {
-                JobState::Running => begun.clone(),
-                JobState::Done(answer) => ended(answer),
-                JobState::Lost => {
-                    ended(Err(Gate::unknown(EvidenceReason::SignatureMissing, "got no answer, which is retried")))
-                }
-            };
-            (request.clone(), progress)
+        let progress = self.0.iter().map(|(request, (task, begun))| {
+            let attempt = task.attempt();
+            (
+                request.clone(),
+                Progress { answer: attempt.latest().cloned(), is_running: attempt.is_running(), ..begun.clone() },
+            )
         });
         Answers { keys, progress: progress.collect(), access: BTreeMap::new() }
     }
@@ -122,8 +127,8 @@ pub(super) struct Answers {
     pub(super) access: BTreeMap<Place, Result<Location, Denied>>,
 }
 
-/// The witness of one decision.
-pub(super) struct Desk<'a> {
+/// The registry's responses that one decision has, and the requests that it still needs.
+pub(super) struct RegistryRequests<'a> {
     answers: &'a Answers,
     now: Timestamp,
     wants_fresh: Cell<bool>,
@@ -139,7 +144,7 @@ struct Wanted {
     retry: bool,
 }
 
-impl<'a> Desk<'a> {
+impl<'a> RegistryRequests<'a> {
     pub(super) fn new(answers: &'a Answers, now: Timestamp) -> Self {
         Self { answers, now, wants_fresh: Cell::new(false), wanted: RefCell::default() }
     }
@@ -225,9 +230,14 @@ impl<'a> Desk<'a> {
         }
         for (request, attempts) in due {
             let (Ok(keys), Some(Ok(at))) = (&answers.keys, answers.access.get(&request.place)) else { continue };
-            let answer = self.progress(&request).and_then(|progress| progress.answer.clone());
-            let progress =
-                Progress { answer, is_running: true, asked: self.now, attempts, is_old: false, keys: keys.id.clone() };
+            let progress = Progress {
+                answer: None,
+                is_running: true,
+                asked: self.now,
+                attempts,
+                is_old: false,
+                keys: keys.id.clone(),
+            };
             let others = others(&request.subject);
             let attempt =
                 Attempt { unit: unit.clone(), request, progress, at: at.clone(), keys: Arc::clone(keys), others };
@@ -237,7 +247,7 @@ impl<'a> Desk<'a> {
     }
 }
 
-impl Witness for Desk<'_> {
+impl Witness for RegistryRequests<'_> {
     fn ask(&self, request: &Request) -> Answer {
         if let Err(why) = &self.answers.keys {
             self.wanted.borrow_mut().retry = true;
