@@ -25,9 +25,10 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 use tracing_subscriber::EnvFilter;
 
-use crate::auth::{Auth, OidcFlags, Sessions, Vault, is_loopback};
-use crate::http::{self, Site, Tls};
-use crate::service::{Service, Setup};
+use crate::auth::{Auth, OidcFlags, Sessions, Vault};
+use crate::http::{Site, is_loopback};
+use crate::read::{Service, Setup};
+use crate::server::{self, Tls};
 
 /// Time that running actions have to finish after a signal (W28).
 const GRACE: Duration = Duration::from_secs(10);
@@ -156,9 +157,9 @@ impl Arguments {
         };
         let service = Service::start(setup, CancellationToken::new());
         if let Some(address) = self.ops_listen {
-            tokio::spawn(http::serve_operations(service.clone(), listen(address, "--ops-listen").await?));
+            tokio::spawn(server::serve_operations(service.clone(), listen(address, "--ops-listen").await?));
         }
-        let serving = tokio::spawn(http::serve(service.clone(), listener, tls));
+        let serving = tokio::spawn(server::serve(service.clone(), listener, tls));
         tokio::select! {
             _ = terminate.recv() => info!("SIGTERM: draining"),
             _ = interrupt.recv() => info!("SIGINT: draining"),

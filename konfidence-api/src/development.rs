@@ -10,8 +10,9 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::auth::Auth;
-use crate::http::{self, Site};
-use crate::service::{Service, Setup};
+use crate::http::Site;
+use crate::read::{Service, Setup};
+use crate::server;
 
 /// The API and the console without authentication. Every client that reaches its listener may do everything that the
 /// Kubernetes client may, so the listener has to be on loopback.
@@ -80,7 +81,7 @@ impl Development {
         Box::pin(async move {
             let stop = CancellationToken::new();
             let _stopping = stop.clone().drop_guard();
-            http::serve(Service::start(self.0, stop), listener, None).await;
+            server::serve(Service::start(self.0, stop), listener, None).await;
         })
     }
 }

@@ -2,6 +2,7 @@
 
 use http::{Request, StatusCode};
 use hyper::body::Incoming;
+use konfidence_kube::health::Health;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -9,7 +10,6 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
 use crate::http::{Response, respond};
-use crate::service::Service;
 
 pub(crate) struct Metrics {
     registry: Registry,
@@ -40,14 +40,14 @@ impl Metrics {
 }
 
 /// Answers `/healthz`, `/readyz` and `/metrics`.
-pub(crate) fn answer(service: &Service, request: &Request<Incoming>) -> Response {
+pub(crate) fn answer(metrics: &Metrics, health: &Health, request: &Request<Incoming>) -> Response {
     let checked = |(passes, text): (bool, String)| respond(if passes { 200 } else { 503 }, "text/plain", text);
     match request.uri().path() {
         "/healthz" => checked((true, "ok\n".to_owned())),
-        "/readyz" => checked(service.health.is_ready()),
+        "/readyz" => checked(health.is_ready()),
         "/metrics" => {
             let mut text = String::new();
-            let status = if encode(&mut text, &service.metrics.registry).is_ok() { 200 } else { 500 };
+            let status = if encode(&mut text, &metrics.registry).is_ok() { 200 } else { 500 };
             respond(status, "application/openmetrics-text; version=1.0.0; charset=utf-8", text)
         }
         _ => respond(404, "text/plain", "this address has /healthz, /readyz and /metrics\n"),

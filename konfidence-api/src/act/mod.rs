@@ -3,7 +3,7 @@
 //! The same code predicts whether an action is possible (W16): it runs the operation on the cache, and stops at its
 //! first write. So a disabled button shows the refusal that the real operation would give.
 
-mod deed;
+mod operation;
 mod orders;
 mod perform;
 mod store;
@@ -27,15 +27,15 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
-pub(crate) use self::deed::Deed;
+pub(crate) use self::operation::Operation;
 pub(crate) use self::orders::Stage;
 use self::perform::Performer;
 use self::store::Acting;
 use crate::auth::User;
-use crate::call::{Call, encode};
+use crate::digest::digest;
+use crate::http::BASE;
 use crate::problem::{Answer, Problem};
-use crate::routes::BASE;
-use crate::service::{Service, digest};
+use crate::read::{Call, Service, encode};
 
 /// Maximum number of characters of a comment or a reason (W49).
 const MAX_COMMENT: usize = 1024;
@@ -45,9 +45,9 @@ const POSTING: Duration = Duration::from_secs(3);
 
 const READ_ONLY: &str = "actions are disabled on this server, which may not impersonate: use the command line";
 
-/// A deed, and the object that its route names.
+/// An operation, and the object that its route names.
 pub(crate) struct Action {
-    deed: Deed,
+    operation: Operation,
     /// Empty for plans and runs.
     project: String,
     name: String,
@@ -85,13 +85,6 @@ impl Can {
     }
 }
 
-/// Returns the `etag` of one object (W15). That of a flow covers more than its config.
-pub(crate) fn tag<K: Object>(object: &K) -> String {
-    let is_edited = matches!(&*K::kind(&()), "UpgradePlan" | "Order" | "Serving" | "VectorPromotionConfig");
-    let generation = is_edited.then(|| object.meta().generation);
-    digest(format!("{:?} {generation:?}", object.meta().uid))[..20].to_owned()
-}
-
 impl Call {
     /// Returns the operations of upgrades over the cache alone, also where they would read live. They cannot write.
     pub(crate) fn cached_upgrades(&self) -> Reconciler<Upgrades> {
@@ -101,16 +94,16 @@ impl Call {
 }
 
 impl Action {
-    pub(crate) fn new(deed: Deed, project: &str, name: &str) -> Self {
-        Self { deed, project: project.to_owned(), name: name.to_owned() }
+    pub(crate) fn new(operation: Operation, project: &str, name: &str) -> Self {
+        Self { operation, project: project.to_owned(), name: name.to_owned() }
     }
 
     /// Returns the path of its route.
     pub(crate) fn path(&self) -> String {
         let path =
-            self.deed.route().replace("{project}", &encode(&self.project)).replace("{name}", &encode(&self.name));
-        match &self.deed {
-            Deed::ApproveGroup { group, .. } => format!("{BASE}{}", path.replace("{group}", &encode(group))),
+            self.operation.route().replace("{project}", &encode(&self.project)).replace("{name}", &encode(&self.name));
+        match &self.operation {
+            Operation::ApproveGroup { group, .. } => format!("{BASE}{}", path.replace("{group}", &encode(group))),
             _ => format!("{BASE}{path}"),
         }
     }
@@ -120,7 +113,7 @@ impl Action {
         if call.service.is_read_only {
             return Ok(Some(READ_ONLY.to_owned()));
         }
-        for right in self.deed.rights() {
+        for right in self.operation.rights() {
             if !call.may(&right, &self.project).await? {
                 let place = if self.project.is_empty() { String::new() } else { format!(" in {}", self.project) };
                 return Ok(Some(format!("you lack the right {right}{place}")));
@@ -132,7 +125,7 @@ impl Action {
     /// Returns the form that is expected, if it promotes a text that is no vector. One that the project has had is
     /// accepted in any form: a publisher may have named it, and a rollback to it has to be possible.
     async fn malformed(&self, call: &Call) -> Answer<Option<String>> {
-        let Deed::Promote(text) = &self.deed else { return Ok(None) };
+        let Operation::Promote(text) = &self.operation else { return Ok(None) };
         let Some(expected) = check_name(text).err().filter(|_| !is_version(text)) else { return Ok(None) };
         // The answer must not tell a user what a project has had that they may not read.
         let is_known = call.may_list::<VectorPromotion>(&self.project).await? && {
@@ -158,7 +151,7 @@ impl Action {
             (None, Ok(_)) => None,
             (None, Err(refusal)) => return Ok(Can::not(refusal.to_string())),
         };
-        for right in creates.iter().filter_map(|created| self.deed.rights_for(created)) {
+        for right in creates.iter().filter_map(|created| self.operation.rights_for(created)) {
             if !call.may(&right, &self.project).await? {
                 return Ok(Can::not(format!("you lack the right {right} in {}", self.project)));
             }
@@ -168,24 +161,24 @@ impl Action {
 
     /// Performs it as the user, if the object still has the `etag` of `if_match` (W21).
     pub(crate) async fn perform(&self, call: &Call, if_match: Option<&str>) -> Answer<Done<Value>> {
-        let (service, subject) = (&call.service, self.deed.resource().describe(&self.project, &self.name));
+        let (service, subject) = (&call.service, self.operation.resource().describe(&self.project, &self.name));
         if service.is_read_only {
             return Err(Problem::forbidden(READ_ONLY));
         }
-        if let Some((field, _)) = self.deed.comment().filter(|(_, text)| text.chars().count() > MAX_COMMENT) {
+        if let Some((field, _)) = self.operation.comment().filter(|(_, text)| text.chars().count() > MAX_COMMENT) {
             return Err(Problem::invalid(field, "it has at most 1,024 characters"));
         }
         if let Some(expected) = self.malformed(call).await? {
             return Err(Problem::invalid("vector", expected));
         }
-        if if_match.is_none() && self.deed.needs_tag() {
+        if if_match.is_none() && self.operation.needs_tag() {
             let detail = "send the `etag` of what you decided on in If-Match, or * to act on whatever has this name";
             return Err(Problem::new(428, "precondition-required", detail));
         }
         let tag = if_match.map(str::trim).filter(|tag| *tag != "*").map(|tag| tag.trim_matches('"'));
         let client = impersonating(service.store.client(), &call.user)?;
         let store =
-            Acting::new(KubeStore::direct(client.clone()), service.store.clone(), self.deed.expected(self, tag));
+            Acting::new(KubeStore::direct(client.clone()), service.store.clone(), self.operation.expected(self, tag));
         let events = Arc::<RecordedEvents>::default();
         let performer = Performer { call, action: self, store: store.clone(), tag, events: events.clone() };
         let outcome = performer.perform().await;
@@ -201,7 +194,7 @@ impl Action {
             Err(refusal) => Problem::of(&*refusal),
         };
         let is_about_access = problem.status == 403 || problem.status == 404;
-        if is_about_access && !call.may(&self.deed.resource().right("list"), &self.project).await? {
+        if is_about_access && !call.may(&self.operation.resource().right("list"), &self.project).await? {
             return Err(Problem::not_found(subject));
         }
         Err(problem)

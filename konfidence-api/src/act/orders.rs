@@ -1,4 +1,4 @@
-//! The operations behind the deeds of pipelines.
+//! The operations behind the operations of pipelines.
 
 use konfidence_sdk::kernel::{Seen, operate};
 use konfidence_sdk::pipeline::{self, Refusal, Subject, indexes};

@@ -1,4 +1,4 @@
-//! The operation of the SDK behind each deed. The recorded name is always the authenticated one (W23).
+//! The operation of the SDK behind each operation. The recorded name is always the authenticated one (W23).
 
 use std::sync::Arc;
 
@@ -12,9 +12,8 @@ use konfidence_sdk::{BoxFuture, assembly, json};
 use serde_json::Value;
 
 use super::store::Acting;
-use super::{Action, Deed, Done};
-use crate::call::Call;
-use crate::read::flow_tag;
+use super::{Action, Done, Operation};
+use crate::read::{Call, flow_tag};
 
 pub(super) type Performed = Result<Done<Value>, Box<dyn Classified>>;
 
@@ -61,17 +60,17 @@ impl Performer<'_> {
     pub(super) fn perform(&self) -> BoxFuture<'_, Performed> {
         Box::pin(async move {
             let (user, is_unchanged) = (&*self.call.user.name, |flow: &Snapshot| self.is_unchanged(flow));
-            Ok(match &self.action.deed {
-                Deed::Approve(comment) => {
+            Ok(match &self.action.operation {
+                Operation::Approve(comment) => {
                     let approved = self.promotions().approve_with_comment(&self.key(), None, user, comment).await;
                     self.once(approved, |status| Some(&status.approval.as_ref()?.approved_by)).await?
                 }
-                Deed::Reject(reason) => {
+                Operation::Reject(reason) => {
                     let rejected = self.promotions().reject(&self.key(), user, reason).await;
                     self.once(rejected, |status| Some(&status.rejection.as_ref()?.rejected_by)).await?
                 }
-                Deed::Retry => done(&self.promotions().retry_if(&self.key(), user, &is_unchanged).await?),
-                Deed::Promote(text) => {
+                Operation::Retry => done(&self.promotions().retry_if(&self.key(), user, &is_unchanged).await?),
+                Operation::Promote(text) => {
                     let (promotions, key) = (self.promotions(), self.key());
                     let vector = if is_version(text) {
                         promotions.resolve_vector(&key, text).await?.vector
@@ -80,27 +79,33 @@ impl Performer<'_> {
                     };
                     done(&promotions.promote_if(&key, &vector, user, &is_unchanged).await?)
                 }
-                Deed::Release => done(&self.promotions().release_if(&self.key(), user, &is_unchanged).await?),
-                Deed::SuspendFlow(wanted) => self.suspend_flow(*wanted).await?,
-                Deed::Refresh => done(&assembly::refresh(&self.store, &self.key(), self.call.now()).await?.template),
-                Deed::SuspendTemplate(true) => edited(&assembly::suspend(&self.store, &self.key()).await?),
-                Deed::SuspendTemplate(false) => edited(&assembly::resume(&self.store, &self.key()).await?),
-                Deed::CreateOrder(names, stage) => self.create_order(names, stage).await?,
-                Deed::EditOrder(stage) => self.edit_order(stage).await?,
-                Deed::PromoteOrder(preparation) => self.promote_order(preparation.as_deref()).await?,
-                Deed::Withdraw => self.withdraw().await?,
-                Deed::Vote(decision, comment) => self.vote(*decision, comment).await?,
-                Deed::StartRun { name, suspend } => {
+                Operation::Release => done(&self.promotions().release_if(&self.key(), user, &is_unchanged).await?),
+                Operation::SuspendFlow(wanted) => self.suspend_flow(*wanted).await?,
+                Operation::Refresh => {
+                    done(&assembly::refresh(&self.store, &self.key(), self.call.now()).await?.template)
+                }
+                Operation::SuspendTemplate(true) => edited(&assembly::suspend(&self.store, &self.key()).await?),
+                Operation::SuspendTemplate(false) => edited(&assembly::resume(&self.store, &self.key()).await?),
+                Operation::CreateOrder(names, stage) => self.create_order(names, stage).await?,
+                Operation::EditOrder(stage) => self.edit_order(stage).await?,
+                Operation::PromoteOrder(preparation) => self.promote_order(preparation.as_deref()).await?,
+                Operation::Withdraw => self.withdraw().await?,
+                Operation::Vote(decision, comment) => self.vote(*decision, comment).await?,
+                Operation::StartRun { name, suspend } => {
                     done(&self.upgrades().start_run(&self.key(), Some(name), *suspend).await?)
                 }
-                Deed::SuspendPlan(true) => edited(&self.upgrades().suspend_plan(&self.key()).await?),
-                Deed::SuspendPlan(false) => edited(&self.upgrades().resume_plan(&self.key()).await?),
-                Deed::SuspendRun(true) => edited(&self.upgrades().suspend_run(&self.key()).await?),
-                Deed::SuspendRun(false) => edited(&self.upgrades().resume_run(&self.key()).await?),
-                Deed::Cancel => edited(&self.upgrades().cancel_run(&self.key()).await?),
-                Deed::Skip { resource, undo: false } => edited(&self.upgrades().skip(&self.key(), resource).await?),
-                Deed::Skip { resource, undo: true } => edited(&self.upgrades().unskip(&self.key(), resource).await?),
-                Deed::ApproveGroup { group, comment } => self.approve_group(group, comment.as_deref()).await?,
+                Operation::SuspendPlan(true) => edited(&self.upgrades().suspend_plan(&self.key()).await?),
+                Operation::SuspendPlan(false) => edited(&self.upgrades().resume_plan(&self.key()).await?),
+                Operation::SuspendRun(true) => edited(&self.upgrades().suspend_run(&self.key()).await?),
+                Operation::SuspendRun(false) => edited(&self.upgrades().resume_run(&self.key()).await?),
+                Operation::Cancel => edited(&self.upgrades().cancel_run(&self.key()).await?),
+                Operation::Skip { resource, undo: false } => {
+                    edited(&self.upgrades().skip(&self.key(), resource).await?)
+                }
+                Operation::Skip { resource, undo: true } => {
+                    edited(&self.upgrades().unskip(&self.key(), resource).await?)
+                }
+                Operation::ApproveGroup { group, comment } => self.approve_group(group, comment.as_deref()).await?,
             })
         })
     }

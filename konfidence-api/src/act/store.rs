@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 
 use super::tag;
 use crate::auth::Resource;
-use crate::service::lock;
+use crate::lock::lock;
 
 /// Maximum time that an action waits for the cache to show its write, and the interval of looking.
 const CATCHING_UP: Duration = Duration::from_secs(1);

@@ -12,7 +12,8 @@ use serde_json::Value;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 
-use super::{is_loopback, unauthenticated};
+use super::unauthenticated;
+use crate::http::is_loopback;
 use crate::problem::{Answer, Problem};
 
 /// Timeout for a request, and the maximum size of its answer.

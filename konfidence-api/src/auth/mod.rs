@@ -8,11 +8,11 @@ mod right;
 mod sessions;
 mod sign_in;
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use http::HeaderMap;
-use http::header::AUTHORIZATION;
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use http::request::Parts;
 use kube::Client;
 
 pub(crate) use self::oidc::OidcFlags;
@@ -21,9 +21,9 @@ pub(crate) use self::right::{Resource, Right};
 use self::sessions::Session;
 pub(crate) use self::sessions::{Sessions, Vault};
 pub(crate) use self::sign_in::{sign_in, sign_out};
+use crate::digest::digest;
 use crate::http::{cookie, header};
 use crate::problem::{Answer, Problem};
-use crate::service::digest;
 
 const AS_USER: &str = "konfidence-as";
 const AS_GROUPS: &str = "konfidence-groups";
@@ -158,8 +158,11 @@ fn unauthenticated(detail: impl std::fmt::Display) -> Problem {
     Problem::new(401, "unauthenticated", detail)
 }
 
-/// Returns whether `host`, a name or an address without a port, is this machine.
-pub(crate) fn is_loopback(host: &str) -> bool {
-    let address = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
-    host.eq_ignore_ascii_case("localhost") || address.is_ok_and(|address| address.is_loopback())
+/// Refuses a POST that a form of another site could have sent (W52).
+pub(crate) fn check_post(head: &Parts, user: &User) -> Answer<()> {
+    let media_type = header(&head.headers, CONTENT_TYPE.as_str()).unwrap_or_default().split(';').next();
+    if !media_type.unwrap_or_default().trim().eq_ignore_ascii_case("application/json") {
+        return Err(Problem::new(415, "unsupported-media-type", "a POST needs Content-Type: application/json"));
+    }
+    user.check_csrf(header(&head.headers, "x-csrf-token"))
 }

@@ -12,8 +12,9 @@ use kube::{Api, Client};
 use tokio::time::Instant;
 
 use super::{AUTHENTICATED, Right, User, Via, unauthenticated};
+use crate::digest::digest;
+use crate::lock::lock;
 use crate::problem::{Answer, Problem};
-use crate::service::{digest, lock};
 
 const TOKEN_LIFETIME: Duration = Duration::from_secs(30);
 const RIGHT_LIFETIME: Duration = Duration::from_mins(1);

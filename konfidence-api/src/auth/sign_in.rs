@@ -10,31 +10,40 @@ use super::oidc::ATTEMPT_LIFETIME;
 use super::sessions::{COOKIE, random};
 use super::{Auth, Sessions};
 use crate::http::{Response, cookie, json, respond};
-use crate::pages;
 use crate::problem::{Answer, Problem};
 
 /// The cookie that ties a sign-in to the browser that began it.
 const BROWSER: &str = "__Host-konfidence-sign-in";
 
-/// Answers `/auth/login` and `/auth/callback`.
-pub(crate) async fn sign_in(auth: &Auth, head: &Parts, parameters: &BTreeMap<String, String>) -> Answer<Response> {
+/// Answers `/auth/login` and `/auth/callback`. A sign-in returns only to a path that `is_page`.
+pub(crate) async fn sign_in(
+    auth: &Auth,
+    head: &Parts,
+    parameters: &BTreeMap<String, String>,
+    is_page: fn(&str) -> bool,
+) -> Answer<Response> {
     let Some(sessions) = auth.sessions() else {
         return Err(Problem::new(404, "not-found", "this server has no sign-in: start it with --oidc-issuer"));
     };
-    answer(sessions, head, parameters).await.map_err(|problem| {
+    answer(sessions, head, parameters, is_page).await.map_err(|problem| {
         tracing::warn!(target: "audit", verb = "sign-in", outcome = "refused", problem = problem.detail);
         Problem { detail: format!("the sign-in failed: {}", problem.detail), ..problem }
     })
 }
 
-async fn answer(sessions: &Sessions, head: &Parts, parameters: &BTreeMap<String, String>) -> Answer<Response> {
+async fn answer(
+    sessions: &Sessions,
+    head: &Parts,
+    parameters: &BTreeMap<String, String>,
+    is_page: fn(&str) -> bool,
+) -> Answer<Response> {
     let (provider, now, browser) = (&sessions.provider, sessions.clock.now(), cookie(&head.headers, BROWSER));
     if head.uri.path() == "/auth/login" {
         // Kept, so that sign-ins in two tabs do not undo each other.
         let is_ours =
             |id: &String| id.len() == 43 && id.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it));
         let browser = browser.filter(is_ours).unwrap_or_else(random);
-        let page = parameters.get("return").filter(|page| pages::exists(page)).map_or("/", String::as_str);
+        let page = parameters.get("return").filter(|page| is_page(page)).map_or("/", String::as_str);
         let location = provider.begin(&browser, page, now).await?;
         return Ok(redirect(&location, &set(BROWSER, &browser, ATTEMPT_LIFETIME.as_secs())));
     }

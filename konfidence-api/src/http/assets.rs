@@ -9,7 +9,7 @@ use http::header::CACHE_CONTROL;
 use http::request::Parts;
 
 use super::{Response, accepts_gzip, as_gzip, gzip, respond};
-use crate::service::digest;
+use crate::digest::digest;
 
 pub(crate) static STYLE: LazyLock<Asset> =
     LazyLock::new(|| Asset::new("css", "text/css; charset=utf-8", include_str!("../../assets/console.css")));
@@ -34,7 +34,7 @@ impl Asset {
         Self { path, content_type, text, compressed: gzip(text.as_bytes(), Compression::best()).into() }
     }
 
-    pub(super) fn respond(&self, head: &Parts) -> Response {
+    pub(crate) fn respond(&self, head: &Parts) -> Response {
         let mut response = if accepts_gzip(head) {
             as_gzip(respond(200, self.content_type, self.compressed.clone()))
         } else {
@@ -45,6 +45,6 @@ impl Asset {
     }
 }
 
-pub(super) fn find(path: &str) -> Option<&'static Asset> {
+pub(crate) fn find(path: &str) -> Option<&'static Asset> {
     [&*STYLE, &*SCRIPT, &*ICON].into_iter().find(|asset| asset.path == path)
 }

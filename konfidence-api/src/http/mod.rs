@@ -1,110 +1,42 @@
-//! The HTTP server. Every request passes the guards against other sites, is authenticated, and goes to the API's routes
-//! or to the pages. Every response gets the same protective headers.
+//! Requests and responses: headers, cookies, bodies within limits, compression, and the guards against other sites.
 
-mod assets;
-mod events;
-mod listener;
+pub(crate) mod assets;
 mod site;
-mod tls;
 
-use std::collections::BTreeMap;
 use std::io::Write;
-use std::sync::Arc;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use http::header::{ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE, COOKIE, RETRY_AFTER, VARY, WWW_AUTHENTICATE};
+use http::header::{ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE, COOKIE, VARY};
 use http::request::Parts;
-use http::{HeaderMap, HeaderValue, Method, Request, StatusCode};
+use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use serde::Serialize;
 
 pub(crate) use self::assets::{SCRIPT, STYLE};
-pub(crate) use self::events::{Streams, stream};
-pub(crate) use self::listener::{serve, serve_operations};
 pub(crate) use self::site::Site;
-pub(crate) use self::tls::Tls;
-use crate::call::Call;
 use crate::problem::{Answer, Problem};
-use crate::service::Service;
-use crate::{auth, pages, routes};
 
 pub(crate) type Response = http::Response<Body>;
 
+/// The path below which the API is served.
+pub(crate) const BASE: &str = "/konfidence/v1";
+
 /// Timeout for the head of a request, and for its body (W49).
-const ARRIVAL: Duration = Duration::from_secs(10);
+pub(crate) const ARRIVAL: Duration = Duration::from_secs(10);
 
 /// Maximum size of the head of a request, and of its body (W49).
-const MAX_SIZE: usize = 64 * 1024;
+pub(crate) const MAX_SIZE: usize = 64 * 1024;
 
 /// Minimum size of a response that is compressed.
 const WORTH_COMPRESSING: usize = 1024;
 
-async fn handle(service: Arc<Service>, request: Request<Incoming>) -> Response {
-    let (head, body) = request.into_parts();
-    let path = head.uri.path();
-    let is_for_programs = path.starts_with(routes::BASE) || !is_read(&head);
-    let mut response = match service.site.check(&head, !is_for_programs && assets::find(path).is_none()) {
-        // A page would link to assets that are refused as well.
-        Err(problem) => refuse(&problem),
-        Ok(()) => match dispatch(&service, &head, body).await {
-            Ok(response) => response,
-            Err(problem) if is_for_programs => refuse(&problem),
-            Err(problem) => pages::outside(&service, &head, &problem),
-        },
-    };
-    service.site.protect(response.headers_mut());
-    service.metrics.count_request(response.status());
-    response
-}
-
-async fn dispatch(service: &Arc<Service>, head: &Parts, body: Incoming) -> Answer<Response> {
-    let path = head.uri.path();
-    if let Some(asset) = assets::find(path).filter(|_| is_read(head)) {
-        return Ok(asset.respond(head));
-    }
-    if head.method == Method::GET && matches!(path, "/auth/login" | "/auth/callback") {
-        return auth::sign_in(&service.auth, head, &parameters(head)?).await;
-    }
-    let user = service.auth.authenticate(&head.headers).await?;
-    if head.method == Method::POST && path == "/auth/logout" {
-        check_post(head, &user)?;
-        return auth::sign_out(&service.auth, &head.headers).await;
-    }
-    let (project, name, part) = Default::default();
-    let (service, parameters) = (service.clone(), parameters(head)?);
-    let call = Call { service, user, path: path.to_owned(), project, name, part, parameters };
-    match path.strip_prefix(routes::BASE) {
-        Some(route) => routes::answer(&call, route, head, body).await,
-        None if is_read(head) => Ok(pages::answer(&call, head).await),
-        None => Err(Problem::not_found(format!("{} {path}", head.method))),
-    }
-}
-
 pub(crate) fn is_read(head: &Parts) -> bool {
     matches!(head.method, Method::GET | Method::HEAD)
-}
-
-fn parameters(head: &Parts) -> Answer<BTreeMap<String, String>> {
-    let mut parameters = BTreeMap::new();
-    for (name, value) in form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes()) {
-        if parameters.insert(name.to_string(), value.into_owned()).is_some() {
-            return Err(Problem::bad_request(format!("the parameter {name} is given twice")));
-        }
-    }
-    Ok(parameters)
-}
-
-/// Refuses a POST that a form of another site could have sent (W52).
-pub(crate) fn check_post(head: &Parts, user: &auth::User) -> Answer<()> {
-    let media_type = header(&head.headers, CONTENT_TYPE.as_str()).unwrap_or_default().split(';').next();
-    if !media_type.unwrap_or_default().trim().eq_ignore_ascii_case("application/json") {
-        return Err(Problem::new(415, "unsupported-media-type", "a POST needs Content-Type: application/json"));
-    }
-    user.check_csrf(header(&head.headers, "x-csrf-token"))
 }
 
 pub(crate) async fn read_body(body: Incoming) -> Answer<Bytes> {
@@ -164,12 +96,8 @@ pub(crate) fn json(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).unwrap_or_default()
 }
 
-fn refuse(problem: &Problem) -> Response {
-    let mut response = respond(problem.status, "application/problem+json", json(problem));
-    match problem.status {
-        401 => response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer")),
-        429 => response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1")),
-        _ => None,
-    };
-    response
+/// Returns whether `host`, a name or an address without a port, is this machine.
+pub(crate) fn is_loopback(host: &str) -> bool {
+    let address = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
+    host.eq_ignore_ascii_case("localhost") || address.is_ok_and(|address| address.is_loopback())
 }

@@ -6,8 +6,7 @@ use http::uri::Authority;
 use http::{HeaderMap, HeaderValue, Method};
 use openidconnect::url::Url;
 
-use super::header;
-use crate::auth::is_loopback;
+use super::{header, is_loopback};
 use crate::problem::{Answer, Problem};
 
 const HEADERS: [(&str, &str); 5] = [
@@ -32,7 +31,7 @@ pub(crate) enum Site {
 
 impl Site {
     /// Refuses a request for another host, and one that another site has caused, unless it opens a page.
-    pub(super) fn check(&self, head: &Parts, is_page: bool) -> Answer<()> {
+    pub(crate) fn check(&self, head: &Parts, is_page: bool) -> Answer<()> {
         let host = header(&head.headers, HOST.as_str()).unwrap_or_default();
         // A request may name its host again, in another header or in its target.
         let again = head.headers.get_all(HOST).iter().map(|host| host.to_str().unwrap_or_default());
@@ -77,7 +76,7 @@ impl Site {
     }
 
     /// Adds the headers that every response has.
-    pub(super) fn protect(&self, headers: &mut HeaderMap) {
+    pub(crate) fn protect(&self, headers: &mut HeaderMap) {
         for (name, value) in HEADERS {
             headers.insert(name, HeaderValue::from_static(value));
         }

@@ -9,8 +9,8 @@ use super::icons::icon;
 use super::parts::{BLOCKED, Look, here};
 use super::text::sentence;
 use crate::act::{Action, Can};
-use crate::call::Call;
 use crate::problem::Answer;
+use crate::read::Call;
 
 pub(super) struct Dialog {
     title: String,

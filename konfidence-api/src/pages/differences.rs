@@ -6,8 +6,8 @@ use maud::{Markup, html};
 
 use super::parts::table;
 use super::text::{listed, plural, sentence};
-use crate::call::Call;
 use crate::problem::Answer;
+use crate::read::Call;
 
 /// Maximum number of changes that are shown beside a candidate.
 const MAX_TAGS: usize = 6;

@@ -6,7 +6,7 @@ use maud::{Markup, html};
 
 use super::parts::{Look, NEXT, card};
 use super::text::{countdown, sentence};
-use crate::call::encode;
+use crate::read::encode;
 
 /// Returns the first time after `now` at which a fact of the tree changes by itself.
 pub(super) fn earliest(fact: &Fact, now: Timestamp) -> Option<Timestamp> {

@@ -16,10 +16,9 @@ use super::parts::{
 };
 use super::text::{Marks, at, plural, quoted, sentence, since};
 use super::{Page, flow_dialogs};
-use crate::act::{Action, Can, Deed};
-use crate::call::Call;
+use crate::act::{Action, Can, Operation};
 use crate::problem::Answer;
-use crate::read::{Flow, Standing};
+use crate::read::{Call, Flow, Standing};
 
 /// Maximum number of ended promotions on the page.
 const MAX_HISTORY: usize = 100;
@@ -38,15 +37,15 @@ struct Live<'a> {
 pub(super) async fn page(call: &Call) -> Answer<Page> {
     let flow = Flow::named(call).await?;
     let (explanation, promotions) = (call.explain(&*flow.config).await, flow.promotions());
-    let can = async |deed, name: &str| Action::new(deed, &call.project, name).can(call).await;
+    let can = async |operation, name: &str| Action::new(operation, &call.project, name).can(call).await;
     let (ended, unended): (Vec<_>, Vec<_>) =
         promotions.into_iter().partition(|it| Phase::of_promotion(it).is_terminal());
     let (mut live, differences) = (Vec::new(), Differences::of(call).await?);
     for promotion in unended {
         let (name, is) = (promotion.name_any(), |other: &Arc<VectorPromotion>| Arc::ptr_eq(other, promotion));
         let (waits, is_candidate) = (flow.waiting().any(is), flow.summary.candidates.iter().any(is));
-        let approve = if waits { Some(can(Deed::Approve(String::new()), &name).await?) } else { None };
-        let reject = if is_candidate { Some(can(Deed::Reject(String::new()), &name).await?) } else { None };
+        let approve = if waits { Some(can(Operation::Approve(String::new()), &name).await?) } else { None };
+        let reject = if is_candidate { Some(can(Operation::Reject(String::new()), &name).await?) } else { None };
         let running = flow.summary.target_vector.as_deref().unwrap_or_default();
         let changes = if live.len() < MAX_COMPARED {
             differences.tags(running, &promotion.spec.vector)
@@ -58,13 +57,15 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let mut history = Vec::new();
     for promotion in ended.into_iter().take(MAX_HISTORY) {
         let is_retriable = !matches!(Phase::of_promotion(promotion), Phase::Succeeded | Phase::Superseded);
-        history
-            .push((promotion, if is_retriable { Some(can(Deed::Retry, &promotion.name_any()).await?) } else { None }));
+        history.push((
+            promotion,
+            if is_retriable { Some(can(Operation::Retry, &promotion.name_any()).await?) } else { None },
+        ));
     }
     let is_suspended = flow.config.spec.suspend == Some(true);
-    let suspension = can(Deed::SuspendFlow(!is_suspended), &flow.name).await?;
-    let promote = can(Deed::any_promotion(), &flow.name).await?;
-    let release = if flow.summary.hold.is_some() { Some(can(Deed::Release, &flow.name).await?) } else { None };
+    let suspension = can(Operation::SuspendFlow(!is_suspended), &flow.name).await?;
+    let promote = can(Operation::any_promotion(), &flow.name).await?;
+    let release = if flow.summary.hold.is_some() { Some(can(Operation::Release, &flow.name).await?) } else { None };
     let shows_authors = call.may_list::<VectorPromotion>(&call.project).await?;
     let dialog = flow_dialogs::dialog(call, &flow).await?;
 

@@ -13,10 +13,9 @@ use super::flow::marks;
 use super::flows::{end_name, end_state};
 use super::parts::{BLOCKED, FAILED, Look, NEXT, NOTE, PAUSED, SKIPPED, WAITING, here};
 use super::text::{at, listed, reference, sentence};
-use crate::act::{Action, Deed, tag};
-use crate::call::Call;
+use crate::act::{Action, Operation};
 use crate::problem::Answer;
-use crate::read::{Flow, flow_tag};
+use crate::read::{Call, Flow, flow_tag, tag};
 
 type Effect = (Look, Markup);
 
@@ -27,7 +26,7 @@ pub(super) async fn dialog(call: &Call, flow: &Flow) -> Answer<Option<Dialog>> {
         ("approve", Some(promotion)) => approve(call, flow, promotion).await?,
         ("reject", Some(promotion)) => reject(call, promotion).await?,
         ("retry", Some(promotion)) => {
-            let (action, spec) = (Action::new(Deed::Retry, &call.project, of), &promotion.spec);
+            let (action, spec) = (Action::new(Operation::Retry, &call.project, of), &promotion.spec);
             let title = format!("Retry #{} for {}", spec.sequence, end_name(&target(promotion)));
             create(call, flow, (&title, "Retry"), &action, &spec.vector, &target(promotion)).await?
         }
@@ -119,7 +118,7 @@ async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answe
     };
     let title = format!("Approve #{} for {}", spec.sequence, end_name(&target));
     let dialog = Dialog::new(title, "The approval covers exactly this vector and this target.").body(body);
-    let action = Action::new(Deed::Approve(String::new()), &call.project, &name);
+    let action = Action::new(Operation::Approve(String::new()), &call.project, &name);
     dialog.sending(call, &format!("Approve #{}", spec.sequence), &action, Some(tag(promotion))).await
 }
 
@@ -135,7 +134,7 @@ async fn reject(call: &Call, promotion: &VectorPromotion) -> Answer<Dialog> {
     };
     let title = format!("Reject #{} for {}", spec.sequence, end_name(&target(promotion)));
     let dialog = Dialog::new(title, "Everyone who reads the flow sees the reason.").body(body);
-    let action = Action::new(Deed::Reject(String::new()), &call.project, &promotion.name_any());
+    let action = Action::new(Operation::Reject(String::new()), &call.project, &promotion.name_any());
     dialog.sending(call, &format!("Reject #{}", spec.sequence), &action, Some(tag(promotion))).await
 }
 
@@ -181,7 +180,8 @@ async fn promote(call: &Call, flow: &Flow, text: &str) -> Answer<Dialog> {
     let resolved = if is_version(text) { call.promotions().resolve_vector(&call.key(), text).await.ok() } else { None };
     // A version that does not resolve stays as it is, and the prediction says why.
     let vector = resolved.map_or_else(|| text.to_owned(), |resolved| resolved.vector);
-    let ([_, target], action) = (flow.ends(), Action::new(Deed::Promote(vector.clone()), &call.project, &flow.name));
+    let ([_, target], action) =
+        (flow.ends(), Action::new(Operation::Promote(vector.clone()), &call.project, &flow.name));
     let title = format!("Promote to {}", end_name(&target));
     Ok(create(call, flow, (&title, "Promote"), &action, &vector, &target).await?.fixed(json!({"vector": vector})))
 }
@@ -243,11 +243,11 @@ async fn steer(call: &Call, flow: &Flow, name: &str) -> Answer<Dialog> {
     } else {
         html! {}
     };
-    let (label, deed, tag, body) = match name {
-        "release" => ("Release", Deed::Release, seen, html! { (coming) (effects([follows])) }),
+    let (label, operation, tag, body) = match name {
+        "release" => ("Release", Operation::Release, seen, html! { (coming) (effects([follows])) }),
         "resume" => (
             "Resume",
-            Deed::SuspendFlow(false),
+            Operation::SuspendFlow(false),
             seen,
             html! {
                 (coming)
@@ -256,7 +256,7 @@ async fn steer(call: &Call, flow: &Flow, name: &str) -> Answer<Dialog> {
         ),
         _ => (
             "Suspend",
-            Deed::SuspendFlow(true),
+            Operation::SuspendFlow(true),
             None,
             effects([
                 (PAUSED, html! { "No promotion is " b { "created or started" } " until the flow is resumed." }),
@@ -266,5 +266,5 @@ async fn steer(call: &Call, flow: &Flow, name: &str) -> Answer<Dialog> {
     };
     let lead = format!("It promotes from {} to {}.", end_name(&source), end_name(&target));
     let dialog = Dialog::new(format!("{label} {}", flow.name), lead).body(body);
-    dialog.sending(call, label, &Action::new(deed, &call.project, &flow.name), tag).await
+    dialog.sending(call, label, &Action::new(operation, &call.project, &flow.name), tag).await
 }

@@ -15,9 +15,8 @@ use super::parts::{
 };
 use super::text::{Marks, plural, sentence, since};
 use super::{Page, stages, templates};
-use crate::call::{Call, encode};
 use crate::problem::Answer;
-use crate::read::{Board, Flow, Set, Standing, shown_vector, standing};
+use crate::read::{Board, Call, Flow, Set, Standing, encode, shown_vector, standing};
 
 /// Maximum number of nodes of a graph. A larger set is a table (W70).
 const MAX_NODES: usize = 60;

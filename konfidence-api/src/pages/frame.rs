@@ -10,11 +10,10 @@ use super::icons::{icon, sprite};
 use super::parts::{avatar, link};
 use super::text::capital;
 use super::{PROJECT, Page};
-use crate::call::{Call, encode};
 use crate::http::{SCRIPT, STYLE, cookie};
+use crate::inbox;
 use crate::problem::{Answer, Problem};
-use crate::read::{self, count};
-use crate::service::{Area, Service};
+use crate::read::{self, Area, Call, Service, count, encode};
 
 const THEME: &str = "konfidence-theme";
 
@@ -62,7 +61,7 @@ impl Navigation {
             entries.retain(|entry| entry.3.is_some());
             !entries.is_empty()
         });
-        let decisions = read::inbox(call, &projects).await.map_or(0, |decisions| decisions.len());
+        let decisions = inbox::decisions(call, &projects).await.map_or(0, |decisions| decisions.len());
         let decisions = decisions + read::failures(call, &projects).await.map_or(0, |failures| failures.len());
         Ok(Self { projects, project, decisions, groups })
     }

@@ -10,10 +10,9 @@ use maud::{Markup, html};
 use super::facts::plain;
 use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, Opener, link, meter};
 use super::text::{Marks, at, countdown, sentence};
-use crate::act::{Action, Deed};
-use crate::call::Call;
+use crate::act::{Action, Operation};
 use crate::problem::Answer;
-use crate::read::named;
+use crate::read::{Call, named};
 
 pub(super) const QUEUE: Look = Look { tone: "active", icon: "waiting" };
 
@@ -107,24 +106,24 @@ pub(super) fn exactly(seconds: i64) -> String {
 pub(super) async fn steps(call: &Call, all: &Pipelines, preparation: &Preparation, is_next: bool) -> Answer<Markup> {
     let (name, order) = (preparation.name_any(), &preparation.spec.order_name);
     let serving = named(&all.servings, order);
-    let can = async |deed, name: &str| Action::new(deed, &call.project, name).can(call).await;
+    let can = async |operation, name: &str| Action::new(operation, &call.project, name).can(call).await;
     let is_deployed = serving.and_then(Serving::deployed).is_some_and(|entry| entry.preparation_name == name);
     let is_requested = serving.is_some_and(|serving| serving.spec.preparation_name.as_ref() == Some(&name));
     let is_manual = named(&all.orders, order).is_some_and(|order| order.mode() == Mode::Manual);
     let is_sealed = preparation.approval().is_some_and(|votes| votes.sealed_time.is_some());
 
     let review = if is_next && preparation.spec.promotion.approvals.is_some() && !is_sealed {
-        Some(can(Deed::Vote(Decision::Approve, String::new()), &name).await?)
+        Some(can(Operation::Vote(Decision::Approve, String::new()), &name).await?)
     } else {
         None
     };
     let is_first = is_next && review.as_ref().is_none_or(|review| !review.allowed);
     let request = match (is_manual && !is_deployed, is_requested) {
         (false, _) => html! {},
-        (true, true) => Opener::new(call, "Withdraw", "withdraw", order).show(&can(Deed::Withdraw, order).await?),
+        (true, true) => Opener::new(call, "Withdraw", "withdraw", order).show(&can(Operation::Withdraw, order).await?),
         (true, false) => Opener::new(call, "Promote", "promote", &name)
             .style(if is_first { "primary" } else { "" })
-            .show(&can(Deed::PromoteOrder(Some(name.clone())), order).await?),
+            .show(&can(Operation::PromoteOrder(Some(name.clone())), order).await?),
     };
     Ok(
         html! { (request) @if let Some(can) = &review { (Opener::new(call, "Review", "approve", &name).style("primary").show(can)) } },

@@ -7,16 +7,16 @@ use super::Page;
 use super::icons::icon;
 use super::parts::{BLOCKED, FAILED, Look, card, empty, heading, paged};
 use super::text::{Marks, plural, sentence, since};
-use crate::call::Call;
+use crate::inbox::{self, Decision};
 use crate::problem::Answer;
-use crate::read::{self, Decision, Failure, Hit};
+use crate::read::{self, Call, Failure, Hit};
 
 /// Maximum number of failures that are listed.
 const MAX_FAILURES: usize = 50;
 
 pub(super) async fn inbox(call: &Call) -> Answer<Page> {
     let projects = read::projects(call).await?;
-    let mut decisions = read::inbox(call, &projects).await?;
+    let mut decisions = inbox::decisions(call, &projects).await?;
     decisions.sort_by_cached_key(Decision::order);
     let (shown, pager) = paged(call, &decisions);
     let failures = read::failures(call, &projects).await?;

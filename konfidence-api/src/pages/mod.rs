@@ -36,10 +36,9 @@ use maud::{Markup, html};
 
 use self::dialog::Dialog;
 use self::parts::{FAILED, empty};
-use crate::call::{Call, encode, variables};
 use crate::http::{Response, header, respond_compressed};
 use crate::problem::{Answer, Problem};
-use crate::service::{Area, Service};
+use crate::read::{Area, Call, Service, encode, variables};
 
 type Render = for<'a> fn(&'a Call) -> BoxFuture<'a, Answer<Page>>;
 

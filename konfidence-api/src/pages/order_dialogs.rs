@@ -10,10 +10,9 @@ use super::dialog::{Dialog, effects, note};
 use super::gates::{QUEUE, gates, marks, queued, short};
 use super::parts::{BLOCKED, NEXT, NOTE, SKIPPED, here, link};
 use super::text::reference;
-use crate::act::{Action, Deed, tag};
-use crate::call::Call;
+use crate::act::{Action, Operation};
 use crate::problem::Answer;
-use crate::read::{named, order_tag};
+use crate::read::{Call, named, order_tag, tag};
 
 pub(super) async fn dialog(call: &Call, all: &Pipelines) -> Answer<Option<Dialog>> {
     let (name, of) = (call.parameter("dialog"), call.parameter("of"));
@@ -62,7 +61,7 @@ async fn create(call: &Call, all: &Pipelines, product: &str) -> Answer<Dialog> {
     };
     let dialog = Dialog::new(format!("New Order of {product}"), "An Order is one stage of the pipeline.").body(body);
     let dialog =
-        dialog.sending(call, "Create the Order", &Action::new(Deed::any_order(), &call.project, ""), None).await?;
+        dialog.sending(call, "Create the Order", &Action::new(Operation::any_order(), &call.project, ""), None).await?;
     Ok(dialog.fixed(json!({"product": product})).then(format!("{}/", link(&call.project, "orders", ""))))
 }
 
@@ -76,7 +75,7 @@ async fn edit(call: &Call, all: &Pipelines, order: &Order) -> Answer<Dialog> {
         (stage_fields(all, &order.spec.product_ref.name, Some(order)))
     };
     let dialog = Dialog::new(format!("Edit {}", order.name_any()), "No other field of the Order changes.").body(body);
-    let action = Action::new(Deed::edit_of(order), &call.project, &order.name_any());
+    let action = Action::new(Operation::edit_of(order), &call.project, &order.name_any());
     dialog.sending(call, "Save", &action, Some(order_tag(order, serving(all, order)))).await
 }
 
@@ -160,7 +159,7 @@ async fn promote(call: &Call, all: &Pipelines, order: &Order, preparation: &Prep
     let title = format!("Promote to {}", order.name_any());
     let dialog = Dialog::new(title, format!("It deploys to the Environment {}.", order.spec.environment_ref.name));
     let dialog = dialog.body(html! { (shown) (effects([start].into_iter().chain(replaced))) });
-    let action = Action::new(Deed::PromoteOrder(Some(name.clone())), &call.project, &order.name_any());
+    let action = Action::new(Operation::PromoteOrder(Some(name.clone())), &call.project, &order.name_any());
     let (label, seen) =
         (if is_held { "Queue the promotion" } else { "Promote" }, order_tag(order, serving(all, order)));
     Ok(dialog.sending(call, label, &action, Some(seen)).await?.fixed(json!({"preparation": name})))
@@ -174,7 +173,7 @@ async fn withdraw(call: &Call, all: &Pipelines, order: &Order) -> Answer<Dialog>
         (NOTE, html! { "What is deployed stays deployed." }),
     ]);
     let dialog = Dialog::new(format!("Withdraw the promotion to {}", order.name_any()), "").body(body);
-    let action = Action::new(Deed::Withdraw, &call.project, &order.name_any());
+    let action = Action::new(Operation::Withdraw, &call.project, &order.name_any());
     dialog.sending(call, "Withdraw", &action, Some(order_tag(order, serving(all, order)))).await
 }
 
@@ -210,6 +209,6 @@ async fn vote(
     };
     let dialog =
         Dialog::new(format!("{label} for {}", order.name_any()), "The vote covers exactly this artifact.").body(body);
-    let action = Action::new(Deed::Vote(decision, String::new()), &call.project, &name);
+    let action = Action::new(Operation::Vote(decision, String::new()), &call.project, &name);
     Ok(dialog.sending(call, label, &action, Some(tag(preparation))).await?.fixed(json!({"decision": decision})))
 }

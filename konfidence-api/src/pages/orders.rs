@@ -16,17 +16,16 @@ use super::parts::{
 use super::products::stages_of;
 use super::text::{Marks, at, listed, quoted, reference, sentence};
 use super::{Page, facts, order_dialogs};
-use crate::act::{Action, Deed};
+use crate::act::{Action, Operation};
 use crate::auth::Resource;
-use crate::call::Call;
 use crate::problem::Answer;
-use crate::read::{named, pipelines};
+use crate::read::{Call, named, pipelines};
 
 pub(super) async fn order(call: &Call) -> Answer<Page> {
     let (order, all) = (call.object::<Order>().await?, pipelines(call, &call.project).await?);
     let (explanation, product) = (call.explain(&*order).await, &order.spec.product_ref.name);
     let next = next_preparation(call, &all, &explanation).await?;
-    let edit = Action::new(Deed::edit_of(&order), &call.project, &call.name).can(call).await?;
+    let edit = Action::new(Operation::edit_of(&order), &call.project, &call.name).can(call).await?;
     let mut own: Vec<_> = all.preparations.iter().filter(|it| it.spec.order_name == call.name).collect();
     own.sort_by_key(|preparation| std::cmp::Reverse(preparation.spec.sequence));
     let (shown, pager) = paged(call, &own);

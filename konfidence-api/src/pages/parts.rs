@@ -5,7 +5,7 @@ use maud::{Markup, html};
 
 use super::icons::icon;
 use crate::act::Can;
-use crate::call::{Call, encode};
+use crate::read::{Call, encode};
 
 /// Number of items on one page of a list.
 const PAGE_SIZE: usize = 50;

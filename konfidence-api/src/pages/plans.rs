@@ -16,10 +16,9 @@ use super::parts::{
 };
 use super::text::{at, listed, plural, sentence};
 use super::{Page, facts, run};
-use crate::act::{Action, Deed, tag};
-use crate::call::Call;
+use crate::act::{Action, Operation};
 use crate::problem::Answer;
-use crate::read;
+use crate::read::{self, Call, tag};
 
 /// Maximum number of resources that a group of a preview names.
 const MAX_NAMED: usize = 24;
@@ -123,8 +122,8 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let plan = call.object::<UpgradePlan>().await?;
     let (explanation, runs) = (call.explain(&*plan).await, read::runs(call, Some(&call.name)).await?);
     let is_suspended = plan.spec.suspend == Some(true);
-    let start = Action::new(Deed::any_run(), "", &call.name).can(call).await?;
-    let suspension = Action::new(Deed::SuspendPlan(!is_suspended), "", &call.name).can(call).await?;
+    let start = Action::new(Operation::any_run(), "", &call.name).can(call).await?;
+    let suspension = Action::new(Operation::SuspendPlan(!is_suspended), "", &call.name).can(call).await?;
     let wants_preview = call.parameter("tab") == "preview" || call.parameter("dialog") == "start";
     let preview = if !wants_preview {
         Err(String::new())
@@ -203,11 +202,11 @@ fn show_preview(preview: &Preview) -> Markup {
 }
 
 async fn dialog(call: &Call, plan: &UpgradePlan, preview: &Result<Preview, String>) -> Answer<Option<Dialog>> {
-    let (label, deed, body) = match call.parameter("dialog") {
-        "start" => ("Start a run of", Deed::any_run(), start(call, plan, preview)),
+    let (label, operation, body) = match call.parameter("dialog") {
+        "start" => ("Start a run of", Operation::any_run(), start(call, plan, preview)),
         "resume" => (
             "Resume",
-            Deed::SuspendPlan(false),
+            Operation::SuspendPlan(false),
             effects([(
                 NEXT,
                 html! { "Its schedule " b { "creates runs again" } ". Triggers that have passed are not made up for." },
@@ -215,7 +214,7 @@ async fn dialog(call: &Call, plan: &UpgradePlan, preview: &Result<Preview, Strin
         ),
         "suspend" => (
             "Suspend",
-            Deed::SuspendPlan(true),
+            Operation::SuspendPlan(true),
             effects([
                 (PAUSED, html! { "Its schedule " b { "creates no run" } " until the plan is resumed." }),
                 (BLOCKED, html! { "A run that exists " b { "continues" } ". To halt a rollout, suspend the run." }),
@@ -223,9 +222,10 @@ async fn dialog(call: &Call, plan: &UpgradePlan, preview: &Result<Preview, Strin
         ),
         _ => return Ok(None),
     };
-    let (is_start, seen) = (matches!(deed, Deed::StartRun { .. }), deed.needs_tag().then(|| tag(plan)));
+    let (is_start, seen) = (matches!(operation, Operation::StartRun { .. }), operation.needs_tag().then(|| tag(plan)));
     let dialog = Dialog::new(format!("{label} {}", call.name), purpose(plan)).body(body);
-    let dialog = dialog.sending(call, label.trim_end_matches(" of"), &Action::new(deed, "", &call.name), seen).await?;
+    let dialog =
+        dialog.sending(call, label.trim_end_matches(" of"), &Action::new(operation, "", &call.name), seen).await?;
     Ok(Some(if is_start { dialog.then("/upgrade/runs/".to_owned()) } else { dialog }))
 }
 

@@ -14,10 +14,10 @@ use super::parts::{
 };
 use super::text::{Marks, capital, listed, plural, sentence};
 use super::{Page, facts, order_dialogs};
-use crate::act::{Action, Can, Deed};
-use crate::call::Call;
+use crate::act::{Action, Can, Operation};
+use crate::inbox::open_promotions;
 use crate::problem::Answer;
-use crate::read::{named, open_promotions, pipelines};
+use crate::read::{Call, named, pipelines};
 
 const WIDTH: i32 = 296;
 const GUTTER: i32 = 106;
@@ -132,7 +132,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     } else {
         html! {}
     };
-    let create = Action::new(Deed::any_order(), &call.project, "").can(call).await?;
+    let create = Action::new(Operation::any_order(), &call.project, "").can(call).await?;
     let dialog = order_dialogs::dialog(call, &all).await?;
 
     let new = Opener::new(call, "New Order", "new", &call.name).picture("plus").show(&create);

@@ -13,9 +13,9 @@ use super::parts::{
 };
 use super::text::{at, plural, quoted, sentence, since};
 use super::{Page, facts, run_dialogs};
-use crate::act::{Action, Can, Deed};
-use crate::call::Call;
+use crate::act::{Action, Can, Operation};
 use crate::problem::Answer;
+use crate::read::Call;
 
 /// Maximum number of resources of a group that are shown as cells. A larger group is a bar.
 const MAX_CELLS: usize = 200;
@@ -111,17 +111,17 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let explanation = call.explain(&*run).await;
     // Without the snapshot, the counts of the status are shown.
     let progress = call.upgrades().progress(&run).await.ok().flatten().unwrap_or_default();
-    let can = async |deed| Action::new(deed, "", &call.name).can(call).await;
+    let can = async |operation| Action::new(operation, "", &call.name).can(call).await;
     let mut approvals = Vec::new();
     for (group, status) in progress.iter().zip(groups(&run)) {
         let is_given = run.spec.approvals.iter().any(|approval| approval.group == status.name);
         let is_due = group.needs_approval && !is_given && !status.is_closed() && !run.is_terminal();
-        let deed = Deed::ApproveGroup { group: status.name.clone(), comment: None };
-        approvals.push(if is_due { Some(can(deed).await?) } else { None });
+        let operation = Operation::ApproveGroup { group: status.name.clone(), comment: None };
+        approvals.push(if is_due { Some(can(operation).await?) } else { None });
     }
     let is_suspended = run.spec.suspend == Some(true);
-    let (suspension, cancel) = (can(Deed::SuspendRun(!is_suspended)).await?, can(Deed::Cancel).await?);
-    let (skip, names_resources) = (can(Deed::any_skip()).await?, call.may_list::<ResourceBinding>("").await?);
+    let (suspension, cancel) = (can(Operation::SuspendRun(!is_suspended)).await?, can(Operation::Cancel).await?);
+    let (skip, names_resources) = (can(Operation::any_skip()).await?, call.may_list::<ResourceBinding>("").await?);
     let dialog = run_dialogs::dialog(call, &run, &progress).await?;
     let shown = Shown { call, run: &run, progress, names_resources, approvals, skip };
 

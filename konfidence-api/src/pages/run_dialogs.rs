@@ -9,26 +9,26 @@ use super::dialog::{Dialog, effects, note};
 use super::parts::{BLOCKED, NEXT, NOTE, PAUSED, SKIPPED, link};
 use super::run::limits;
 use super::text::{listed, plural};
-use crate::act::{Action, Deed, tag};
-use crate::call::Call;
+use crate::act::{Action, Operation};
 use crate::problem::Answer;
+use crate::read::{Call, tag};
 
 pub(super) async fn dialog(call: &Call, run: &UpgradeRun, progress: &[GroupProgress]) -> Answer<Option<Dialog>> {
     let (name, of) = (&call.name, call.parameter("of"));
     let resource = ResourceRef { namespace: call.parameter("in").to_owned(), name: of.to_owned() };
     let in_flight = || (NOTE, html! { "Resources that are in flight continue." });
-    let (title, label, deed, body) = match call.parameter("dialog") {
+    let (title, label, operation, body) = match call.parameter("dialog") {
         "approve" => {
             let Some(group) = progress.iter().find(|group| group.group.name == of) else {
                 return Ok(Some(Dialog::gone(&format!("the group {of}"))));
             };
-            let deed = Deed::ApproveGroup { group: of.to_owned(), comment: None };
-            (format!("Approve the group {of}"), "Approve", deed, approval(run, group))
+            let operation = Operation::ApproveGroup { group: of.to_owned(), comment: None };
+            (format!("Approve the group {of}"), "Approve", operation, approval(run, group))
         }
         "suspend" => (
             format!("Suspend {name}"),
             "Suspend",
-            Deed::SuspendRun(true),
+            Operation::SuspendRun(true),
             effects([
                 (PAUSED, html! { "It " b { "starts no further resource" } " until it is resumed." }),
                 in_flight(),
@@ -37,13 +37,13 @@ pub(super) async fn dialog(call: &Call, run: &UpgradeRun, progress: &[GroupProgr
         "resume" => (
             format!("Resume {name}"),
             "Resume",
-            Deed::SuspendRun(false),
+            Operation::SuspendRun(false),
             effects([(NEXT, html! { "It " b { "starts resources again" } ", from the snapshot that it has." })]),
         ),
         "cancel" => (
             format!("Cancel {name}"),
             "Cancel the run",
-            Deed::Cancel,
+            Operation::Cancel,
             effects([
                 (
                     BLOCKED,
@@ -56,7 +56,7 @@ pub(super) async fn dialog(call: &Call, run: &UpgradeRun, progress: &[GroupProgr
         "skip" => (
             format!("Skip {resource}"),
             "Skip",
-            Deed::Skip { resource: resource.clone(), undo: false },
+            Operation::Skip { resource: resource.clone(), undo: false },
             effects([
                 (
                     SKIPPED,
@@ -67,18 +67,20 @@ pub(super) async fn dialog(call: &Call, run: &UpgradeRun, progress: &[GroupProgr
         ),
         "unskip" => {
             let effect = (NEXT, html! { "This run " b { "upgrades it again" } ", with the others of its group." });
-            let deed = Deed::Skip { resource: resource.clone(), undo: true };
-            (format!("Stop skipping {resource}"), "Stop skipping", deed, effects([effect]))
+            let operation = Operation::Skip { resource: resource.clone(), undo: true };
+            (format!("Stop skipping {resource}"), "Stop skipping", operation, effects([effect]))
         }
         _ => return Ok(None),
     };
-    let fixed = match &deed {
-        Deed::Skip { undo, .. } => json!({"namespace": resource.namespace, "name": resource.name, "undo": undo}),
+    let fixed = match &operation {
+        Operation::Skip { undo, .. } => json!({"namespace": resource.namespace, "name": resource.name, "undo": undo}),
         _ => json!({}),
     };
-    let (plan, leaves, seen) = (&run.spec.upgrade_plan_ref.name, matches!(deed, Deed::Cancel), deed.needs_tag());
+    let (plan, leaves, seen) =
+        (&run.spec.upgrade_plan_ref.name, matches!(operation, Operation::Cancel), operation.needs_tag());
     let dialog = Dialog::new(title, format!("{name} is a run of the plan {plan}.")).body(body);
-    let dialog = dialog.sending(call, label, &Action::new(deed, "", name), seen.then(|| tag(run))).await?.fixed(fixed);
+    let dialog =
+        dialog.sending(call, label, &Action::new(operation, "", name), seen.then(|| tag(run))).await?.fixed(fixed);
     Ok(Some(if leaves { dialog.then(link("", "runs", "")) } else { dialog }))
 }
 

@@ -10,9 +10,8 @@ use super::parts::{
 };
 use super::text::{Marks, at, plural, sentence};
 use super::{Page, facts, order_dialogs};
-use crate::call::Call;
 use crate::problem::Answer;
-use crate::read::{named, pipelines};
+use crate::read::{Call, named, pipelines};
 
 pub(super) fn state(serving: &Serving) -> (Look, &'static str) {
     match serving.condition(condition_type::READY).map(|ready| (&*ready.status, &*ready.reason)) {

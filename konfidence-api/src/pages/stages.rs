@@ -10,10 +10,8 @@ use super::icons::icon;
 use super::parts::{ACTIVE, DONE, FAILED, Look, NOTE, card, empty, heading, nothing, paged, table, title};
 use super::text::{Marks, at, plural, reference, since};
 use super::{Page, facts};
-use crate::call::Call;
 use crate::problem::{Answer, Problem};
-use crate::read::{self, Board, Flow, Standing};
-use crate::service::Area;
+use crate::read::{self, Area, Board, Call, Flow, Standing};
 
 /// Maximum number of flows on the page of a Stage or a template.
 const MAX_FLOWS: usize = 50;

@@ -13,10 +13,9 @@ use super::parts::{
 use super::stages::{flows_at, version_of};
 use super::text::{path, plural, reference};
 use super::{Page, facts};
-use crate::act::{Action, Deed, tag};
-use crate::call::Call;
+use crate::act::{Action, Operation};
 use crate::problem::Answer;
-use crate::service::Area;
+use crate::read::{Area, Call, tag};
 
 pub(super) fn latest(template: &VectorTemplate) -> &str {
     template.status.as_ref().and_then(|status| status.latest_vector.as_deref()).unwrap_or_default()
@@ -75,14 +74,14 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let assembly = konfidence_sdk::assembly::explain(&template).filter(|_| call.service.serves(Area::Assembly));
     let details = assembly.iter().flat_map(|it| &it.facts).filter(|fact| !matches!(fact.topic, "remedy" | "vector"));
     let said: Vec<_> = assembly.iter().chain(details).collect();
-    let can = async |deed| Action::new(deed, &call.project, &call.name).can(call).await;
+    let can = async |operation| Action::new(operation, &call.project, &call.name).can(call).await;
     let actions = match assembly.as_ref().filter(|fact| fact.reason != "External") {
         None => html! {},
-        Some(_) if spec.suspend == Some(true) => {
-            Opener::new(call, "Resume", "resume", "").style("primary").show(&can(Deed::SuspendTemplate(false)).await?)
-        }
+        Some(_) if spec.suspend == Some(true) => Opener::new(call, "Resume", "resume", "")
+            .style("primary")
+            .show(&can(Operation::SuspendTemplate(false)).await?),
         Some(_) => {
-            let (suspend, refresh) = (can(Deed::SuspendTemplate(true)).await?, can(Deed::Refresh).await?);
+            let (suspend, refresh) = (can(Operation::SuspendTemplate(true)).await?, can(Operation::Refresh).await?);
             html! {
                 (Opener::new(call, "Suspend", "suspend", "").picture("pause").show(&suspend))
                 (Opener::new(call, "Refresh", "refresh", "").show(&refresh))
@@ -130,27 +129,27 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
 async fn dialog(call: &Call, template: &VectorTemplate) -> Answer<Option<Dialog>> {
     let promoted =
         (NOTE, html! { "A new vector is promoted by the flows that begin here, through their usual gates." });
-    let (label, deed, consequences) = match call.parameter("dialog") {
+    let (label, operation, consequences) = match call.parameter("dialog") {
         _ if !call.service.serves(Area::Assembly) => return Ok(None),
         "refresh" => {
             let read = html! { "Its components are " b { "read from their registries now" } ". If one has changed, a new vector is assembled." };
-            ("Refresh", Deed::Refresh, vec![(NEXT, read), promoted])
+            ("Refresh", Operation::Refresh, vec![(NEXT, read), promoted])
         }
         "resume" => (
             "Resume",
-            Deed::SuspendTemplate(false),
+            Operation::SuspendTemplate(false),
             vec![(NEXT, html! { "Changed components " b { "become vectors again" } "." }), promoted],
         ),
         "suspend" => {
             let halted =
                 html! { b { "No vector is assembled" } " until the template is resumed. Its latest vector stays." };
-            ("Suspend", Deed::SuspendTemplate(true), vec![(PAUSED, halted)])
+            ("Suspend", Operation::SuspendTemplate(true), vec![(PAUSED, halted)])
         }
         _ => return Ok(None),
     };
-    let seen = deed.needs_tag().then(|| tag(template));
+    let seen = operation.needs_tag().then(|| tag(template));
     let dialog = Dialog::new(format!("{label} {}", call.name), "").body(effects(consequences));
-    dialog.sending(call, label, &Action::new(deed, &call.project, &call.name), seen).await.map(Some)
+    dialog.sending(call, label, &Action::new(operation, &call.project, &call.name), seen).await.map(Some)
 }
 
 fn last_changes(changes: &Changes) -> Markup {

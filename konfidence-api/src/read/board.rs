@@ -13,9 +13,10 @@ use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion, VectorPromotionCo
 
 use super::{Standing, standing};
 use crate::auth::Resource;
-use crate::call::Call;
+use crate::digest::digest;
+use crate::lock::lock;
 use crate::problem::{Answer, Problem};
-use crate::service::{Service, digest, lock};
+use crate::read::{Call, Service};
 
 /// Maximum number of changes that are remembered for a board that nobody reads.
 const MAX_STALE: usize = 1000;

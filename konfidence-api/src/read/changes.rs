@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use tokio::sync::watch;
 
 use crate::auth::Resource;
-use crate::service::lock;
+use crate::lock::lock;
 
 #[derive(Default)]
 pub(crate) struct Changes {

@@ -6,9 +6,8 @@ use konfidence_sdk::types::pipeline::{Conditions, Order, Serving};
 use konfidence_sdk::types::{Condition, VectorPromotionConfig, condition, condition_type};
 
 use super::{Board, Standing, count, stages, standing, visible};
-use crate::call::{Call, encode};
 use crate::problem::Answer;
-use crate::service::Area;
+use crate::read::{Area, Call, encode};
 
 pub(crate) struct Failure {
     pub(crate) project: String,

@@ -6,12 +6,13 @@
 //! ```
 
 mod board;
+mod call;
 mod changes;
 mod failures;
-mod inbox;
 mod pipelines;
 mod registries;
 mod search;
+mod service;
 mod stages;
 
 use std::any::Any;
@@ -30,17 +31,17 @@ use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorTempla
 use konfidence_sdk::upgrade::Upgrades;
 
 pub(crate) use self::board::{Board, Boards, Flow, Set, flow_tag};
+pub(crate) use self::call::{Call, encode, variables};
 pub(crate) use self::changes::Changes;
 pub(crate) use self::failures::{Failure, failures};
-pub(crate) use self::inbox::{Decision, inbox};
-pub(crate) use self::pipelines::{named, open_promotions, order_tag, pipelines, voter};
+pub(crate) use self::pipelines::{named, order_tag, pipelines, voter};
 pub(crate) use self::registries::Registries;
 pub(crate) use self::search::{Hit, search};
+pub(crate) use self::service::{Area, Service, Setup};
 pub(crate) use self::stages::{PlacedStage, Standing, shown_vector, stage, stage_count, stages, standing};
 use crate::auth::Resource;
-use crate::call::{Call, encode};
+use crate::digest::digest;
 use crate::problem::Answer;
-use crate::service::{Area, Service};
 
 /// Maximum number of projects whose rights are reviewed at once.
 const REVIEWS: usize = 16;
@@ -239,4 +240,11 @@ pub(crate) async fn runs(call: &Call, plan: Option<&str>) -> Answer<Vec<Arc<Upgr
     runs.sort_by_key(|run| run.creation_timestamp());
     runs.reverse();
     Ok(runs)
+}
+
+/// Returns the `etag` of one object (W15). That of a flow covers more than its config.
+pub(crate) fn tag<K: Object>(object: &K) -> String {
+    let is_edited = matches!(&*K::kind(&()), "UpgradePlan" | "Order" | "Serving" | "VectorPromotionConfig");
+    let generation = is_edited.then(|| object.meta().generation);
+    digest(format!("{:?} {generation:?}", object.meta().uid))[..20].to_owned()
 }

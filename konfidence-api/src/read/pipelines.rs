@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use konfidence_sdk::kernel::Reader;
-use konfidence_sdk::pipeline::{OpenPromotion, Pipelines, User, Viewer};
+use konfidence_sdk::pipeline::{Pipelines, User};
 use konfidence_sdk::store::Object;
-use konfidence_sdk::types::pipeline::{Decision, Order, Serving};
+use konfidence_sdk::types::pipeline::{Order, Serving};
 
-use crate::act::{Action, Deed, tag};
-use crate::call::Call;
+use super::tag;
+use crate::digest::digest;
 use crate::problem::Answer;
-use crate::service::digest;
+use crate::read::Call;
 
 /// Reads all that the views of `project` need. The caller has checked the user's right for the kind that it shows.
 pub(crate) async fn pipelines(call: &Call, project: &str) -> Answer<Pipelines> {
@@ -29,11 +29,4 @@ pub(crate) fn order_tag(order: &Order, serving: Option<&Serving>) -> String {
 /// Returns the user with the groups that admission will see.
 pub(crate) fn voter(call: &Call) -> User {
     User::new(&*call.user.name, call.user.groups.iter().map(String::as_str).chain(["system:authenticated"]))
-}
-
-/// Returns the promotions that need a person, each with this user's step (K115).
-pub(crate) async fn open_promotions(call: &Call, pipelines: &Pipelines) -> Answer<Vec<OpenPromotion>> {
-    let may = async |deed| Answer::Ok(Action::new(deed, &pipelines.namespace, "").lacking(call).await?.is_none());
-    let may_approve = may(Deed::Vote(Decision::Approve, String::new())).await?;
-    Ok(pipelines.open_promotions(&Viewer::new(voter(call), may_approve, may(Deed::PromoteOrder(None)).await?)))
 }

@@ -20,9 +20,10 @@ use konfidence_sdk::{BoxFuture, json};
 use tokio::time::{Instant, timeout};
 
 use crate::auth::Resource;
-use crate::call::Call;
+use crate::digest::digest;
+use crate::lock::lock;
 use crate::problem::{Answer, Problem};
-use crate::service::{digest, lock};
+use crate::read::Call;
 
 /// Time for which a result is kept. A failure may be over soon, and a record may be removed.
 const VECTOR_LIFETIME: Duration = Duration::from_mins(10);

@@ -9,8 +9,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{projects, stages, visible};
-use crate::call::{Call, encode};
 use crate::problem::{Answer, Problem};
+use crate::read::{Call, encode};
 
 /// Maximum length of what is searched for, in bytes.
 const MAX_TEXT: usize = 1024;

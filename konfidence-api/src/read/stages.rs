@@ -8,8 +8,8 @@ use konfidence_sdk::types::{Landscape, Stage, condition, condition_type};
 
 use super::{count, visible};
 use crate::auth::Resource;
-use crate::call::Call;
 use crate::problem::{Answer, Problem};
+use crate::read::Call;
 
 pub(crate) struct PlacedStage {
     pub(crate) landscape: String,

@@ -6,9 +6,9 @@ use serde::Serialize;
 
 use super::shapes::List;
 use super::{Handler, Route, openapi};
-use crate::call::Call;
+use crate::inbox::{self, Decision};
 use crate::problem::Answer;
-use crate::read::{self, Decision, Hit};
+use crate::read::{self, Call, Hit};
 
 pub(super) fn routes() -> Vec<Route> {
     let events = Route {
@@ -73,7 +73,7 @@ struct OpenDecision {
 }
 
 async fn inbox(call: Call) -> Answer<List<OpenDecision>> {
-    let decisions = read::inbox(&call, &read::projects(&call).await?).await?;
+    let decisions = inbox::decisions(&call, &read::projects(&call).await?).await?;
     List::page(&call, decisions, Decision::order, |it| {
         let ((kind, project, name), since) = (it.subject(), Time(it.since()));
         let project = project.to_owned();

@@ -1,5 +1,6 @@
 //! The JSON API. One table of routes serves the requests and generates the OpenAPI document (W7, W12).
 
+mod events;
 mod general;
 mod openapi;
 mod pipeline;
@@ -18,13 +19,12 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::act::{Action, Deed, Done};
-use crate::call::{Call, variables};
-use crate::http::{Response, check_post, header, is_read, json, read_body, respond, respond_compressed, stream};
+use self::events::stream;
+use crate::act::{Action, Done, Operation};
+use crate::auth::check_post;
+use crate::http::{BASE, Response, header, is_read, json, read_body, respond, respond_compressed};
 use crate::problem::{Answer, Problem};
-use crate::service::Area;
-
-pub(crate) const BASE: &str = "/konfidence/v1";
+use crate::read::{Area, Call, variables};
 
 const JSON: &str = "application/json";
 
@@ -42,7 +42,7 @@ static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
 
 type Described = fn(&mut SchemaGenerator) -> Schema;
 type Reader = Box<dyn Fn(Call) -> BoxFuture<'static, Answer<Vec<u8>>> + Send + Sync>;
-type Parser = Box<dyn Fn(&Call, &[u8]) -> Answer<Deed> + Send + Sync>;
+type Parser = Box<dyn Fn(&Call, &[u8]) -> Answer<Operation> + Send + Sync>;
 
 struct Route {
     path: &'static str,
@@ -70,13 +70,13 @@ impl Route {
         Self { path, summary, area: None, parameters: &[], response, handler: Handler::Read(reader) }
     }
 
-    /// Describes an action that answers with a `K`. The deed of an empty body gives the path.
-    fn post<K: JsonSchema, B>(summary: &'static str, deed: fn(&str, B) -> Deed) -> Self
+    /// Describes an action that answers with a `K`. The operation of an empty body gives the path.
+    fn post<K: JsonSchema, B>(summary: &'static str, operation: fn(&str, B) -> Operation) -> Self
     where
         B: DeserializeOwned + JsonSchema + Default + 'static,
     {
-        let parse: Parser = Box::new(move |call, body| Ok(deed(&call.part, parse(body)?)));
-        let sample = deed("", B::default());
+        let parse: Parser = Box::new(move |call, body| Ok(operation(&call.part, parse(body)?)));
+        let sample = operation("", B::default());
         let handler =
             Handler::Act { request: SchemaGenerator::subschema_for::<B>, needs_tag: sample.needs_tag(), parse };
         let response = SchemaGenerator::subschema_for::<Done<K>>;
@@ -133,10 +133,11 @@ pub(crate) async fn answer(call: &Call, path: &str, head: &Parts, body: Incoming
         Handler::Stream => route.check(&call).and_then(|()| stream(&call)),
         Handler::Act { parse, .. } => {
             let body = read_body(body).await;
-            let deed = check_post(head, &call.user).and(route.check(&call)).and(body).and_then(|it| parse(&call, &it));
+            let operation =
+                check_post(head, &call.user).and(route.check(&call)).and(body).and_then(|it| parse(&call, &it));
             let if_match = header(&head.headers, "if-match").map(str::to_owned);
             // A task of its own, so that it ends and is recorded also if the client goes away (W28).
-            let acting = call.service.actions.clone().spawn(act(call, route, deed, if_match));
+            let acting = call.service.actions.clone().spawn(act(call, route, operation, if_match));
             let done =
                 acting.await.map_err(|error| Problem::unavailable(format!("the action was cut off: {error}")))?;
             Ok(respond(200, JSON, json(&done?)))
@@ -148,13 +149,16 @@ pub(crate) async fn answer(call: &Call, path: &str, head: &Parts, body: Incoming
 async fn act(
     call: Call,
     route: &Route,
-    deed: Answer<Deed>,
+    operation: Answer<Operation>,
     if_match: Option<String>,
 ) -> Answer<Done<serde_json::Value>> {
-    let comment =
-        deed.as_ref().ok().and_then(Deed::comment).map(|(_, text)| text.chars().take(1024).collect::<String>());
-    let done = match deed {
-        Ok(deed) => Action::new(deed, &call.project, &call.name).perform(&call, if_match.as_deref()).await,
+    let comment = operation
+        .as_ref()
+        .ok()
+        .and_then(Operation::comment)
+        .map(|(_, text)| text.chars().take(1024).collect::<String>());
+    let done = match operation {
+        Ok(operation) => Action::new(operation, &call.project, &call.name).perform(&call, if_match.as_deref()).await,
         Err(problem) => Err(problem),
     };
     let outcome = match &done {

@@ -15,10 +15,9 @@ use serde_json::json;
 
 use super::Route;
 use super::shapes::{Item, List, Nothing, View, list};
-use crate::act::{Action, Can, Deed, Stage};
-use crate::call::Call;
+use crate::act::{Action, Can, Operation, Stage};
 use crate::problem::{Answer, Problem};
-use crate::read::{named, order_tag, pipelines};
+use crate::read::{Call, named, order_tag, pipelines};
 
 pub(super) fn routes() -> Vec<Route> {
     let history = "The deployments of a stage; with `verify`, the state of their records";
@@ -33,17 +32,17 @@ pub(super) fn routes() -> Vec<Route> {
         Route::get("/projects/{project}/servings/{name}", "A Serving", serving),
         Route::get("/projects/{project}/servings/{name}/history", history, deployments).with(&["verify"]),
         Route::post::<Order, _>("Creates an Order", |_, NewOrder { name, product, environment, mode, after }| {
-            Deed::CreateOrder([name, product, environment], stage(mode, after))
+            Operation::CreateOrder([name, product, environment], stage(mode, after))
         }),
         Route::post::<Order, _>("Sets the mode and the upstream stages of an Order", |_, Edit { mode, after }| {
-            Deed::EditOrder(stage(mode, after))
+            Operation::EditOrder(stage(mode, after))
         }),
         Route::post::<Serving, _>("Requests a Preparation; it is queued while a gate holds", |_, body: Requested| {
-            Deed::PromoteOrder(Some(body.preparation))
+            Operation::PromoteOrder(Some(body.preparation))
         }),
-        Route::post::<Serving, _>("Withdraws the queued promotion", |_, Nothing {}| Deed::Withdraw),
+        Route::post::<Serving, _>("Withdraws the queued promotion", |_, Nothing {}| Operation::Withdraw),
         Route::post::<Approval, _>("Votes on a Preparation", |_, Vote { decision, comment }| {
-            Deed::Vote(decision, comment.unwrap_or_default())
+            Operation::Vote(decision, comment.unwrap_or_default())
         }),
     ]
 }
@@ -177,7 +176,7 @@ async fn products(call: Call) -> Answer<List<WithGraph<Item<Product>>>> {
 }
 
 async fn product(call: Call) -> Answer<WithGraph<View<Product>>> {
-    let product = View::of(&call, call.object().await?, vec![Deed::any_order()]).await?;
+    let product = View::of(&call, call.object().await?, vec![Operation::any_order()]).await?;
     Ok(WithGraph { product, graph: pipelines(&call, &call.project).await?.graph(&call.name).map(ProductGraph) })
 }
 
@@ -192,8 +191,8 @@ async fn orders(call: Call) -> Answer<List<Item<Order>>> {
 
 async fn order(call: Call) -> Answer<View<Order>> {
     let (order, all) = (call.object::<Order>().await?, pipelines(&call, &call.project).await?);
-    let deeds = vec![Deed::edit_of(&order), Deed::PromoteOrder(None), Deed::Withdraw];
-    Ok(View { item: order_item(&all, order.clone()), ..View::of(&call, order, deeds).await? })
+    let operations = vec![Operation::edit_of(&order), Operation::PromoteOrder(None), Operation::Withdraw];
+    Ok(View { item: order_item(&all, order.clone()), ..View::of(&call, order, operations).await? })
 }
 
 async fn preparation(call: Call) -> Answer<View<Preparation>> {
@@ -202,7 +201,7 @@ async fn preparation(call: Call) -> Answer<View<Preparation>> {
     let mut vote = Can::not("");
     for decision in [Decision::Reject, Decision::Approve] {
         if !vote.allowed {
-            vote = Action::new(Deed::Vote(decision, String::new()), &call.project, &call.name).can(&call).await?;
+            vote = Action::new(Operation::Vote(decision, String::new()), &call.project, &call.name).can(&call).await?;
         }
     }
     Ok(View { can: BTreeMap::from([("vote", vote)]), ..view })

@@ -11,10 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Route;
 use super::shapes::{Comment, Explanation, Item, List, Nothing, View, predict};
-use crate::act::{Can, Deed, tag};
-use crate::call::Call;
+use crate::act::{Can, Operation};
 use crate::problem::{Answer, Problem};
-use crate::read::{self, Board, Flow, flow_tag};
+use crate::read::{self, Board, Call, Flow, flow_tag, tag};
 
 const STATES: [&str; 11] = [
     "NotReady",
@@ -40,18 +39,18 @@ pub(super) fn routes() -> Vec<Route> {
         Route::get("/projects/{project}/stages", "The Stages of a project", stages).paged(),
         Route::get("/projects/{project}/stages/{landscape}/{name}", "A Stage", stage),
         Route::post::<VectorPromotion, _>("Approves a promotion", |_, body: Comment| {
-            Deed::Approve(body.comment.unwrap_or_default())
+            Operation::Approve(body.comment.unwrap_or_default())
         }),
-        Route::post::<VectorPromotion, _>("Rejects a promotion", |_, body: Rejection| Deed::Reject(body.reason)),
+        Route::post::<VectorPromotion, _>("Rejects a promotion", |_, body: Rejection| Operation::Reject(body.reason)),
         Route::post::<VectorPromotion, _>("Promotes its vector again; takes the flow's etag", |_, Nothing {}| {
-            Deed::Retry
+            Operation::Retry
         }),
         Route::post::<VectorPromotion, _>("Creates the flow's next promotion", |_, body: Chosen| {
-            Deed::Promote(body.vector)
+            Operation::Promote(body.vector)
         }),
-        Route::post::<Config, _>("Ends the hold of a flow", |_, Nothing {}| Deed::Release),
-        Route::post::<Config, _>("Suspends a flow", |_, Nothing {}| Deed::SuspendFlow(true)),
-        Route::post::<Config, _>("Resumes a flow", |_, Nothing {}| Deed::SuspendFlow(false)),
+        Route::post::<Config, _>("Ends the hold of a flow", |_, Nothing {}| Operation::Release),
+        Route::post::<Config, _>("Suspends a flow", |_, Nothing {}| Operation::SuspendFlow(true)),
+        Route::post::<Config, _>("Resumes a flow", |_, Nothing {}| Operation::SuspendFlow(false)),
     ]
 }
 
@@ -150,7 +149,8 @@ async fn flow(call: Call) -> Answer<FlowView> {
     for (index, promotion) in flow.summary.candidates.iter().enumerate() {
         let name = promotion.name_any();
         candidates.push(Candidate {
-            can: predict(&call, &name, vec![Deed::Approve(String::new()), Deed::Reject(String::new())]).await?,
+            can: predict(&call, &name, vec![Operation::Approve(String::new()), Operation::Reject(String::new())])
+                .await?,
             name,
             sequence: promotion.spec.sequence,
             vector: promotion.spec.vector.clone(),
@@ -159,8 +159,14 @@ async fn flow(call: Call) -> Answer<FlowView> {
             would_supersede: flow.summary.would_supersede(index),
         });
     }
-    let deeds = vec![Deed::any_promotion(), Deed::Release, Deed::SuspendFlow(true), Deed::SuspendFlow(false)];
-    let (can, explain) = (predict(&call, &flow.name, deeds).await?, Explanation(call.explain(&*flow.config).await));
+    let operations = vec![
+        Operation::any_promotion(),
+        Operation::Release,
+        Operation::SuspendFlow(true),
+        Operation::SuspendFlow(false),
+    ];
+    let (can, explain) =
+        (predict(&call, &flow.name, operations).await?, Explanation(call.explain(&*flow.config).await));
     Ok(FlowView { flow: FlowItem::of(&flow), explain, can, candidates })
 }
 
@@ -174,8 +180,8 @@ async fn promotions(call: Call) -> Answer<List<Item<VectorPromotion>>> {
 }
 
 async fn promotion(call: Call) -> Answer<View<VectorPromotion>> {
-    let deeds = vec![Deed::Approve(String::new()), Deed::Reject(String::new()), Deed::Retry];
-    View::of(&call, call.object().await?, deeds).await
+    let operations = vec![Operation::Approve(String::new()), Operation::Reject(String::new()), Operation::Retry];
+    View::of(&call, call.object().await?, operations).await
 }
 
 async fn stages(call: Call) -> Answer<List<PlacedStage>> {

@@ -12,9 +12,9 @@ use konfidence_sdk::store::Object;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-use crate::act::{Action, Can, Deed, tag};
-use crate::call::Call;
+use crate::act::{Action, Can, Operation};
 use crate::problem::{Answer, Problem};
+use crate::read::{Call, tag};
 
 const DEFAULT_LIMIT: usize = 100;
 const MAX_LIMIT: usize = 500;
@@ -81,17 +81,21 @@ pub(super) struct View<K> {
 }
 
 impl<K: Object> View<K> {
-    pub(super) async fn of(call: &Call, object: Arc<K>, deeds: Vec<Deed>) -> Answer<Self> {
-        let can = predict(call, &object.name_any(), deeds).await?;
+    pub(super) async fn of(call: &Call, object: Arc<K>, operations: Vec<Operation>) -> Answer<Self> {
+        let can = predict(call, &object.name_any(), operations).await?;
         Ok(Self { explain: Explanation(call.explain(&*object).await), item: Item::of(object), can })
     }
 }
 
-pub(super) async fn predict(call: &Call, name: &str, deeds: Vec<Deed>) -> Answer<BTreeMap<&'static str, Can>> {
+pub(super) async fn predict(
+    call: &Call,
+    name: &str,
+    operations: Vec<Operation>,
+) -> Answer<BTreeMap<&'static str, Can>> {
     let mut can = BTreeMap::new();
-    for deed in deeds {
-        let verb = deed.route().rsplit('/').next().unwrap_or_default();
-        can.insert(verb, Action::new(deed, &call.project, name).can(call).await?);
+    for operation in operations {
+        let verb = operation.route().rsplit('/').next().unwrap_or_default();
+        can.insert(verb, Action::new(operation, &call.project, name).can(call).await?);
     }
     Ok(can)
 }

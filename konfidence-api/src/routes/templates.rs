@@ -9,10 +9,9 @@ use serde::Serialize;
 
 use super::Route;
 use super::shapes::{Nothing, View, list};
-use crate::act::Deed;
-use crate::call::Call;
+use crate::act::Operation;
 use crate::problem::{Answer, Problem};
-use crate::service::Area;
+use crate::read::{Area, Call};
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -24,9 +23,11 @@ pub(super) fn routes() -> Vec<Route> {
 
 pub(super) fn actions() -> Vec<Route> {
     vec![
-        Route::post::<VectorTemplate, _>("Has the components of a template read now", |_, Nothing {}| Deed::Refresh),
-        Route::post::<VectorTemplate, _>("Suspends its assembly", |_, Nothing {}| Deed::SuspendTemplate(true)),
-        Route::post::<VectorTemplate, _>("Resumes its assembly", |_, Nothing {}| Deed::SuspendTemplate(false)),
+        Route::post::<VectorTemplate, _>("Has the components of a template read now", |_, Nothing {}| {
+            Operation::Refresh
+        }),
+        Route::post::<VectorTemplate, _>("Suspends its assembly", |_, Nothing {}| Operation::SuspendTemplate(true)),
+        Route::post::<VectorTemplate, _>("Resumes its assembly", |_, Nothing {}| Operation::SuspendTemplate(false)),
     ]
 }
 
@@ -53,8 +54,9 @@ struct DifferenceSchema {
 }
 
 async fn template(call: Call) -> Answer<View<VectorTemplate>> {
-    let deeds = vec![Deed::Refresh, Deed::SuspendTemplate(true), Deed::SuspendTemplate(false)];
-    View::of(&call, call.object().await?, if call.service.serves(Area::Assembly) { deeds } else { Vec::new() }).await
+    let operations = vec![Operation::Refresh, Operation::SuspendTemplate(true), Operation::SuspendTemplate(false)];
+    View::of(&call, call.object().await?, if call.service.serves(Area::Assembly) { operations } else { Vec::new() })
+        .await
 }
 
 async fn difference(call: Call) -> Answer<VectorDifference> {

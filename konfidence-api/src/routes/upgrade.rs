@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Route;
 use super::shapes::{Comment, List, Nothing, View, list};
-use crate::act::{Action, Can, Deed};
-use crate::call::Call;
+use crate::act::{Action, Can, Operation};
 use crate::problem::Answer;
+use crate::read::Call;
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -22,20 +22,20 @@ pub(super) fn routes() -> Vec<Route> {
         Route::get("/upgrade/runs", "The upgrade runs", list::<UpgradeRun>).paged(),
         Route::get("/upgrade/runs/{name}", "A run", run),
         Route::get("/upgrade/runs/{name}/resources", "The entries of a run, in their order", resources).paged(),
-        Route::post::<UpgradeRun, _>("Creates a run of a plan", |_, NewRun { name, suspend }| Deed::StartRun {
+        Route::post::<UpgradeRun, _>("Creates a run of a plan", |_, NewRun { name, suspend }| Operation::StartRun {
             name,
             suspend,
         }),
-        Route::post::<UpgradePlan, _>("Suspends the triggers of a plan", |_, Nothing {}| Deed::SuspendPlan(true)),
-        Route::post::<UpgradePlan, _>("Resumes a plan", |_, Nothing {}| Deed::SuspendPlan(false)),
-        Route::post::<UpgradeRun, _>("Suspends a run", |_, Nothing {}| Deed::SuspendRun(true)),
-        Route::post::<UpgradeRun, _>("Resumes a run", |_, Nothing {}| Deed::SuspendRun(false)),
-        Route::post::<UpgradeRun, _>("Cancels a run by deleting it", |_, Nothing {}| Deed::Cancel),
-        Route::post::<UpgradeRun, _>("Skips a resource", |_, Skipped { namespace, name, undo }| Deed::Skip {
+        Route::post::<UpgradePlan, _>("Suspends the triggers of a plan", |_, Nothing {}| Operation::SuspendPlan(true)),
+        Route::post::<UpgradePlan, _>("Resumes a plan", |_, Nothing {}| Operation::SuspendPlan(false)),
+        Route::post::<UpgradeRun, _>("Suspends a run", |_, Nothing {}| Operation::SuspendRun(true)),
+        Route::post::<UpgradeRun, _>("Resumes a run", |_, Nothing {}| Operation::SuspendRun(false)),
+        Route::post::<UpgradeRun, _>("Cancels a run by deleting it", |_, Nothing {}| Operation::Cancel),
+        Route::post::<UpgradeRun, _>("Skips a resource", |_, Skipped { namespace, name, undo }| Operation::Skip {
             resource: ResourceRef { namespace, name },
             undo,
         }),
-        Route::post::<UpgradeRun, _>("Approves a group", |group, Comment { comment }| Deed::ApproveGroup {
+        Route::post::<UpgradeRun, _>("Approves a group", |group, Comment { comment }| Operation::ApproveGroup {
             group: group.to_owned(),
             comment,
         }),
@@ -101,8 +101,12 @@ struct RunEntry {
 }
 
 async fn plan(call: Call) -> Answer<View<UpgradePlan>> {
-    View::of(&call, call.object().await?, vec![Deed::any_run(), Deed::SuspendPlan(true), Deed::SuspendPlan(false)])
-        .await
+    View::of(
+        &call,
+        call.object().await?,
+        vec![Operation::any_run(), Operation::SuspendPlan(true), Operation::SuspendPlan(false)],
+    )
+    .await
 }
 
 async fn preview(call: Call) -> Answer<Preview> {
@@ -129,10 +133,11 @@ async fn preview(call: Call) -> Answer<Preview> {
 }
 
 async fn run(call: Call) -> Answer<View<UpgradeRun>> {
-    let deeds = vec![Deed::SuspendRun(true), Deed::SuspendRun(false), Deed::Cancel, Deed::any_skip()];
-    let mut view = View::of(&call, call.object().await?, deeds).await?;
+    let operations =
+        vec![Operation::SuspendRun(true), Operation::SuspendRun(false), Operation::Cancel, Operation::any_skip()];
+    let mut view = View::of(&call, call.object().await?, operations).await?;
     let approve = match call.cached_upgrades().group_awaiting_approval(&call.key()).await {
-        Ok(group) => Action::new(Deed::ApproveGroup { group, comment: None }, "", &call.name).can(&call).await?,
+        Ok(group) => Action::new(Operation::ApproveGroup { group, comment: None }, "", &call.name).can(&call).await?,
         Err(refusal) => Can::not(refusal.to_string()),
     };
     view.can.insert("approve", approve);

@@ -8,7 +8,7 @@ use konfidence_sdk::Timestamp;
 use ring::hmac;
 
 use crate::auth::sessions::random;
-use crate::service::digest;
+use crate::digest::digest;
 
 pub(in crate::auth) const ATTEMPT_LIFETIME: Duration = Duration::from_mins(10);
 

@@ -25,8 +25,8 @@ pub(crate) use self::flags::OidcFlags;
 use super::issuer::{Http, refusal};
 use super::reviews::Expiring;
 use super::unauthenticated;
+use crate::digest::digest;
 use crate::problem::{Answer, Problem};
-use crate::service::digest;
 
 /// Maximum number of ended sign-ins that are remembered.
 const MAX_ATTEMPTS: usize = 20_000;

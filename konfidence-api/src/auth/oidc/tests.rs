@@ -10,7 +10,7 @@ use openidconnect::{JsonWebKeyId, PrivateSigningKey};
 use serde_json::json;
 
 use super::*;
-use crate::service::lock;
+use crate::lock::lock;
 
 fn flags(line: &str) -> OidcFlags {
     let words = ["api".to_owned()].into_iter().chain(line.split_whitespace().map(|it| format!("--oidc-{it}")));

@@ -16,8 +16,8 @@ use tokio::time::{sleep, timeout};
 pub(crate) use self::vault::Vault;
 use super::oidc::{Identity, Provider};
 use super::{User, Via};
+use crate::digest::digest;
 use crate::problem::{Answer, Problem};
-use crate::service::digest;
 
 pub(super) const COOKIE: &str = "__Host-konfidence";
 

@@ -21,8 +21,8 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 
 use super::{Record, random};
+use crate::digest::digest;
 use crate::problem::{Answer, Problem};
-use crate::service::digest;
 
 /// Number of Secrets. All sessions of a user are in the same one.
 const SECRETS: u8 = 8;

@@ -13,7 +13,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 
 use crate::auth::{Resource, Right, User};
 use crate::problem::{Answer, Problem};
-use crate::service::{Area, Service};
+use crate::read::{Area, Service};
 
 #[derive(Clone)]
 pub(crate) struct Call {

@@ -1,8 +1,6 @@
 //! The stream of server-sent events that tells a page to fetch itself again (W29).
 
-use std::collections::HashMap;
 use std::convert::Infallible;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -11,11 +9,11 @@ use http::HeaderValue;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::{Response, respond};
 use crate::auth::Resource;
-use crate::call::Call;
+use crate::http::{Response, respond};
+use crate::lock::lock;
 use crate::problem::{Answer, Problem};
-use crate::service::lock;
+use crate::read::Call;
 
 /// Maximum number of streams of one user (W49).
 const MAX_STREAMS: usize = 12;
@@ -35,10 +33,6 @@ const HEARTBEAT: Duration = Duration::from_secs(4);
 const ALIVE: &str = "event: alive\ndata: {}\n\n";
 const CHANGED: &str = "event: changed\ndata: {}\n\n";
 
-/// The number of open streams of each user.
-#[derive(Default)]
-pub(crate) struct Streams(Mutex<HashMap<String, usize>>);
-
 /// One open stream. It counts against its user's limit until it is dropped.
 struct Open {
     call: Call,
@@ -49,7 +43,7 @@ struct Open {
 
 impl Open {
     fn new(call: Call) -> Answer<Self> {
-        let mut streams = lock(&call.service.streams.0);
+        let mut streams = lock(&call.service.streams);
         let count = streams.entry(call.user.name.clone()).or_default();
         if *count >= MAX_STREAMS {
             return Err(Problem::new(429, "rate-limited", "a user has at most 12 streams: close a window"));
@@ -88,7 +82,7 @@ impl Open {
 impl Drop for Open {
     fn drop(&mut self) {
         self.call.service.metrics.streams.dec();
-        let mut streams = lock(&self.call.service.streams.0);
+        let mut streams = lock(&self.call.service.streams);
         if let Some(count) = streams.remove(&self.call.user.name).filter(|count| *count > 1) {
             streams.insert(self.call.user.name.clone(), count - 1);
         }

@@ -20,7 +20,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::{ARRIVAL, MAX_SIZE, Response};
 use crate::metrics;
-use crate::service::Service;
+use crate::read::Service;
 
 /// Maximum number of open connections. Further ones wait until one ends; an idle one ends after ten seconds.
 const MAX_CONNECTIONS: usize = 4096;
@@ -48,8 +48,10 @@ pub(crate) async fn serve(service: Arc<Service>, listener: TcpListener, tls: Opt
 
 /// Serves health and metrics.
 pub(crate) async fn serve_operations(service: Arc<Service>, listener: TcpListener) {
-    accept(service, listener, None, |service, request| Box::pin(async move { metrics::answer(&service, &request) }))
-        .await;
+    accept(service, listener, None, |service, request| {
+        Box::pin(async move { metrics::answer(&service.metrics, &service.health, &request) })
+    })
+    .await;
 }
 
 async fn accept(service: Arc<Service>, mut listener: TcpListener, tls: Option<TlsAcceptor>, handler: Handler) {

@@ -1,22 +1,19 @@
 //! The state that all requests share.
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, Mutex};
 
-use base64::Engine;
-use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use konfidence_controllers::domains::{Context, Entry, Flags, Parts};
 use konfidence_kube::health::Health;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::upgrade::UpgradeSettings;
 use kube::Client;
-use sha2::{Digest, Sha256};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::auth::Auth;
-use crate::http::{Site, Streams};
+use crate::http::Site;
 use crate::metrics::Metrics;
 use crate::read::{self, Boards, Changes, Registries};
 
@@ -46,7 +43,8 @@ pub(crate) struct Service {
     pub(crate) changes: Changes,
     pub(crate) boards: Boards,
     pub(crate) registries: Registries,
-    pub(crate) streams: Streams,
+    /// The number of open streams of each user.
+    pub(crate) streams: Mutex<HashMap<String, usize>>,
     pub(crate) health: Health,
     pub(crate) metrics: Metrics,
     /// The actions that are running. They outlive their requests (W28).
@@ -95,7 +93,7 @@ impl Service {
             is_read_only,
             changes: Changes::default(),
             boards: Boards::default(),
-            streams: Streams::default(),
+            streams: Mutex::default(),
             health: Health::default(),
             metrics: Metrics::default(),
             actions: TaskTracker::new(),
@@ -114,14 +112,4 @@ impl Service {
     pub(crate) fn serves_namespace(&self, namespace: &str) -> bool {
         self.namespaces.as_ref().is_none_or(|served| served.contains(namespace))
     }
-}
-
-/// Locks a mutex whose content stays valid if a holder panics.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Returns the SHA-256 of `text`, in letters that are safe in URLs and headers.
-pub(crate) fn digest(text: impl AsRef<[u8]>) -> String {
-    BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(text.as_ref()))
 }

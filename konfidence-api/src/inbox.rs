@@ -2,17 +2,15 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk::pipeline::{OpenPromotion, UserStep};
-use konfidence_sdk::types::pipeline::Preparation;
+use konfidence_sdk::pipeline::{OpenPromotion, Pipelines, UserStep, Viewer};
+use konfidence_sdk::types::pipeline::{self, Preparation};
 use konfidence_sdk::types::upgrade::{UpgradeCondition, UpgradeRun};
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig};
 use konfidence_sdk::{ResourceExt, Timestamp};
 
-use super::{Board, Flow, count, open_promotions, pipelines, visible};
-use crate::act::{Action, Deed};
-use crate::call::{Call, encode};
+use crate::act::{Action, Operation};
 use crate::problem::Answer;
-use crate::service::Area;
+use crate::read::{Area, Board, Call, Flow, count, encode, pipelines, visible, voter};
 
 pub(crate) enum Decision {
     /// A candidate that waits for approval.
@@ -83,16 +81,17 @@ impl Decision {
 }
 
 /// Returns the decisions in `projects` and in upgrades, in no order.
-pub(crate) async fn inbox(call: &Call, projects: &[String]) -> Answer<Vec<Decision>> {
+pub(crate) async fn decisions(call: &Call, projects: &[String]) -> Answer<Vec<Decision>> {
     let mut decisions = Vec::new();
-    let may = async |deed, project: &str| Answer::Ok(Action::new(deed, project, "").lacking(call).await?.is_none());
+    let may =
+        async |operation, project: &str| Answer::Ok(Action::new(operation, project, "").lacking(call).await?.is_none());
     for project in projects.iter().filter(|_| call.service.serves(Area::Promotion)) {
         let has_flows = count::<VectorPromotionConfig>(call, project).await?.is_some_and(|number| number > 0);
         if !has_flows || !call.may_list::<VectorPromotion>(project).await? {
             continue;
         }
         let board = Board::of(&call.service, project).await?;
-        if board.counts.keys().any(|(_, waits, _)| *waits) && may(Deed::Approve(String::new()), project).await? {
+        if board.counts.keys().any(|(_, waits, _)| *waits) && may(Operation::Approve(String::new()), project).await? {
             for flow in board.flows.iter().filter(|flow| flow.summary.waiting > 0) {
                 decisions.extend(flow.waiting().map(|it| Decision::Promotion(flow.clone(), it.clone())));
             }
@@ -106,7 +105,7 @@ pub(crate) async fn inbox(call: &Call, projects: &[String]) -> Answer<Vec<Decisi
     }
     for run in visible::<UpgradeRun>(call, "").await? {
         let Some(group) = waiting_group(&run) else { continue };
-        if may(Deed::ApproveGroup { group: group.clone(), comment: None }, "").await? {
+        if may(Operation::ApproveGroup { group: group.clone(), comment: None }, "").await? {
             decisions.push(Decision::Group(run, group));
         }
     }
@@ -119,4 +118,12 @@ fn waiting_group(run: &UpgradeRun) -> Option<String> {
     run.condition(UpgradeCondition::Approved).filter(|approved| is_open && approved.status == "False")?;
     let group = run.status.as_ref()?.rollout_groups.iter().find(|group| !group.is_closed())?;
     run.spec.approvals.iter().all(|approval| approval.group != group.name).then(|| group.name.clone())
+}
+
+/// Returns the promotions that need a person, each with this user's step (K115).
+pub(crate) async fn open_promotions(call: &Call, pipelines: &Pipelines) -> Answer<Vec<OpenPromotion>> {
+    let may =
+        async |operation| Answer::Ok(Action::new(operation, &pipelines.namespace, "").lacking(call).await?.is_none());
+    let may_approve = may(Operation::Vote(pipeline::Decision::Approve, String::new())).await?;
+    Ok(pipelines.open_promotions(&Viewer::new(voter(call), may_approve, may(Operation::PromoteOrder(None)).await?)))
 }

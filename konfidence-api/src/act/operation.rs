@@ -1,4 +1,4 @@
-//! What users can do: for each deed its route, and the rights that the chart's roles and policies ask for.
+//! What users can do: for each operation its route, and the rights that the chart's roles and policies ask for.
 
 use konfidence_sdk::types::pipeline::{Approval, Decision, Mode, Order, Preparation, Serving};
 use konfidence_sdk::types::upgrade::{ResourceRef, UpgradePlan, UpgradeRun};
@@ -9,7 +9,7 @@ use super::store::Expected;
 use super::{Action, Stage};
 use crate::auth::{Resource, Right};
 
-pub(crate) enum Deed {
+pub(crate) enum Operation {
     /// With a comment, which may be empty.
     Approve(String),
     /// With a reason.
@@ -47,7 +47,7 @@ pub(crate) enum Deed {
     },
 }
 
-impl Deed {
+impl Operation {
     /// Returns a promotion to predict with, before the user has chosen a vector.
     pub(crate) fn any_promotion() -> Self {
         Self::Promote("any//vector:0".to_owned())

@@ -13,7 +13,8 @@ use tokio_rustls::rustls::server::{ClientHello, ResolvesServerCert};
 use tokio_rustls::rustls::sign::CertifiedKey;
 use tracing::warn;
 
-use crate::service::{digest, lock};
+use crate::digest::digest;
+use crate::lock::lock;
 
 #[derive(Debug)]
 pub(crate) struct Tls {
