@@ -56,7 +56,7 @@ pub(crate) struct Dev {
     /// Also serve an OCI registry on this address, over plain HTTP and without a login; port 0 takes a free one
     ///
     /// `registry: http://ADDR` is printed after the ready line. References to it begin with http://. Its content is in
-    /// memory, also with a data directory.
+    /// memory, and also in the data directory if there is one.
     #[arg(long, value_name = "HOST:PORT", value_parser = host_and_port)]
     with_registry: Option<String>,
 

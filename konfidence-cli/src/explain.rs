@@ -1,6 +1,8 @@
 //! `konfidence explain`: the state of an object, and what it waits for.
 
-use clap::Args;
+use std::sync::LazyLock;
+
+use clap::{Arg, Args, Command};
 use konfidence_controllers::domains::{self, Context, Flags, Parts};
 use konfidence_sdk::kernel::Fact;
 use konfidence_types::catalogue;
@@ -12,8 +14,18 @@ use crate::kind::Kind;
 use crate::upgrade::SettingsArgs;
 use crate::{hints, name};
 
+/// The flags of the controllers that an explanation depends on. The others are accepted, and not shown.
+const RELEVANT: [&str; 4] = ["drain_period", "require_endpoints", "template_namespace", "warm_up"];
+
+fn hide_if_irrelevant(flag: Arg) -> Arg {
+    static OF_CONTROLLERS: LazyLock<Command> = LazyLock::new(|| Flags::augment_args(Command::new("controllers")));
+    let is_theirs = OF_CONTROLLERS.get_arguments().any(|theirs| theirs.get_id() == flag.get_id());
+    if is_theirs && !RELEVANT.contains(&flag.get_id().as_str()) { flag.hide(true) } else { flag }
+}
+
 /// Show the state of an object of any kind, what it waits for, and what happens next
 #[derive(Args)]
+#[command(mut_args = hide_if_irrelevant)]
 pub(crate) struct Explain {
     /// KIND/NAME, with the kinds of `get`, or stage/LANDSCAPE/NAME; a NAME alone is the config of that name, else the promotion
     #[arg(value_parser = name::text)]

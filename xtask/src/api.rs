@@ -30,7 +30,8 @@ pub(crate) fn document(root: &Path) -> TaskResult<Command> {
         doc.args(own.map(|bin| format!("--bin={bin}")));
     }
     doc.arg("--lib").env("RUSTDOC", program::own_path()?).env(AS_RUSTDOC, "1");
-    doc.env("RUSTDOCFLAGS", "--deny warnings -Z unstable-options --output-format json");
+    // Released items stay promised when they are hidden from the documentation.
+    doc.env("RUSTDOCFLAGS", "--deny warnings -Z unstable-options --output-format json --document-hidden-items");
     Ok(doc)
 }
 

@@ -48,10 +48,14 @@ mod wanted;
 pub use domain::AssemblyStore;
 pub use explain::explain;
 pub use hint::Hint;
+#[doc(hidden)]
 pub use load::{Check, Snapshot};
+#[doc(hidden)]
 pub use memory::Memory;
 pub use operations::{Refusal, Requested, assemble, refresh, resume, suspend};
-pub use steps::{Action, Effect};
+pub use steps::Action;
+#[doc(hidden)]
+pub use steps::Effect;
 
 /// A template as this domain reads it: a signature policy that does not parse must not look absent.
 type Template = Strict<VectorTemplate>;

@@ -41,9 +41,12 @@ mod steps;
 mod tests;
 
 pub use domain::{DeliveryStore, Unit};
+#[doc(hidden)]
 pub use load::Check;
+#[doc(hidden)]
 pub use memory::Memory;
 pub use route::route_name;
+#[doc(hidden)]
 pub use snapshot::Snapshot;
 pub use steps::{Action, RouteWrite};
 

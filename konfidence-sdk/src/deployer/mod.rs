@@ -43,9 +43,13 @@ mod template;
 mod tests;
 mod workload;
 
-pub use components::{ReadVector, VectorSource};
+#[doc(hidden)]
+pub use components::ReadVector;
+pub use components::VectorSource;
 pub use domain::DeployerStore;
+#[doc(hidden)]
 pub use memory::Memory;
+#[doc(hidden)]
 pub use snapshot::Snapshot;
 pub use steps::Action;
 pub use workload::WorkloadKind;

@@ -21,17 +21,22 @@
 
 mod access;
 mod attempt;
+#[doc(hidden)]
 pub mod backend;
 mod gates;
 mod history;
+#[doc(hidden)]
 pub mod indexes;
 mod keys;
 mod operations;
+#[doc(hidden)]
 pub mod orders;
+#[doc(hidden)]
 pub mod platform;
 mod ports;
 mod records;
 mod render;
+#[doc(hidden)]
 pub mod serving;
 mod settings;
 mod store;
@@ -45,11 +50,14 @@ pub use operations::{
     Deployment, History, Link, Promoted, RecordCheck, RecordKind, RecordState, Refusal, Subject, Unchanged, User,
     Verifier, history, kitchen_keys, promote, vote, withdraw,
 };
+#[doc(inline)]
 pub use orders::Orders;
+#[doc(inline)]
 pub use platform::{ClusterProbe, Platform, ProbeError};
 pub use ports::Ports;
 pub use records::{APPROVAL_RECORD, DEPLOYMENT_RECORD, PROMOTION_RECORD};
 pub use render::{Helm, MAX_BYTES, RENDERED, Release, product_revision};
+#[doc(inline)]
 pub use serving::{ServingAction, ServingUnit, Servings, Transition, application_name};
 pub use settings::Settings;
 pub use store::PipelineStore;

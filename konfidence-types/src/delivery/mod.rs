@@ -24,6 +24,7 @@ use crate::condition::conditions;
 use crate::gateway::{Gateway, GatewayClass, HttpRoute};
 
 pub use activation::{ActivationPlan, VectorActivation, VectorActivationSpec, VectorActivationStatus, WarmRoute};
+#[doc(hidden)]
 pub use checked::{Checked, Unusable};
 pub use deployment::{
     ArtifactDeploymentRef, DeploymentResult, DeploymentResults, HTTP_SERVICE, Ingress, IngressPort, MAX_COMPONENTS,
@@ -34,6 +35,7 @@ pub use migration::{
 };
 pub use reason::{ActivationPhase, ActivationReason, DeliveryEvent, DeploymentReason, TargetReason};
 pub use record::{ActiveVector, DeliveredStage, DeliveredStageSpec, DeliveredStageStatus, GatewayRef, MAX_RULES};
+#[doc(hidden)]
 pub use service::{Endpoint, EndpointConditions, EndpointSlice, Service, ServicePort, ServiceSpec};
 pub use stage_version::{StageRef, StageVersion, StageVersionSpec, StageVersionStatus};
 pub use target::{

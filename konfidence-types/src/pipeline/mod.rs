@@ -11,6 +11,7 @@
 //! each, so [`crds::all`](crate::crds::all) leaves them out, and [`definitions`] returns them.
 
 mod approval;
+#[doc(hidden)]
 pub mod argocd;
 mod environment;
 mod order;

@@ -53,8 +53,21 @@ pub(crate) fn check_rust(root: &Path) -> TaskResult {
     let Some(libraries) = rust::Libraries::read(root)? else { return Ok(()) };
     // A released item may have got a path that is now preferred.
     let rename = |lines: Promises| lines.iter().filter_map(|line| libraries.paths.rewrite(line)).collect::<Promises>();
-    let owed = &rename(promised(root, "rust")?) - &rename(exceptions(root)?);
-    judge("rust", &owed, &rust::with_weaker(libraries.promises()?))
+    let (promised, exceptions) = (rename(promised(root, "rust")?), rename(exceptions(root)?));
+    let present = rust::with_weaker(libraries.promises()?);
+    judge("rust", &(&promised - &exceptions), &present)?;
+    let remedy = format!("make it #[non_exhaustive], or add this line with the reason to {RELEASED}/exceptions.txt");
+    let new = &(&present - &promised) - &exceptions;
+    let closed = new.iter().filter(|line| is_exhaustive_type(line));
+    files::report(
+        &closed.map(|line| format!("a new public type could never grow; {remedy}:\n  {line}")).collect::<Vec<_>>(),
+    )
+}
+
+/// Returns whether a promise fixes the members of a struct or an enum. A variant has the name of its enum in its path.
+fn is_exhaustive_type(line: &str) -> bool {
+    let path = line.split_once(" has exactly the ").map(|(path, _)| path).or(line.strip_suffix(" has no fields"));
+    path.is_some_and(|path| path.split("::").filter(|name| name.starts_with(char::is_uppercase)).count() == 1)
 }
 
 /// Checks the commands and flags, `-o json` and the metrics of the programs that are built.
@@ -158,6 +171,13 @@ fn lines(file: &Path) -> TaskResult<Promises> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn structs_and_enums_are_exhaustive_types_and_variants_are_not() {
+        let lines =
+            ["a::Oven has exactly the fields b", "a::Heat has exactly the variants Low", "a::Heat::Low has no fields"];
+        assert_eq!(lines.map(is_exhaustive_type), [true, true, false]);
+    }
 
     #[test]
     fn requirements_may_shrink_but_not_grow() {

@@ -27,6 +27,8 @@ use parts::Part;
 pub(crate) use parts::faults;
 use report::Report;
 
+const CLIPPY: &str = "clippy --workspace --all-targets --all-features -- --deny warnings";
+
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// Also run the part `cluster`, which needs root
@@ -35,6 +37,9 @@ pub(crate) struct Arguments {
     /// Also run all parts that --only lists
     #[arg(long)]
     full: bool,
+    /// Run only the checks of files, the lints and the unit tests of the libraries
+    #[arg(long, conflicts_with_all = ["cluster", "full", "only"])]
+    quick: bool,
     /// Run nothing but these parts
     #[arg(long, value_name = "PART", value_delimiter = ',', conflicts_with_all = ["cluster", "full"])]
     only: Vec<Part>,
@@ -49,8 +54,16 @@ impl Arguments {
 /// Runs all checks and tests, and prints how long each took and what was skipped.
 pub(crate) fn run(root: &Path, arguments: &Arguments) -> TaskResult {
     let report = Report::new();
-    report.step("tools", fetch);
-    let done = if arguments.only.is_empty() { stages(root, &report) } else { report.verdict() };
+    if !arguments.quick {
+        report.step("tools", fetch);
+    }
+    let done = if arguments.quick {
+        quick(root, &report)
+    } else if arguments.only.is_empty() {
+        stages(root, &report)
+    } else {
+        report.verdict()
+    };
     for &part in Part::value_variants().iter().filter(|part| done.is_ok() && arguments.has(**part)) {
         report.step(&format!("the part {part:?}").to_lowercase(), || part.run(root));
     }
@@ -59,7 +72,8 @@ pub(crate) fn run(root: &Path, arguments: &Arguments) -> TaskResult {
     report.verdict()
 }
 
-fn stages(root: &Path, report: &Report) -> TaskResult {
+/// Runs the checks that need no compiler.
+fn check_files(root: &Path, report: &Report) -> TaskResult {
     let cargo = |line: &str| program::cargo(root, &line.split(' ').collect::<Vec<_>>());
     report.step("layers", || layering::check(root));
     report.step("statements", || statements::check(root));
@@ -76,8 +90,22 @@ fn stages(root: &Path, report: &Report) -> TaskResult {
         let scripts = "shellcheck tests/node/files/init.sh tests/node/files/bin/*";
         report.command("shellcheck", program::command("sh", root).args(["-c", scripts]));
     }
-    report.verdict()?;
+    report.verdict()
+}
 
+fn quick(root: &Path, report: &Report) -> TaskResult {
+    let cargo = |line: &str| program::cargo(root, &line.split(' ').collect::<Vec<_>>());
+    check_files(root, report)?;
+    if has_component(root, "clippy", "clippy")? {
+        report.command("clippy", &mut cargo(CLIPPY));
+    }
+    let mut tests = cargo("test --workspace --all-features --lib -- --show-output --skip=sim::");
+    report.command("unit tests", tests.env("KUBECONFIG", "/dev/null").env_remove("KUBERNETES_SERVICE_HOST"));
+    report.verdict()
+}
+
+fn stages(root: &Path, report: &Report) -> TaskResult {
+    check_files(root, report)?;
     let tests = report.step("build of the tests", || binaries::build(root)).unwrap_or_default();
     report.verdict()?;
 
@@ -109,7 +137,7 @@ fn stages(root: &Path, report: &Report) -> TaskResult {
 fn compile(root: &Path, report: &Report) -> TaskResult {
     let cargo = |line: &str| at_low_priority(&program::cargo(root, &line.split(' ').collect::<Vec<_>>()));
     if has_component(root, "clippy", "clippy")? {
-        report.command("clippy", &mut cargo("clippy --workspace --all-targets --all-features -- --deny warnings"));
+        report.command("clippy", &mut cargo(CLIPPY));
         // The SDK as a third party builds it: without the features that all other steps enable.
         report.command("clippy without features", &mut cargo("clippy --package embedded-tool -- --deny warnings"));
     }
