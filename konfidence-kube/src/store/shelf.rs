@@ -53,8 +53,12 @@ impl<K: Object, N> Shelf<K, N> {
         self.trim = trim;
     }
 
-    /// Returns whether an entry with `text` is packed once it is no longer recent.
+    /// Returns whether an entry with `text` stays parsed only while it is recent.
     pub(super) fn packs(&self, text: &Text) -> bool {
+        self.entries.len() > PARSED && self.can_pack(text)
+    }
+
+    fn can_pack(&self, text: &Text) -> bool {
         self.packer.is_some() && text.whole.len() - text.skipped.len() <= LONGEST
     }
 
@@ -77,9 +81,13 @@ impl<K: Object, N> Shelf<K, N> {
     /// Stores `entry`, and returns the content and the note that it replaces.
     pub(super) fn insert(&mut self, entry: Entry<K>, note: N) -> Option<(Content<K>, N)> {
         let Entry { key, content, text } = entry;
-        let form = match (content, text.filter(|text| self.packs(text))) {
-            (Ok(object), Some(text)) => Form::Fresh(object, text.parsed()),
-            (content, _) => Form::Parsed(content),
+        let form = match (content, text.filter(|text| self.can_pack(text)), &self.packer) {
+            (Ok(object), Some(text), _) if self.packs(&text) => Form::Fresh(object, text.parsed()),
+            // A small cache needs the text only if it grows, and would otherwise keep it whole for ever.
+            (Ok(object), Some(text), Some(packer)) => {
+                Form::Packed(packer.borrow_mut().pack(&text.parsed()), Some(object))
+            }
+            (content, ..) => Form::Parsed(content),
         };
         let is_recent = form.is_recent();
         let before = self.entries.insert(key.clone(), (RefCell::new(form), note));
