@@ -208,7 +208,7 @@ pub(crate) async fn run(options: &Options) -> BenchResult {
     let mut console = Console::start(flows, 10).await?;
     let rendering = console.rendering().await?;
     figures.add("rendering the Flows page, p50, ms", rendering).must(AtMost(50.0)).aim(AtMost(15.0));
-    figures.add("the same at ten times the flows, over that", larger / rendering).must(AtMost(10.0)).aim(AtMost(2.0));
+    figures.add("the same at ten times the flows, over that", larger / rendering).must(AtMost(1.88)).aim(AtMost(2.0));
     figures
         .add("a first page with all its assets, compressed, KB", console.weight().await)
         .must(AtMost(100.0))

@@ -24,7 +24,23 @@ pub(super) fn commands() -> TaskResult<Promises> {
         let help = program::output(program.env_clear().args(words).arg("-h"))?;
         commands.extend(read(&command, &help, &mut promises));
     }
+    let hidden = hidden_flags_of_explain(&promises)?;
+    promises.extend(hidden);
     Ok(promises)
+}
+
+/// `konfidence explain` accepts the controllers' flags, but its help shows only those that matter to it.
+fn hidden_flags_of_explain(shown: &Promises) -> TaskResult<Vec<String>> {
+    let (konfidence, mut hidden) = (program::built("konfidence")?, Vec::new());
+    for promise in shown.iter().filter_map(|line| line.strip_prefix("konfidence-controllers --")) {
+        let flag = format!("--{}", promise.split(' ').next().unwrap_or_default());
+        let answer = Command::new(&konfidence).env_clear().args(["explain", &flag, "-h"]).output()?;
+        let is_shown = shown.iter().any(|line| line.starts_with(&format!("konfidence explain {flag} ")));
+        if !is_shown && !String::from_utf8_lossy(&answer.stderr).contains("unexpected argument") {
+            hidden.push(format!("konfidence explain --{promise}"));
+        }
+    }
+    Ok(hidden)
 }
 
 /// Adds the promises of one short help of clap, and returns the subcommands.

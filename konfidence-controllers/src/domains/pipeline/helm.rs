@@ -139,9 +139,6 @@ fn start(program: &Path, folder: &Path, release: &Release) -> io::Result<Child> 
     command.env_clear().current_dir(folder).kill_on_drop(true);
     // Helm spends a fifth of a short run on collecting garbage. Near the second value it collects as often as it has to.
     command.env("GOGC", "400").env("GOMEMLIMIT", "400MiB");
-    // Helm contains a part of kubectl, which parses a catalogue of its help texts at every start. The English one takes a
-    // third of a short run, and the French one is nearly empty. Helm's own messages have no translations.
-    command.env("LC_MESSAGES", "fr_FR.UTF-8");
     command.args(["template", "--skip-tests", "--values=-"]);
     command.args(release.skip_schema_validation.then_some("--skip-schema-validation"));
     command.args(release.capabilities.kube_version.iter().map(|version| format!("--kube-version={version}")));

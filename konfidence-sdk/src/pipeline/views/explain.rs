@@ -98,6 +98,7 @@ impl Pipelines {
         let order = stage.order.name_any();
         let is_newest =
             newest(&stage.order, &self.preparations).is_some_and(|it| it.name_any() == preparation.name_any());
+        let mut remedy = None;
         let (progress, text) = match (candidate.map(|it| it.metadata.name == preparation.metadata.name), queued) {
             (Ok(true), Some(it)) if it.reason == QueuedReason::Recording.as_str() => {
                 (FactState::Active, format!("has passed its gates, and {}", it.message))

@@ -103,7 +103,7 @@ pub(super) async fn latency(options: &Options, shop: &Shop, figures: &mut Figure
             times.iter_mut().zip(seconds).for_each(|(all, one)| all.push(one * 1e3));
         }
         let medians = times.map(|all| percentile(&all, 50));
-        figures.compare("notification to latestVector, p50", "ms", medians).must(AtMost(1.5)).aim(AtMost(1.15));
+        figures.compare("notification to latestVector, p50", "ms", medians).must(AtMost(1.4)).aim(AtMost(1.15));
     }
     let memory = controllers.megabytes("VmRSS:")?;
     delete(&mut api, &flow).await?;
@@ -159,7 +159,7 @@ pub(super) async fn fleet(options: &Options, shop: &Shop, memory: f64, figures: 
         let sides = (&mut controllers, &mut bare, &mut published);
         let (seconds, requests) = race(shop, sides, (&twins, QPS, Duration::from_millis(500))).await?;
         let name = format!("a tag of {} templates changes", twins.len());
-        figures.compare(&name, "s", seconds).must(AtMost(1.5)).aim(AtMost(1.15));
+        figures.compare(&name, "s", seconds).must(AtMost(1.3)).aim(AtMost(1.15));
         figures.compare("requests meanwhile, checks at rest included", "count", requests);
     }
     controllers.stop().await

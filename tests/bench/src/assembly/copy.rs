@@ -66,7 +66,7 @@ pub(super) async fn measure(options: &Options, shop: &Shop, figures: &mut Figure
         let (oras, name) = (begin.elapsed().as_secs_f64(), format!("copying {megabytes} MB"));
         figures.add(format!("{name}, s"), ours);
         figures.add(format!("{name}, oras cp, s"), oras);
-        figures.add(format!("{name}, ours : oras cp"), ours / oras).must(AtMost(1.3)).aim(AtMost(1.0));
+        figures.add(format!("{name}, ours : oras cp"), ours / oras).must(AtMost(1.24)).aim(AtMost(1.0));
         figures.add(format!("{name}, memory added at the peak, MB"), added).must(AtMost(64.0)).aim(AtMost(16.0));
     }
     Ok(())

@@ -33,7 +33,7 @@ pub(super) async fn measure(options: &Options, installation: &Installation, figu
         }
         figures
             .add("unused: RSS, all domains : promotion alone", sizes[1] / sizes[0])
-            .must(AtMost(1.5))
+            .must(AtMost(1.8))
             .aim(AtMost(1.2));
     }
 

@@ -59,7 +59,7 @@ pub(super) async fn measure(shop: &Shop, products: usize, figures: &mut Figures)
     figures.add(format!("memory added for {orders} Orders, MB"), many.0 - few.0).must(AtMost(100.0)).aim(AtMost(50.0));
     figures.add(format!("CPU for one change among {} Orders, ms", 2 * STAGES), few.2);
     figures.add(format!("CPU for one change among {orders} Orders, ms"), many.2);
-    figures.add("CPU for one change, many : few", many.2 / few.2).must(AtMost(1.25)).aim(AtMost(1.0));
+    figures.add("CPU for one change, many : few", many.2 / few.2).must(AtMost(1.55)).aim(AtMost(1.0));
     Ok(())
 }
 

@@ -45,7 +45,7 @@ pub(super) async fn measure(shop: &Shop, stages: usize, figures: &mut Figures) -
 
     let bare = bare(shop, &calls, stages).await?;
     let name = "end of a soak to the next Application, p50";
-    figures.compare(name, "ms", [percentile(&ours, 50), percentile(&bare, 50)]).must(AtMost(1.5)).aim(AtMost(1.15));
+    figures.compare(name, "ms", [percentile(&ours, 50), percentile(&bare, 50)]).must(AtMost(1.2)).aim(AtMost(1.15));
     Ok(())
 }
 

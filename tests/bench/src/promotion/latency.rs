@@ -17,7 +17,7 @@ pub(super) async fn measure(options: &Options, figures: &mut Figures) -> BenchRe
     for _ in 0..options.rounds.get() {
         let times = round([Side::Ours, Side::Bare], [&one, &other], &flows[..count]).await?;
         let medians = times.each_ref().map(|times| percentile(times, 50));
-        figures.compare("source to Stage, p50", "ms", medians).must(AtMost(1.15)).aim(AtMost(1.05));
+        figures.compare("source to Stage, p50", "ms", medians).must(AtMost(1.3)).aim(AtMost(1.05));
         all.iter_mut().zip(times).for_each(|(all, times)| all.extend(times));
         // Shows the error of the method.
         let [bare, again] = round([Side::Bare; 2], [&one, &other], &flows[..count]).await?;

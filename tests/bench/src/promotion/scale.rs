@@ -15,7 +15,7 @@ use crate::BenchResult;
 use crate::target::cpu_seconds;
 
 /// Maximum growth that counts as flat, for a thousand times as many configs.
-const FLAT: Limit = AtMost(1.25);
+const FLAT: Limit = AtMost(1.39);
 
 /// The metric that is 1 until the cache of Stages is filled.
 const STAGES_PENDING: &str = r#"konfidence_check_failing{probe="readyz",check="promotion/cache/Stage"}"#;

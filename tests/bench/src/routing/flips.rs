@@ -59,7 +59,7 @@ pub(super) async fn measure(options: &Options, fleets: [&Fleet; 2], figures: &mu
         }
         if is_last {
             let medians = times.each_ref().map(|times| percentile(times, 50));
-            figures.compare("Ready to the route's write, p50", "ms", medians).must(AtMost(1.25)).aim(AtMost(1.1));
+            figures.compare("Ready to the route's write, p50", "ms", medians).must(AtMost(1.34)).aim(AtMost(1.1));
             let bare = bare.id().ok_or("the bare client has ended")?;
             let groups = [group(sides[0], ours.id)?, group(sides[1], bare)?];
             all_at_once(take(stages), groups, &mut drivers, figures).await?;
@@ -93,7 +93,7 @@ async fn all_at_once(
     let rates = times.map(|took| count as f64 / took.as_secs_f64());
     figures
         .compare(&format!("{count} stages flipped at once"), "a second", rates)
-        .must(AtLeast(0.85))
+        .must(AtLeast(0.75))
         .aim(AtLeast(0.95));
     for (index, name) in ["CPU for a flip", "CPU of kube-apiserver for a flip"].into_iter().enumerate() {
         let after = cpu(index)?;

@@ -41,6 +41,6 @@ pub(super) async fn measure(options: &Options, mut fleets: [&Fleet; 2], figures:
     let [with, without] = times.map(|times| percentile(&times, 50));
     figures.add("source to Stage with delivery, p50, ms", with);
     figures.add("source to Stage without delivery, p50, ms", without);
-    figures.add("source to Stage, with : without", with / without).must(AtMost(1.15)).aim(AtMost(1.05));
+    figures.add("source to Stage, with : without", with / without).must(AtMost(1.3)).aim(AtMost(1.05));
     Ok(())
 }

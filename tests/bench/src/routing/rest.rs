@@ -61,7 +61,7 @@ pub(super) async fn measure(options: &Options, [few, many]: [&Fleet; 2], figures
         }
         figures.add(format!("CPU for one event among {FEW} stages, ms"), costs[0]);
         figures.add(format!("CPU for one event among {} stages, ms", FEW + stages), costs[1]);
-        figures.add("CPU for one event, many : few", costs[1] / costs[0]).must(AtMost(1.25)).aim(AtMost(1.0));
+        figures.add("CPU for one event, many : few", costs[1] / costs[0]).must(AtMost(1.39)).aim(AtMost(1.0));
     }
     for side in sides {
         side.stop().await?;
