@@ -20,8 +20,11 @@ const KEYWORDS: [(&str, &str); 11] = [
     ("pattern", "pattern"),
 ];
 
-/// Kinds of which the controllers use only one field.
-const PARTLY_USED: [(&str, &str); 2] = [("Stage", "spec.vector"), ("VectorTemplate", "status.latestVector")];
+/// Notes for the kinds whose fields depend on an optional domain.
+const NOTES: [(&str, &str); 2] = [
+    ("Stage", "Promotion writes `spec.vector`, and [delivery](../routing/concepts.md) writes the status."),
+    ("VectorTemplate", "Only an [assembled](../assembly/concepts.md) template builds, verifies and signs vectors."),
+];
 
 /// Generates the pages, named after their kinds.
 pub(super) fn files() -> TaskResult<Files> {
@@ -41,9 +44,8 @@ pub(super) fn files() -> TaskResult<Files> {
             ),
             format!("API version: `{}/{}`. Scope: {}. In kubectl: `{aliases}`.", spec.group, version.name, spec.scope),
         ];
-        if let Some((_, field)) = PARTLY_USED.iter().find(|(kind, _)| *kind == names.kind) {
-            lines
-                .push(format!("\n**The controllers use only `{field}`. All other fields are stored without effect.**"));
+        if let Some((_, note)) = NOTES.iter().find(|(kind, _)| *kind == names.kind) {
+            lines.push(format!("\n{note}"));
         }
         for part in ["spec", "status"] {
             let schema = &schema["properties"][part];
