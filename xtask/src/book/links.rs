@@ -11,6 +11,8 @@ use crate::generated::Files;
 use crate::{TaskError, TaskResult};
 
 const SUMMARY: &str = "docs/SUMMARY.md";
+/// Folder of the specifications, which are read in the repository and are not part of the book.
+const SPECIFICATIONS: &str = "docs/spec/";
 /// Chapters that are at the root of the repository, where a forge looks for them.
 const ROOT_PAGES: [&str; 3] = ["CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
 
@@ -63,11 +65,11 @@ fn unresolved(files: &Files, pages: &'static str, link: &Regex, has: impl Fn(&st
     faults
 }
 
-/// Reports the pages that are not in the table of contents.
+/// Reports the pages of the book that are not in the table of contents.
 pub(super) fn unlisted(files: &Files) -> Vec<String> {
     let links = captures(&LINK, files.get(SUMMARY).map_or("", String::as_str));
     select(files, r"^docs/.*\.md$")
-        .filter(|(page, _)| *page != SUMMARY && !links.iter().any(|link| resolve(SUMMARY, link).0 == **page))
+        .filter(|(page, _)| in_book(page).is_some() && !links.iter().any(|link| resolve(SUMMARY, link).0 == **page))
         .map(|(page, _)| format!("{page}: add it to {SUMMARY}"))
         .collect()
 }
@@ -105,8 +107,12 @@ fn adapt(items: &mut Value) {
     }
 }
 
-/// Returns the path in the book of a file of the repository. Folders and the table of contents have none.
+/// Returns the path in the book of a file of the repository. Folders, specifications and the table of contents have
+/// none.
 fn in_book(path: &str) -> Option<&str> {
-    let below = path.strip_prefix("docs/").filter(|name| name.contains('.') && path != SUMMARY);
+    if path == SUMMARY || path.starts_with(SPECIFICATIONS) {
+        return None;
+    }
+    let below = path.strip_prefix("docs/").filter(|name| name.contains('.'));
     below.or(ROOT_PAGES.contains(&path).then_some(path))
 }

@@ -100,6 +100,7 @@ mod tests {
             ("docs/SUMMARY.md", "[a](a.md#the-oven) [b](../src/a.rs) `[c](code)` [d](a.md#no) [e](../../src/a.rs)"),
             ("docs/a.md", "# The `oven`\n```rust\nbake();\n```\n```rust,ignore\nburn();\n```\n```sh\n# no\n```"),
             ("docs/monitoring.md", "`Hot`, Cold, `konfidence_loaves_total`"),
+            ("docs/spec/oven.md", "# Not in the book"),
             ("src/a.rs", "fn main() {\n    bake();\n    // burn();\n}"),
             ("konfidence-types/src/a.rs", "    OvenReason {\n        Hot,\n        Cold,\n    }"),
             ("konfidence-controllers/src/metrics.rs", r#"it.register("loaves"); it.register("rolls");"#),
