@@ -1,6 +1,6 @@
 //! Mutation testing of the decisions: a test has to notice the change of any comparison, branch or value.
 //!
-//! `docs/verification.md` describes the method.
+//! `tests/README.md` describes the method.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Benchmark of the console; `docs/performance.md` explains its figures.
+//! Benchmark of the console; `tests/bench/README.md` explains its figures.
 //!
 //! ```text
 //!   this process   the embedded API server with the objects; the console over it; its clients

@@ -9,7 +9,7 @@
 //! ```
 //!
 //! Root inside is an unprivileged user outside, so the kubelet cannot change the machine's sysctls or cgroups. The network
-//! namespace has no link to any other. `docs/testing.md` describes its use and its limits.
+//! namespace has no link to any other. `tests/README.md` describes its use and its limits.
 
 mod node;
 pub mod programs;

@@ -1,4 +1,4 @@
-//! Benchmark of assembly against the real registry and a real API server; `docs/performance.md` explains its figures.
+//! Benchmark of assembly against the real registry and a real API server; `tests/bench/README.md` explains its figures.
 //!
 //! ```text
 //!   this process   pushes images, sends notifications, and watches the templates; it is also the bare client

@@ -1,4 +1,4 @@
-//! Benchmark of all domains in one process, under the roles and policies of the chart; `docs/performance.md` explains its
+//! Benchmark of all domains in one process, under the roles and policies of the chart; `tests/bench/README.md` explains its
 //! figures.
 //!
 //! ```text

@@ -1,4 +1,4 @@
-//! Benchmark of pipelines on a real API server and registry; `docs/performance.md` explains its figures.
+//! Benchmark of pipelines on a real API server and registry; `tests/bench/README.md` explains its figures.
 //!
 //! ```text
 //!   this process   changes Products, reports every Application as healthy at once, and is the bare client

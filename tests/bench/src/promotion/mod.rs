@@ -1,4 +1,4 @@
-//! Benchmark of the cost of promotions on a real API server; `docs/performance.md` explains its figures.
+//! Benchmark of the cost of promotions on a real API server; `tests/bench/README.md` explains its figures.
 //!
 //! ```text
 //!   this process   stores flows, changes their sources, watches the results

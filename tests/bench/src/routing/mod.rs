@@ -1,4 +1,4 @@
-//! Benchmark of delivery on a real API server; `docs/performance.md` explains its figures.
+//! Benchmark of delivery on a real API server; `tests/bench/README.md` explains its figures.
 //!
 //! ```text
 //!   this process   stores stages; acts as their deployer, and times the writes of their routes

@@ -1,4 +1,4 @@
-//! Faults of real processes on a real API server; `docs/verification.md` describes them.
+//! Faults of real processes on a real API server; `tests/README.md` describes them.
 //!
 //! A test is a series of scenarios on a server of its own. Tests mostly wait, so they run side by side. With
 //! `KONFIDENCE_FAULTS=full`, which `cargo xtask faults` sets, the scenarios have their full sizes.

@@ -1,6 +1,6 @@
 //! Konfidence on real pods. The two tests of this file start a node, and run the tests of a module inside it.
 //!
-//! To work on one of those, keep a node up: `docs/testing.md` has the commands.
+//! To work on one of those, keep a node up: `tests/README.md` has the commands.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "what fails in a helper fails its test")]
 
