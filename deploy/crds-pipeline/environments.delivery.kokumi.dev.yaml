@@ -90,6 +90,48 @@ spec:
                   argoCD:
                     description: Settings of Argo CD.
                     properties:
+                      ignoreDifferences:
+                        description: >-
+                          The fields that Argo CD does not compare, such as the replicas of an autoscaled
+                          Deployment.
+                        items:
+                          description: >-
+                            An item of an Application's `ignoreDifferences`. Empty members are left out, as
+                            Argo CD does when it writes one.
+                          properties:
+                            group:
+                              description: "The API group of the objects, or `*`. Absent: the core group."
+                              type: string
+                            jqPathExpressions:
+                              description: Fields, as expressions of jq.
+                              items:
+                                type: string
+                              type: array
+                            jsonPointers:
+                              description: Fields, such as `/spec/replicas`.
+                              items:
+                                type: string
+                              type: array
+                            kind:
+                              description: Their kind, or `*`.
+                              minLength: 1
+                              type: string
+                            managedFieldsManagers:
+                              description: Field managers whose fields are ignored.
+                              items:
+                                type: string
+                              type: array
+                            name:
+                              description: "Their name. Absent: any."
+                              type: string
+                            namespace:
+                              description: "Their namespace. Absent: any."
+                              type: string
+                          required:
+                          - kind
+                          type: object
+                        maxItems: 64
+                        type: array
                       project:
                         description: >-
                           The project of the Applications. Its `sourceNamespaces` have to admit this
@@ -98,6 +140,16 @@ spec:
                         minLength: 1
                         pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                         type: string
+                      syncOptions:
+                        description: >-
+                          Sync options of the Applications, such as `RespectIgnoreDifferences=true`. Each
+                          replaces a default of its name.
+                        items:
+                          maxLength: 128
+                          pattern: ^[A-Za-z]+=[^ ]+$
+                          type: string
+                        maxItems: 32
+                        type: array
                     required:
                     - project
                     type: object
@@ -114,6 +166,27 @@ spec:
                 description: A text for users.
                 maxLength: 1024
                 type: string
+              helm:
+                description: >-
+                  What charts are told about its Clusters. The version replaces a Product's, and
+                  the APIs add to a Product's.
+                properties:
+                  apiVersions:
+                    description: >-
+                      APIs besides the built-in ones, such as `monitoring.coreos.com/v1` or
+                      `monitoring.coreos.com/v1/ServiceMonitor`.
+                    items:
+                      maxLength: 256
+                      pattern: ^[-./0-9A-Za-z]+$
+                      type: string
+                    maxItems: 1024
+                    type: array
+                  kubeVersion:
+                    description: "The version of Kubernetes, such as `1.33.2`. Absent: the one that Helm was built for."
+                    maxLength: 64
+                    pattern: ^v?[0-9]+\.[0-9]+[-+.0-9A-Za-z]*$
+                    type: string
+                type: object
               promotion:
                 description: Gates that the authors of Orders cannot remove.
                 properties:

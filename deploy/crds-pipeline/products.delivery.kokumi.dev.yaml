@@ -224,15 +224,35 @@ spec:
                   helm:
                     description: The source is a Helm chart.
                     properties:
+                      apiVersions:
+                        description: >-
+                          APIs besides the built-in ones, such as `monitoring.coreos.com/v1` or
+                          `monitoring.coreos.com/v1/ServiceMonitor`.
+                        items:
+                          maxLength: 256
+                          pattern: ^[-./0-9A-Za-z]+$
+                          type: string
+                        maxItems: 1024
+                        type: array
                       includeCRDs:
                         default: false
                         description: Whether the chart's folder `crds` is rendered too.
                         type: boolean
+                      kubeVersion:
+                        description: "The version of Kubernetes, such as `1.33.2`. Absent: the one that Helm was built for."
+                        maxLength: 64
+                        pattern: ^v?[0-9]+\.[0-9]+[-+.0-9A-Za-z]*$
+                        type: string
                       releaseName:
                         description: "Name of the release. Absent: that of the Order."
                         maxLength: 53
                         minLength: 1
                         type: string
+                      skipSchemaValidation:
+                        description: >-
+                          Whether values that the chart's `values.schema.json` refuses are rendered all
+                          the same.
+                        type: boolean
                       values:
                         description: Values for all Orders.
                         type: object
@@ -248,6 +268,9 @@ spec:
                         - Single
                         - Multi
                         type: string
+                      recurse:
+                        description: "Whether subfolders are read. Absent: they are in an artifact of Flux, and in another they cause a warning."
+                        type: boolean
                     type: object
                 type: object
                 x-kubernetes-validations:

@@ -381,8 +381,8 @@ spec:
   - expression: variables.after.?rejection != variables.before.?rejection || variables.is.exists(c,
       c.reason == 'PromotionRejected' && !(c in variables.was))
     name: rejects
-  - expression: '(variables.approves ? [''Approved''] : []) + (variables.rejects ? [''Succeeded'']
-      : [])'
+  - expression: '(variables.approves ? [''Approved'', ''Commented''] : []) + (variables.rejects
+      ? [''Succeeded''] : [])'
     name: written
   - expression: 'variables.rejects ? ''Failed'' : !variables.approves ? variables.before.?state.orValue('''')
       : size(variables.outcome) == 0 ? ''Ready'' : variables.outcome[0].status == ''Unknown''

@@ -84,6 +84,25 @@ spec:
                 maxLength: 71
                 pattern: ^sha256:[0-9a-f]{64}$
                 type: string
+              helm:
+                description: What its Environment told the chart about the cluster.
+                properties:
+                  apiVersions:
+                    description: >-
+                      APIs besides the built-in ones, such as `monitoring.coreos.com/v1` or
+                      `monitoring.coreos.com/v1/ServiceMonitor`.
+                    items:
+                      maxLength: 256
+                      pattern: ^[-./0-9A-Za-z]+$
+                      type: string
+                    maxItems: 1024
+                    type: array
+                  kubeVersion:
+                    description: "The version of Kubernetes, such as `1.33.2`. Absent: the one that Helm was built for."
+                    maxLength: 64
+                    pattern: ^v?[0-9]+\.[0-9]+[-+.0-9A-Za-z]*$
+                    type: string
+                type: object
               images:
                 description: The images that the manifests name.
                 items:

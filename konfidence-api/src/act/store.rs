@@ -12,9 +12,9 @@ use konfidence_sdk::{async_trait, json};
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
-use super::tag;
 use crate::auth::Resource;
 use crate::lock::lock;
+use crate::read::tag;
 
 /// Maximum time that an action waits for the cache to show its write, and the interval of looking.
 const CATCHING_UP: Duration = Duration::from_secs(1);

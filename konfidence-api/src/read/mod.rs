@@ -226,7 +226,7 @@ pub(crate) async fn count<K: Object>(call: &Call, namespace: &str) -> Answer<Opt
 
 /// Lists the objects of `K` in `namespace`, for a view over several kinds: none if the user may not, or if the kind is
 /// not installed.
-async fn visible<K: Object>(call: &Call, namespace: &str) -> Answer<Vec<Arc<K>>> {
+pub(crate) async fn visible<K: Object>(call: &Call, namespace: &str) -> Answer<Vec<Arc<K>>> {
     match count::<K>(call, namespace).await? {
         None | Some(0) => Ok(Vec::new()),
         Some(_) => call.related(namespace).await,

@@ -12,7 +12,7 @@ use super::keys::Keys;
 use super::push::Pushed;
 use super::record::Record;
 use super::{Assembly, AssemblyStore, Memory, Settings, Template, TemplateKey, affected, latest_vector};
-use crate::kernel::task::Attempt;
+use crate::kernel::retried::Attempt;
 use crate::kernel::{Reader, Seen};
 use crate::store::{Key, Query, StoreError};
 

@@ -13,7 +13,7 @@ use super::record::Record;
 use super::steps::{Requests, Work};
 use super::{Action, Assembly, Effect, Snapshot, Template, annotated};
 use crate::kernel::Written;
-use crate::kernel::task::Task;
+use crate::kernel::retried::RetriedJob;
 use crate::registry::Digest;
 use crate::registry::ocm::Progress;
 
@@ -60,7 +60,7 @@ pub(super) struct Drifting {
 
 pub(super) struct Push {
     pub(super) order: Arc<Order>,
-    pub(super) task: Task<Pushed, Fault>,
+    pub(super) task: RetriedJob<Pushed, Fault>,
     pub(super) progress: Progress,
     pub(super) reported_at: Timestamp,
     /// Whether a refresh has asked for the next attempt at once.
@@ -115,7 +115,7 @@ impl Memory {
             Work::Push(order) => {
                 let progress = Progress::default();
                 let work = push::push(domain.ports.clone(), Arc::clone(order), progress.clone());
-                let task = Task::start(&domain.background, order.key.clone(), None, work);
+                let task = RetriedJob::start(&domain.background, order.key.clone(), None, work);
                 self.push = Some(Push {
                     order: Arc::clone(order),
                     task,

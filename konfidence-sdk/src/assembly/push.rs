@@ -12,7 +12,7 @@ use super::keys::Keys;
 use super::record::Reservation;
 use super::version::Version;
 use super::{Ports, Template, TemplateKey};
-use crate::kernel::task::Interrupted;
+use crate::kernel::retried::Interrupted;
 use crate::registry::cosign::{self, Statement};
 use crate::registry::ocm::{self, CopyError, Progress};
 use crate::registry::vector::{self, Content, Format, Vector};

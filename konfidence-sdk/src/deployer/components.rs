@@ -11,7 +11,7 @@ use konfidence_types::delivery::VectorDeployment;
 
 use crate::condition::foreign;
 use crate::kernel::BackOff;
-use crate::kernel::task::Interrupted;
+use crate::kernel::retried::Interrupted;
 use crate::registry::vector::{self, Content};
 use crate::registry::{HostPolicy, Keyring, Prefix, Reference, Registry};
 use crate::store::Key;

@@ -7,7 +7,7 @@ use konfidence_types::deployer::{Application, HelmRelease, Kustomization, OciRep
 
 use super::{Action, Deployer, Memory, ReadVector, Snapshot, affected, decide, load};
 use crate::event::Event;
-use crate::kernel::task::Task;
+use crate::kernel::retried::RetriedJob;
 use crate::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, KindVisitor, NoCheck, Reader, Report, domain_store,
 };
@@ -59,7 +59,8 @@ impl Domain for Deployer {
 
     async fn perform(&self, read: &ReadVector, memory: &mut Memory) -> Result<(), Failure> {
         let reading = read.clone().run(self.vectors.clone());
-        memory.reading = Some(Task::start(&self.background, read.deployment.clone(), memory.reading.as_ref(), reading));
+        memory.reading =
+            Some(RetriedJob::start(&self.background, read.deployment.clone(), memory.reading.as_ref(), reading));
         Ok(())
     }
 

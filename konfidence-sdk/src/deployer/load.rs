@@ -14,7 +14,7 @@ use super::record::Record;
 use super::snapshot::{Origin, Reading, Slot, Subject, Verdict, View, is_given_up, is_owned, keeps_its_objects};
 use super::template::{self, Objects, Template};
 use super::{DeployerStore, Memory, ReadVector, Settings, Snapshot, WorkloadKind, spec};
-use crate::kernel::task::Task;
+use crate::kernel::retried::RetriedJob;
 use crate::kernel::{Reader, Seen, controller_of};
 use crate::naming::{fnv, split_vector_id};
 use crate::registry::Reference;
@@ -79,7 +79,7 @@ async fn view(
     if !matches!(view.origin, Origin::Template(_)) || Needs::of(view.slots().map(|slot| &slot.wanted)).is_nothing() {
         return Ok(view);
     }
-    match (plain_vector(&view.deployment.spec.vector), memory.reading.as_ref().map(Task::attempt)) {
+    match (plain_vector(&view.deployment.spec.vector), memory.reading.as_ref().map(RetriedJob::attempt)) {
         (Err(why), _) => {
             view.objects = Err((InvalidVector, format!("the template names the content of the vector, but {why}")));
         }

@@ -13,7 +13,7 @@ use super::steps::{STYLE, write_id};
 use super::{Action, Deployer, Snapshot};
 use crate::clock::after;
 use crate::event::{Event, Severity};
-use crate::kernel::task::Task;
+use crate::kernel::retried::RetriedJob;
 use crate::kernel::{RefusedWrites, Report, Task, WriteId};
 use crate::registry::vector::Content;
 use crate::store::ObjectRef;
@@ -25,7 +25,7 @@ const UPDATES_APART: SignedDuration = SignedDuration::from_secs(10);
 #[derive(Debug, Default)]
 pub struct Memory {
     pub(super) refused: RefusedWrites<WriteId>,
-    pub(super) reading: Option<Task<std::sync::Arc<Content>, String>>,
+    pub(super) reading: Option<RetriedJob<std::sync::Arc<Content>, String>>,
     /// The last update of each object, by [`Slot::title`].
     updates: BTreeMap<String, Update>,
     /// The last failure of each object that has not been ready since. Flux drops its message during the next attempt.

@@ -12,7 +12,7 @@ use super::readiness::Readiness;
 use super::record::Record;
 use super::{ReadVector, WorkloadKind};
 use crate::kernel::Seen;
-use crate::kernel::task::Attempt;
+use crate::kernel::retried::Attempt;
 use crate::registry::vector::Content;
 use crate::store::{Key, ObjectRef};
 

@@ -50,11 +50,11 @@ mod reconcile;
 mod refused;
 mod remedy;
 mod reported;
+pub(crate) mod retried;
 mod runner;
 pub mod schedule;
 mod step;
 mod stored;
-pub(crate) mod task;
 mod write;
 
 #[cfg(test)]

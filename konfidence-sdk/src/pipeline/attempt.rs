@@ -12,7 +12,7 @@ use konfidence_types::pipeline::condition_type::READY;
 
 use super::access::Denied;
 use crate::condition::Moves;
-use crate::kernel::task::{self, Interrupted, Task};
+use crate::kernel::retried::{self, Interrupted, RetriedJob};
 use crate::kernel::{BackOff, Background, DomainKey, NoteStyle, Notes};
 use crate::registry::Failure;
 
@@ -135,7 +135,7 @@ impl<K: fmt::Debug, T> fmt::Debug for Start<K, T> {
 }
 
 /// What a process remembers of a key: its latest attempt.
-pub struct Memory<T>(Option<(Purpose, Task<T, Problem>)>);
+pub struct Memory<T>(Option<(Purpose, RetriedJob<T, Problem>)>);
 
 impl<T> Default for Memory<T> {
     fn default() -> Self {
@@ -147,7 +147,7 @@ impl<T> Default for Memory<T> {
 #[derive(Clone, Debug)]
 pub(super) struct Attempt<T> {
     purpose: Purpose,
-    pub(super) run: task::Attempt<T, Problem>,
+    pub(super) run: retried::Attempt<T, Problem>,
 }
 
 impl<T: Clone + Send + 'static> Memory<T> {
@@ -167,7 +167,8 @@ impl<T: Clone + Send + 'static> Memory<T> {
 
     pub(super) fn start<K: DomainKey>(&mut self, start: &Start<K, T>, background: &Background<K>) {
         let before = self.0.as_ref().filter(|(purpose, _)| purpose.goal == start.purpose.goal).map(|(_, task)| task);
-        self.0 = Some((start.purpose.clone(), Task::start(background, start.key.clone(), before, (start.work)())));
+        self.0 =
+            Some((start.purpose.clone(), RetriedJob::start(background, start.key.clone(), before, (start.work)())));
     }
 }
 

@@ -34,7 +34,8 @@ fn hidden_flags_of_explain(shown: &Promises) -> TaskResult<Vec<String>> {
     let (konfidence, mut hidden) = (program::built("konfidence")?, Vec::new());
     for promise in shown.iter().filter_map(|line| line.strip_prefix("konfidence-controllers --")) {
         let flag = format!("--{}", promise.split(' ').next().unwrap_or_default());
-        let answer = Command::new(&konfidence).env_clear().args(["explain", &flag, "-h"]).output()?;
+        let answer = Command::new(&konfidence).env_clear().args(["explain", &flag, "-h"]).output();
+        let answer = answer.map_err(|error| crate::TaskError::new(format!("cannot run konfidence: {error}")))?;
         let is_shown = shown.iter().any(|line| line.starts_with(&format!("konfidence explain {flag} ")));
         if !is_shown && !String::from_utf8_lossy(&answer.stderr).contains("unexpected argument") {
             hidden.push(format!("konfidence explain --{promise}"));

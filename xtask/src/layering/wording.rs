@@ -34,7 +34,8 @@ pub(super) fn violations(root: &Path) -> TaskResult<Vec<String>> {
             let file = format!("{name}/src/{}", path.display());
             let allowed = EXCEPTIONS.iter().find(|(exempt, _)| *exempt == file).map_or(0, |(_, count)| *count);
             let code = text.split("mod tests {").next().unwrap_or_default();
-            let found: Vec<_> = searches.find_iter(code).map(|it| it.as_str()).collect();
+            let code = code.lines().filter(|line| !line.trim_start().starts_with("//")).collect::<Vec<_>>().join("\n");
+            let found: Vec<_> = searches.find_iter(&code).map(|it| it.as_str()).collect();
             if found.len() != allowed && !is_test.is_match(&file) {
                 violations.push(format!(
                     "konfidence-{file} searches a message in {} places, not {allowed} ({}); use a reason, a condition \
@@ -52,9 +53,9 @@ pub(super) fn violations(root: &Path) -> TaskResult<Vec<String>> {
 fn searches() -> regex::Regex {
     let apart = r"(starts_with|ends_with|strip_prefix|strip_suffix|r?split|r?split_once|r?find)\(";
     let fixed = r#"(&?format!|"[^"]*[a-z]{2}|[A-Z_]{3})"#;
-    pattern(&format!(
+    regex::Regex::new(&format!(
         r#"\bmessage\s*\.{apart}|(\bmessage|\bwhy|\bremedy|\.text|\.detail)\s*(\.({apart}|contains\(){fixed}| [=!]= "[a-z])"#
-    ))
+    )).expect("the pattern is valid")
 }
 
 #[cfg(test)]

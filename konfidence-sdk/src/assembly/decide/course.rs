@@ -18,7 +18,7 @@ use crate::assembly::version::Version;
 use crate::assembly::{Action, Effect, Template};
 use crate::clock::{after, trusted};
 use crate::event::Severity;
-use crate::kernel::task::Attempt;
+use crate::kernel::retried::Attempt;
 use crate::kernel::{Step, Write};
 use crate::store::ObjectRef;
 

@@ -8,7 +8,7 @@ use crate::deployer::components::RETRIES;
 use crate::deployer::placeholders::{Needs, Placeholders};
 use crate::deployer::snapshot::{Reading, Slot, Verdict};
 use crate::deployer::steps::Step;
-use crate::kernel::task::Attempt;
+use crate::kernel::retried::Attempt;
 
 impl Rules<'_, '_> {
     /// Returns `slots` with the content of the vector filled in. Until that is known, plans the read if it is due.

@@ -13,7 +13,7 @@ use konfidence_types::pipeline::EvidenceReason;
 use super::load::{Check, ServingCheck};
 use super::{ServingAction, ServingUnit, Servings};
 use crate::clock::after;
-use crate::kernel::task::{Interrupted, Task};
+use crate::kernel::retried::{Interrupted, RetriedJob};
 use crate::kernel::{BackOff, LiveChecks, Plan, Step};
 use crate::pipeline::access::Denied;
 use crate::pipeline::gates::{Gate, State, Witness};
@@ -52,7 +52,7 @@ struct Progress {
 
 /// What a process remembers of a unit of [`Servings`]: its requests to registries.
 #[derive(Debug, Default)]
-pub struct ServingMemory(BTreeMap<Request, (Task<Found, Gate>, Progress)>);
+pub struct ServingMemory(BTreeMap<Request, (RetriedJob<Found, Gate>, Progress)>);
 
 /// A step of [`Servings`] that is not a write.
 #[derive(Clone, Debug)]
@@ -95,7 +95,7 @@ impl ServingMemory {
                 let before =
                     self.0.get(&request).filter(|(_, before)| before.keys == progress.keys).map(|(task, _)| task);
                 let work = async move { request.send(&ports, &keys, &at, &others).await };
-                let task = Task::start(&domain.background, unit, before, work);
+                let task = RetriedJob::start(&domain.background, unit, before, work);
                 self.0.insert(attempt.request.clone(), (task, progress));
             }
             Effect::Forget { gone, old } => {

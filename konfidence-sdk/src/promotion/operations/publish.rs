@@ -1,7 +1,6 @@
 //! Publication of a vector, for pipelines that build vectors themselves.
 
 use konfidence_types::{VectorTemplate, extension};
-use kube::core::ResourceExt;
 use serde_json::json;
 
 use super::refusal::Refusal;

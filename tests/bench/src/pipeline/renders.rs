@@ -31,7 +31,7 @@ pub(super) async fn measure(shop: &Shop, orders: usize, figures: &mut Figures) -
     // The first round creates the repositories of either side, and is not counted.
     shop.create_pipeline("wide", (0..orders).map(|_| json!({}))).await?;
     until_ready(&mut preparations, orders, 1).await?;
-    bare(shop, orders, 0, "").await?;
+    bare(shop, orders, 0).await?;
     for round in 1..=ROUNDS {
         let begin = Instant::now();
         shop.change(&mut api, "wide").await?;

@@ -12,7 +12,7 @@ pub(crate) trait Interrupted {
 
 /// The latest attempt of some work, in a domain's memory. Dropping it cancels the work.
 #[derive(Debug)]
-pub(crate) struct Task<T, E> {
+pub(crate) struct RetriedJob<T, E> {
     job: Job<Result<T, E>>,
     begun: Attempt<T, E>,
 }
@@ -29,8 +29,8 @@ pub(crate) struct Attempt<T, E> {
     ended: Option<Timestamp>,
 }
 
-impl<T: Clone + Send + 'static, E: Clone + Send + Interrupted + 'static> Task<T, E> {
-    /// Starts `work`, whose end wakes `key`. `before` is the task that it repeats.
+impl<T: Clone + Send + 'static, E: Clone + Send + Interrupted + 'static> RetriedJob<T, E> {
+    /// Starts `work`, whose end wakes `key`. `before` is the job that it repeats.
     pub(crate) fn start<K: DomainKey>(
         background: &Background<K>,
         key: K,
