@@ -47,7 +47,8 @@ pub(super) struct Reply {
 impl Reply {
     /// Returns whether the provider has not accepted the client's secret in the way that it was sent.
     pub(super) fn refuses_client(&self) -> bool {
-        self.status == 401 || self.body["error"] == "invalid_client" || self.body["error"] == "invalid_request"
+        self.status == 401
+            || matches!(self.body["error"].as_str(), Some("invalid_client" | "invalid_request" | "unauthorized_client"))
     }
 
     pub(super) fn json(self) -> Answer<Value> {
@@ -95,7 +96,15 @@ impl Http {
                 login.map(|text| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>());
             request = request.basic_auth(user, Some(password));
         }
-        self.send(request).await
+        let reply = self.send(request).await?;
+        // A proxy answers so while the provider restarts, and that must not end a session.
+        if !matches!(reply.status, 400 | 401)
+            && reply.body["error"].is_null()
+            && !(reply.status == 200 && reply.body.is_object())
+        {
+            return Err(Problem::unavailable(format!("{url} answered with the status {} and no tokens", reply.status)));
+        }
+        Ok(reply)
     }
 
     async fn send(&self, request: RequestBuilder) -> Answer<Reply> {
@@ -112,9 +121,13 @@ impl Http {
                 return Err(Problem::unavailable(format!("the answer of {url} is larger than 1 MiB")));
             }
         }
-        match received.status().as_u16() {
-            status @ (429 | 500..) => Err(Problem::unavailable(format!("{url} answered with the status {status}"))),
-            status => Ok(Reply { status, body: serde_json::from_slice(&body).unwrap_or_default() }),
+        let (status, body) = (received.status().as_u16(), serde_json::from_slice::<Value>(&body).unwrap_or_default());
+        if matches!(status, 429 | 500..)
+            || matches!(body["error"].as_str(), Some("temporarily_unavailable" | "server_error"))
+        {
+            let why = body["error_description"].as_str().map(|text| format!(": {}", foreign(text))).unwrap_or_default();
+            return Err(Problem::unavailable(format!("{url} answered with the status {status}{why}")));
         }
+        Ok(Reply { status, body })
     }
 }

@@ -24,6 +24,9 @@ pub(super) fn latest(template: &VectorTemplate) -> &str {
 fn look(template: &VectorTemplate) -> (Look, &'static str) {
     let ready = template.status.as_ref().and_then(|status| condition(&status.conditions, condition_type::READY));
     match ready.map(|ready| &*ready.status) {
+        _ if konfidence_sdk::types::extension::MODE.read(&template.metadata).is_some_and(|mode| mode.is_err()) => {
+            (FAILED, "Invalid mode")
+        }
         _ if template.spec.suspend == Some(true) => (PAUSED, "Suspended"),
         Some("True") => (DONE, "Assembled"),
         Some("False") => (FAILED, "Not ready"),

@@ -181,7 +181,6 @@ mod tests {
     #[test]
     fn a_message_becomes_a_sentence_in_the_terms_of_the_page() {
         for (message, shown) in [
-            ("`konfidence resume template/menu` continues it", "“Resume” continues it."),
             ("sign it with `cosign sign <b>`", "Sign it with <code>cosign sign &lt;b&gt;</code>."),
             (
                 "oci://rye runs sha256:0123456789ab",

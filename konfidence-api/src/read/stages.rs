@@ -79,7 +79,7 @@ pub(crate) fn standing(stage: &Stage) -> (Standing, &'static str) {
         _ if stage.spec.vector.is_empty() && active.is_none() => (Standing::Empty, "Empty"),
         // Only delivery reports what a Stage serves, and only where a deployer and the Gateway API exist.
         (None, _) => (Standing::Well, "Has its vector"),
-        (Some("Deploying" | "VectorEmpty"), Some("GatewayAPIMissing")) if active.is_none() => {
+        (Some("Deploying" | "VectorEmpty"), Some("GatewayAPIMissing")) if active.is_none() && !is_stalled => {
             (Standing::Well, "Has its vector")
         }
         (Some(reason), _) if reason != "Active" && is_stalled => (Standing::Failed, "Not ready"),

@@ -93,7 +93,13 @@ impl Answer {
         // A quota and a policy have the status and the code of a missing right.
         let is_about_login =
             has(&["access", "authoriz", "forbidden", "permission", "scope"]) && !has(&["quota", "polic"]);
+        // The usual remedy of the status, another login or patience, would not help.
+        let has_other_cause = match status {
+            401 | 403 => has(&["expired", " ip ", "firewall", "2fa", "personal"]),
+            _ => !is_read && has(&["storage quota", "no space"]),
+        };
         Err(match status {
+            _ if has_other_cause => RegistryError::explained(status, code, text),
             401 => RegistryError::Unauthorized,
             404 if is_read || adds_nothing || code == "MANIFEST_UNKNOWN" => RegistryError::NotFound,
             429 => RegistryError::RateLimited { retry_after },

@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
 use http::{HeaderValue, Method};
-use konfidence_sdk::registry::{Access, Credential, ExposeSecret, RegistryError};
+use konfidence_sdk::registry::{Access, Credential, ExposeSecret, Outage, RegistryError};
 use reqwest::Url;
 use serde_json::Value;
 use tokio::time::{Instant, timeout};
@@ -31,9 +31,10 @@ pub(super) enum Challenge {
 impl Challenge {
     /// Returns the challenge of a 401, and the scopes that it names.
     pub(super) fn of(answer: &Answer) -> Option<(Self, String)> {
-        let values = answer.response.headers().get_all(WWW_AUTHENTICATE).iter().filter_map(|value| value.to_str().ok());
+        let values = answer.response.headers().get_all(WWW_AUTHENTICATE).iter();
+        let values: Vec<_> = values.map(|value| well_formed(&String::from_utf8_lossy(value.as_bytes()))).collect();
         let all: Vec<_> =
-            values.flat_map(|value| http_auth::ChallengeParser::new(value).map_while(Result::ok)).collect();
+            values.iter().flat_map(|value| http_auth::ChallengeParser::new(value).map_while(Result::ok)).collect();
         let named = |scheme: &str| all.iter().find(|challenge| challenge.scheme.eq_ignore_ascii_case(scheme));
         let Some(bearer) = named("bearer") else { return named("basic").map(|_| (Self::Basic, String::new())) };
         let parameter = |name: &str| {
@@ -42,6 +43,19 @@ impl Challenge {
         let realm = answer.response.url().join(&parameter("realm")?).ok()?;
         Some((Self::Bearer { realm, service: parameter("service") }, parameter("scope").unwrap_or_default()))
     }
+}
+
+/// Rewrites a challenge that breaks the grammar in a way that Docker's client overlooks, such as `service=host:5000`.
+fn well_formed(challenge: &str) -> String {
+    if challenge.is_ascii() && http_auth::parse_challenges(challenge).is_ok() {
+        return challenge.to_owned();
+    }
+    let parameters = ["realm", "service", "scope"].into_iter().filter_map(|name| {
+        let (_, rest) = challenge.split_once(&format!("{name}="))?;
+        let value = rest.strip_prefix('"').map_or(rest.split([',', ' ', ';']).next(), |rest| rest.split('"').next())?;
+        value.is_ascii().then(|| format!(" {name}=\"{value}\""))
+    });
+    challenge.split(' ').next().unwrap_or_default().to_owned() + &parameters.collect::<Vec<_>>().join(",")
 }
 
 /// A value of `Authorization`, and the time in which it is used.
@@ -174,15 +188,24 @@ impl HttpRegistry {
             Call::new(Method::GET, url, String::new())
         };
         let login = basic(access.credential.as_ref())?;
-        let first = self.transmit(access, &mut call, realm, login.as_ref()).await?;
+        let failed = |what: &str| RegistryError::Redirect {
+            why: format!("to the token service at {}, which {what}", realm.origin().ascii_serialization()),
+        };
+        let first = self.transmit(access, &mut call, realm, login.as_ref()).await.map_err(|error| match error {
+            RegistryError::Unavailable { class: class @ (Outage::Dns | Outage::Connect) } => {
+                failed(&format!("cannot be reached ({class})"))
+            }
+            error => error,
+        })?;
         let answer = self.follow(access, &mut call, realm, login.as_ref(), first).await?;
         let body = match answer.success(true).await {
             // OAuth answers 400 to a refresh token that is no longer valid.
-            Err(RegistryError::Refused { .. } | RegistryError::NotFound) => return Err(RegistryError::Unauthorized),
+            Err(RegistryError::Refused { .. }) => return Err(RegistryError::Unauthorized),
+            Err(RegistryError::NotFound) => return Err(failed("answers with 404")),
             Err(error) => return Err(Login { header: login, is_cached: false }.redact(access, error)),
             answer => answer?.bytes(MAX_TOKEN_BYTES, "the token service's answer is larger than 1 MiB").await?,
         };
-        let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let body: Value = serde_json::from_slice(&body).map_err(|_| failed("does not answer in JSON"))?;
         let token = ["token", "access_token"].iter().find_map(|key| body[key].as_str().filter(|it| !it.is_empty()));
         let life = Duration::from_secs(body["expires_in"].as_u64().unwrap_or(60).min(86_400));
         Ok((

@@ -89,6 +89,10 @@ pub(super) fn classify(error: &reqwest::Error) -> RegistryError {
         if let Some(why) = error.downcast_ref().and_then(distrust) {
             return RegistryError::Certificate { why: why.to_owned() };
         }
+        if let Some(rustls::Error::AlertReceived(rustls::AlertDescription::HandshakeFailure)) = error.downcast_ref() {
+            let why = "cannot be checked, because the host offers no supported algorithm; its key has to be RSA, P-256, P-384 or Ed25519";
+            return RegistryError::Certificate { why: why.to_owned() };
+        }
         // The source of an `io::Error` is not the error that it wraps, but that error's source.
         cause = match error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
             Some(inner) => Some(inner),

@@ -15,7 +15,7 @@ use super::auth::{Challenge, Session};
 use super::{HttpRegistry, connect, origin};
 use crate::lock;
 
-const MAX_REDIRECTS: usize = 5;
+const MAX_REDIRECTS: usize = 10;
 /// Time after which a 404 casts doubt on a token, or on a host's need for none. Some registries answer so to a client
 /// that lacks the right, but most 404 are true, and must not cost a further request each.
 const DOUBT_AFTER: Duration = Duration::from_mins(1);
@@ -173,7 +173,7 @@ impl HttpRegistry {
                 answer = self.transmit(access, call, home, login).await?;
             }
         }
-        Err(RegistryError::Redirect { why: "more than five times".to_owned() })
+        Err(RegistryError::Redirect { why: "more than ten times".to_owned() })
     }
 
     /// Sends the request as it is, and waits for the head of the answer.

@@ -15,7 +15,7 @@ use super::api::call;
 /// Number of tags that are asked for at once. ECR refuses more.
 const PAGE_SIZE: usize = 1000;
 /// Every limit that a registry is known to set on a page is a multiple of this.
-const ROUND: usize = 50;
+const ROUND: usize = 10;
 const MAX_PAGES: usize = 2000;
 const MAX_BYTES: u64 = 16 << 20;
 
@@ -57,7 +57,8 @@ impl<'a> Pages<'a> {
             let bytes = answer.bytes(MAX_BYTES - self.bytes_read, &too_long).await?;
             (self.pages_read, self.bytes_read, next) =
                 (self.pages_read + 1, self.bytes_read + bytes.len() as u64, link);
-            match serde_json::from_slice(&bytes).ok().and_then(|mut it: Value| Some(it.as_object_mut()?.remove(key))) {
+            let page = serde_json::from_slice::<Value>(&bytes).ok().filter(|page| page["errors"][0].is_null());
+            match page.and_then(|mut it| Some(it.as_object_mut()?.remove(key))) {
                 Some(Some(Value::Array(elements))) => all.extend(elements),
                 Some(Some(Value::Null) | None) => {}
                 _ => return Err(RegistryError::invalid(format_args!("the registry's answer is no list of {key}"))),

@@ -121,7 +121,7 @@ async fn a_login_does_not_follow_to_another_port() {
     let refused = format!("redirects to http://{}, which gets no login and refuses (401)", storage.host);
     assert!(client.ping(&web).await.unwrap_err().to_string().starts_with(&refused));
     assert_eq!(storage.logins(), ["-"; 4]);
-    assert_eq!(client.tags(&web).await.unwrap_err().to_string(), "redirects more than five times");
+    assert_eq!(client.tags(&web).await.unwrap_err().to_string(), "redirects more than ten times");
 }
 
 /// A41, A60

@@ -134,6 +134,22 @@ async fn a60_a_redirect_gets_the_other_hosts_token_and_no_login() {
 }
 
 #[tokio::test]
+async fn a60_a_sloppy_challenge_works_and_its_service_is_named() {
+    let registry = Quirky::start(|it| match &*it.line {
+        line if line.starts_with("GET /web?service=r%3A1&") => Some(token("good")),
+        line if line.starts_with("GET /gone") => Some(reply(404, &[], "")),
+        _ if it.login == "Bearer good" => None,
+        line => {
+            let challenge = format!("Bearer realm=\"/{}\" service=r:1;", line.split('/').nth(2)?);
+            Some(reply(401, &[("www-authenticate", &challenge)], ""))
+        }
+    })
+    .await;
+    registry.assert_is_read().await;
+    assert!(client().tags(&registry.at("gone")).await.unwrap_err().to_string().contains("the token service at"));
+}
+
+#[tokio::test]
 async fn a60_a_token_without_the_right_is_dropped() {
     let is_granted = Arc::new(AtomicBool::new(false));
     let seen = is_granted.clone();
@@ -159,6 +175,7 @@ async fn a105_a_long_list_of_tags_is_read_whole() {
         let end = (after + size).min(10_100);
         let link = match name {
             "refuses-n" if query.contains("n=") => return Some(reply(400, &[], "")),
+            "failing" if after > 0 => return Some(reply(200, &[], r#"{"errors": [{"code": "UNKNOWN"}]}"#)),
             "proxied" => format!("<http://127.0.0.1:1/v2/proxied/tags/list?last={end}>; rel=\"next\""),
             "unlinked" | "ignores-last" => String::new(),
             _ => format!("</v2/{name}/tags/list?last={end}>; REL=next"),
@@ -170,6 +187,7 @@ async fn a105_a_long_list_of_tags_is_read_whole() {
     for name in ["linked", "proxied", "refuses-n", "unlinked", "ignores-last"] {
         assert_eq!(client().tags(&registry.at(name)).await.unwrap().len(), 10_100, "{name}");
     }
+    assert!(client().tags(&registry.at("failing")).await.is_err());
     let Some(clients) = registry.real_clients() else { return };
     assert_eq!(clients.run("oras repo tags HOST/linked").lines().count(), 10_100);
 }

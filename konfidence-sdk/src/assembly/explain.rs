@@ -20,6 +20,11 @@ const TOPIC: &str = "assembly";
 /// ```
 pub fn explain(template: &VectorTemplate) -> Option<Fact> {
     let latest = latest_vector(template);
+    if let Some(Err(invalid)) = MODE.read(&template.metadata) {
+        return Some(
+            Fact::new(TOPIC, FactState::Blocked, format!("is not assembled: {invalid}")).reason("InvalidMode"),
+        );
+    }
     if !looks_assembled(template) {
         let text = "has no vector and is not assembled: publish one with `konfidence publish`, or set the annotation \
                     konfidence.cloud/mode to assemble";

@@ -54,7 +54,9 @@ impl From<Failure> for Fault {
                 let pause = SignedDuration::try_from(*retry_after).unwrap_or(SignedDuration::MAX);
                 return Self { pause, ..Self::new(Reason::RateLimited, &failure) };
             }
-            RegistryError::Unauthorized | RegistryError::Forbidden => Reason::Unauthorized,
+            RegistryError::Unauthorized | RegistryError::Forbidden | RegistryError::Explained { status: 401, .. } => {
+                Reason::Unauthorized
+            }
             RegistryError::Unavailable { .. } | RegistryError::Helper { .. } => Reason::RegistryUnavailable,
             RegistryError::Certificate { .. } => Reason::CertificateInvalid,
             _ if failure.action != Action::Pull => Reason::VectorCreationFailed,

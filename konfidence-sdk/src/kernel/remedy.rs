@@ -29,7 +29,7 @@ pub enum Remedy {
 }
 
 impl Remedy {
-    /// Returns the command that does it. It has only names of objects, which need no quotes.
+    /// Returns the command that does it, for a POSIX shell.
     pub fn command(&self) -> String {
         match self {
             Self::ResumeTemplate { namespace, template } => {
@@ -41,7 +41,10 @@ impl Remedy {
             Self::PromoteOrder { namespace, order, preparation } => {
                 format!("konfidence pipeline promote {order} {preparation} -n {namespace}")
             }
-            Self::ApproveGroup { run, .. } => format!("konfidence upgrade approve {run}"),
+            // Without the group, a second run of the command would approve the next one. Its name can be any text.
+            Self::ApproveGroup { run, group } => {
+                format!("konfidence upgrade approve {run} --group='{}'", group.replace('\'', r"'\''"))
+            }
             Self::ResumeRun { run } => format!("konfidence upgrade resume {run}"),
             Self::CancelRun { run } => format!("kubectl delete upgraderun {run}"),
         }

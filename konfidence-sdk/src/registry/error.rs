@@ -200,7 +200,7 @@ pub struct Failure {
     pub item: String,
     /// The Secret that the credential is from: `None` without a credential, and empty if it is from no Secret.
     pub login: Option<String>,
-    has_other_logins: bool,
+    pub(crate) has_other_logins: bool,
 }
 
 impl Failure {

@@ -21,9 +21,12 @@ pub(crate) use links::preprocess;
 /// Builds the book, and runs the tests of its examples.
 pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
     build(root, check)?;
-    let test = |arguments: &[&str]| program::succeed(program::cargo(root, &["test", "--all-features"]).args(arguments));
-    test(&["--package", "konfidence-cli", "--test", "book"])?;
-    test(&["--package", "konfidence-sdk", "--doc", "AddADomain"])
+    let test = |arguments: &[&str]| {
+        program::succeed(program::cargo(root, &["test", "--workspace", "--all-features"]).args(arguments))
+    };
+    // With the whole workspace, these share their libraries with the other tests.
+    test(&["--test", "book"])?;
+    test(&["--doc", "AddADomain"])
 }
 
 /// Writes `docs/kinds` or with `check` compares it, checks the pages, and builds `target/book`.

@@ -92,7 +92,9 @@ impl OidcFlags {
         let name = claims[claim].as_str().filter(|name| !name.is_empty());
         let name = name.ok_or_else(|| format!("the provider sent no claim {claim}: check --oidc-scopes"))?;
         if claim == "email" && claims.get("email_verified").is_some_and(|verified| *verified != true) {
-            return Err("the provider has not verified your email address".to_owned());
+            return Err(
+                "the provider has not verified your email address: email_verified is not the boolean true".to_owned()
+            );
         }
         let name = match &*self.username_prefix {
             "" if claim != "email" => format!("{issuer}#{name}"),

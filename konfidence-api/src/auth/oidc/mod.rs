@@ -186,23 +186,26 @@ impl Provider {
     pub(super) async fn sign_out_url(&self, identity: &Identity) -> Option<String> {
         let mut url = self.metadata(Duration::MAX).await.ok()?.endpoint("end_session_endpoint").ok()?;
         let back = self.flags.post_logout_url.iter().map(|page| ("post_logout_redirect_uri", page.as_str()));
-        url.query_pairs_mut()
-            .extend_pairs([("client_id", &self.client_id), ("id_token_hint", &identity.id_token)])
-            .extend_pairs(back);
+        // Proxies refuse URLs of more than 8 kB. Without the hint, the provider asks the user to confirm.
+        let hint = (identity.id_token.len() <= 6000).then_some(("id_token_hint", &identity.id_token));
+        url.query_pairs_mut().append_pair("client_id", &self.client_id).extend_pairs(hint).extend_pairs(back);
         Some(url.into())
     }
 
     /// Adds the claims of `UserInfo` to those of an ID token that lacks the name or the groups, as Okta's does.
     async fn complete(&self, claims: &mut Value, access_token: Option<&str>, identity: &mut Identity) -> Answer<()> {
         let mut needed = self.flags.groups_claim.iter().chain([&self.flags.username_claim]);
-        if needed.any(|name| claims[name].is_null() && claims["_claim_names"][name].is_null())
-            && let Some(Value::Object(info)) = self.user_info(access_token, identity).await?
-        {
+        if !needed.any(|name| claims[name].is_null() && claims["_claim_names"][name].is_null()) {
+            return Ok(());
+        }
+        if let Some(Value::Object(info)) = self.user_info(access_token, identity).await? {
             for (name, value) in info {
                 if claims[&name].is_null() {
                     claims[name] = value;
                 }
             }
+        } else if identity.has_groups_in_user_info {
+            return Err(Problem::unavailable("UserInfo, which has the groups, cannot be read"));
         }
         Ok(())
     }

@@ -49,6 +49,8 @@ pub(super) fn check(claims: &Value, issuer: &str, client: &str, now: f64) -> Res
         format!("is from the issuer {}", claims["iss"])
     } else if !audiences.iter().any(|it| it == client) || !(claims["azp"].is_null() || claims["azp"] == client) {
         "is for another client".into()
+    } else if time("exp").is_none() {
+        "has no time of expiry".into()
     } else if !time("exp").is_some_and(|end| now < end + LEEWAY) {
         "has expired; compare the clocks of the provider and the API".into()
     } else if !claims["nbf"].is_null() && !time("nbf").is_some_and(|start| start - LEEWAY <= now) {

@@ -130,7 +130,8 @@ impl Sessions {
                 record.due = after(now, period.min(TURN));
             }
             refused => {
-                let unable = "the provider gives no way to confirm the groups; add offline_access to --oidc-scopes";
+                let unable = "the provider gives no way to confirm the groups; add offline_access to --oidc-scopes, \
+                              and have it renew the ID token or list the groups in UserInfo";
                 let problem = refused.err().map_or_else(|| unable.to_owned(), |problem| problem.detail);
                 tracing::warn!(target: "audit", user, verb = "sign-out", outcome = "forced", problem);
                 return self.end(&id).await.map(drop);

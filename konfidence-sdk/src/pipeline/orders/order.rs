@@ -134,7 +134,12 @@ async fn capabilities(read: &Read<'_>, order: &Order, product: &Product) -> Resu
         return Ok(None);
     }
     Ok(match read.get(&environment_of(order)).await?.found() {
-        Some(environment) => environment.spec.helm.clone().filter(|it| *it != Capabilities::default()),
+        Some(environment) => environment.spec.helm.clone().filter(|it| *it != Capabilities::default()).map(|mut it| {
+            // Their order means nothing, and a render changes every random value.
+            it.api_versions.sort_unstable();
+            it.api_versions.dedup();
+            it
+        }),
         // An Environment that is being created anew must not cause a render that lacks objects.
         None => latest(read, order).await?.and_then(|preparation| preparation.spec.helm.clone()),
     })

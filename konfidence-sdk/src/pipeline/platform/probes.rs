@@ -91,7 +91,9 @@ async fn ping((registry, at): (Arc<dyn registry::Registry>, Location)) -> Result
     let host = at.repository.host();
     match registry.ping(&at).await {
         Ok(()) => Ok(host.to_owned()),
-        Err(RegistryError::Unauthorized | RegistryError::Forbidden | RegistryError::Explained { status: 403, .. }) => {
+        Err(
+            RegistryError::Unauthorized | RegistryError::Forbidden | RegistryError::Explained { status: 401 | 403, .. },
+        ) => {
             let what =
                 if at.access.credential.is_some() { "refuses the login: correct" } else { "demands a login: name" };
             Err(Problem::new(PlatformReason::Unauthorized, format!("{host} {what} the Secret in secretRef")))

@@ -44,21 +44,33 @@ pub(super) fn manifests(layer: &[u8], recurse: bool) -> Result<Found, String> {
         if name.ends_with("Chart.yaml") || name.starts_with("kustomization.") || name.starts_with(".argocd-source") {
             return Err(format!(
                 "the source has the file {path}, which Argo CD would render again after the gates: publish plain \
-                 manifests, such as the output of `kustomize build`, or push the chart with `helm push` and set render.helm"
+                 manifests, such as the output of `kustomize build`, or push the chart with `helm push` and set render.helm; \
+                 if it is a plain manifest, rename it"
             ));
         }
         let Some(extension) = extension else { return Ok(()) };
         let content = content.ok_or_else(|| format!("{path} of the source is not a regular file"))?;
-        let text = str::from_utf8(content).map_err(|_| format!("{path} is not UTF-8: save it as that"))?;
-        let text = if extension == "json" {
-            yaml::from_json(text).map_err(|why| format!("{path}: {why}"))?
-        } else {
-            text.to_owned()
+        let text = decode(content).ok_or_else(|| format!("{path} is not UTF-8: save it as that"))?;
+        let text = match extension {
+            "json" => yaml::from_json(&text).map_err(|why| format!("{path}: {why}"))?,
+            // kubectl reads JSON under any name, and its YAML lacks some of JSON's escapes.
+            _ => yaml::from_json(&text).ok().filter(|objects| !objects.is_empty()).unwrap_or(text),
         };
         found.files.insert(path, text);
         Ok(())
     })?;
     Ok(found)
+}
+
+/// Reads UTF-8, or UTF-16 with a byte order mark, as PowerShell writes it.
+fn decode(content: &[u8]) -> Option<String> {
+    let (unit, rest): (fn([u8; 2]) -> u16, _) = match content {
+        [0xff, 0xfe, rest @ ..] => (u16::from_le_bytes, rest),
+        [0xfe, 0xff, rest @ ..] => (u16::from_be_bytes, rest),
+        _ => return String::from_utf8(content.to_vec()).ok(),
+    };
+    let (pairs, []) = rest.as_chunks() else { return None };
+    char::decode_utf16(pairs.iter().copied().map(unit)).map(Result::ok).collect()
 }
 
 /// Returns the name that a file of the source has in the artifact, where Argo CD reads only YAML at the top.
@@ -107,4 +119,16 @@ pub(super) fn pack(files: &Files) -> io::Result<Vec<u8>> {
         archive.append_data(&mut header, name, text.as_bytes())?;
     }
     archive.into_inner()?.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_are_read_as_kubectl_reads_them() {
+        assert_eq!(decode(b"\xff\xfea\0:\0").as_deref(), Some("a:"));
+        let layer = pack(&[("a.yaml".into(), r#"{"apiVersion": "apps\/v1", "kind": "A"}"#.into())].into()).unwrap();
+        assert!(manifests(&layer, false).unwrap().files["a.yaml"].contains("apps/v1"));
+    }
 }

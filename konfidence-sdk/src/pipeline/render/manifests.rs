@@ -32,8 +32,10 @@ impl Manifests {
             for (line, text) in yaml::split(text).map_err(within)? {
                 let Some(mut root) = yaml::parse(&text, line, &mut budget).map_err(within)? else { continue };
                 if objects(&mut root).iter().any(|it| it.text(&["apiVersion"]).and(it.text(&["kind"])).is_none()) {
+                    let template = text.lines().find_map(|line| line.strip_prefix("# Source: "));
+                    let template = template.map(|path| format!(" ({path})")).unwrap_or_default();
                     return Err(within(format!(
-                        "line {line}: an object lacks apiVersion or kind: add them, or remove it"
+                        "line {line}{template}: an object lacks apiVersion or kind: add them, or remove it"
                     )));
                 }
                 documents.push(Document { file: file.clone(), text: Some(text), root });

@@ -260,7 +260,8 @@ pub(super) fn from_json(text: &str) -> Result<String, String> {
         }
     }
     let mut documents = String::new();
-    if text.contains("\"apiVersion\"") && text.contains("\"kind\"") {
+    // Two of the three suffice, so that a manifest with a misspelt member is refused and not dropped.
+    if ["\"apiVersion\"", "\"kind\"", "\"metadata\""].iter().filter(|member| text.contains(**member)).count() > 1 {
         for value in serde_json::Deserializer::from_str(text.trim_start_matches('\u{feff}')).into_iter::<Value>() {
             let value = value.map_err(|error| error.to_string())?;
             let values = value.as_array().map_or(std::slice::from_ref(&value), Vec::as_slice);

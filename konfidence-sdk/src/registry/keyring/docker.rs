@@ -46,13 +46,21 @@ pub(super) fn logins(config: &Value) -> Result<Vec<(Scope, Credential)>, String>
     let auths = config["auths"].as_object().or(older).ok_or("has no object auths; credential helpers are not run")?;
     let mut logins = Vec::new();
     for (address, entry) in auths {
-        let text = |key: &str| entry[key].as_str().filter(|text| !text.is_empty());
+        let text = |key: &str| {
+            let (_, value) = entry.as_object()?.iter().find(|(name, _)| name.eq_ignore_ascii_case(key))?;
+            value.as_str().filter(|text| !text.is_empty())
+        };
         let credential = if let Some(token) = text("registrytoken") {
             Credential::AccessToken(token.into())
         } else if let Some(token) = text("identitytoken") {
             Credential::RefreshToken(token.into())
         } else if let Some(auth) = text("auth") {
-            decode(auth).ok_or("has an auth that is not base64 of user:password")?
+            decode(auth).ok_or_else(|| {
+                format!(
+                    "has an auth for {:?} that is not base64 of user:password",
+                    address.rsplit('@').next().unwrap_or_default()
+                )
+            })?
         } else if let Some(password) = text("password") {
             Credential::password(text("username").unwrap_or_default(), password)
         } else {

@@ -132,7 +132,10 @@ impl Keyring {
         // Tools that write `ca.crt` leave it empty where a public CA is used.
         let roots = roots.filter(|pem| !pem.trim_ascii().is_empty() || docker.or(ocm).is_none());
         if docker.or(ocm).or(roots).is_none() {
-            return Err(SecretError::new(name, "has none of the keys .dockerconfigjson, .ocmconfig and ca.crt"));
+            return Err(SecretError::new(
+                name,
+                "has none of the keys .dockerconfigjson, .dockercfg, .ocmconfig and ca.crt",
+            ));
         }
         docker.map(|bytes| self.add_docker_config(name, bytes)).transpose()?;
         ocm.map(|bytes| self.add_ocm_config(name, bytes)).transpose()?;

@@ -83,9 +83,10 @@ impl Bound {
         let exactly = version.precedence(bound);
         // `1.2` stands for every version that begins so.
         let as_written = if bound.written < version.numbers.len() { by_first(bound.written) } else { exactly };
+        let has_build = bound.build.is_empty() || bound.build == version.build;
         match operator {
-            Operator::Equal => as_written.is_eq() && exactly.is_ge(),
-            Operator::Not => as_written.is_ne() || !(bound.build.is_empty() || bound.build == version.build),
+            Operator::Equal => as_written.is_eq() && exactly.is_ge() && has_build,
+            Operator::Not => as_written.is_ne() || !has_build,
             Operator::Above => as_written.is_gt(),
             Operator::AtMost => as_written.is_le(),
             Operator::AtLeast => exactly.is_ge(),

@@ -27,6 +27,14 @@ fn a113_a114_the_highest_tag_is_chosen_with_an_account() {
             "0.9 1.0 1.1-rc.1 2.0 2.1",
             "only 1.0 matches; 1.1-rc.1 is a pre-release, and the range names none; 2.1 is outside the range",
         ),
+        ("{number}-{number} !=7-12", "7-09 7-12", "only 7-09 matches; 7-12 is excluded"),
+        (
+            "^1 !=1.6.1",
+            "1.5.0 1.6 1.6.1",
+            "only 1.5.0 matches; 1.6.1 is excluded; 1.6 may stand for a version that does not match",
+        ),
+        ("=1.2.0+9", "1.2.0_9 1.2.0_10", "only 1.2.0_9 matches; 1.2.0_10 is outside the range"),
+        ("^1.0-0", "1.0-rc.054", "only 1.0-rc.054 matches"),
         ("main-{number}-{any}", "main-9-f main-10-a-b pr-11-c", "main-10-a-b is chosen before main-9-f"),
         ("main-{any}-{number} !=10", "main-f-9 main-1-10", "only main-f-9 matches; main-1-10 is excluded"),
         (

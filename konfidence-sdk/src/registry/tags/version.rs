@@ -37,7 +37,9 @@ impl Version {
         let mut parts: Vec<_> = core.split('.').collect();
         while parts.pop_if(|part| wildcards.contains(part)).is_some() {}
         let numbers = parts.iter().map(|part| part.parse().ok()).collect::<Option<_>>()?;
-        let pre = Prerelease::new(pre).ok().filter(|_| !text.ends_with('-'))?;
+        // The hash of a commit may be all digits, and begin with a zero.
+        let pre = pre.split('.').map(|part| part.parse::<u64>().map_or_else(|_| part.to_owned(), |it| it.to_string()));
+        let pre = Prerelease::new(&pre.collect::<Vec<_>>().join(".")).ok().filter(|_| !text.ends_with('-'))?;
         Some(Self { pre, build_numbers: numbers_in(build), build: build.to_owned(), ..Self::of_numbers(numbers) })
     }
 

@@ -21,7 +21,7 @@ async fn u110_a_plan_is_explained_ahead_of_the_controller() {
       next trigger at 2027-03-02T02:00:00Z
       run monday is InProgress, 2/3 upgraded
         Approval: Group "shops": waiting for approval
-          approve the group, or cancel the run: `konfidence upgrade approve monday` or `kubectl delete upgraderun monday`
+          approve the group, or cancel the run: `konfidence upgrade approve monday --group='shops'` or `kubectl delete upgraderun monday`
       run ovens-20270301-1800 is not started
         waits until plan ovens records it as the run of 2027-03-01T18:00:00Z
           that needs the plan, and that time to have come; a run of another name does not wait

@@ -263,7 +263,8 @@ fn a_failed_job_holds_its_vector_although_it_would_delete_itself() {
     it.release(
         "1.0.0",
         &format!(
-            r#"printf '%s\n' 'apiVersion: batch/v1' 'kind: Job' 'metadata: {{name: migrate}}' "spec: {spec}" >job.yaml"#
+            r#"printf '%s\n' 'apiVersion: batch/v1' 'kind: Job' 'metadata: {{name: migrate}}' "spec: {spec}" >job.yaml
+            rm kustomization.yaml"#
         ),
     );
     it.until_status_says("status: 'Failed'");

@@ -79,6 +79,7 @@ fn a_host_without_tls_gets_a_remedy_that_a_product_can_follow() {
         action: Action::Pull,
         repository: "mill.example/till".parse().unwrap(),
         item: String::new(),
+        has_other_logins: false,
         login: None,
     });
     assert!(denied.unwrap().message.starts_with("mill.example does not use TLS: give it a Registry with scheme HTTP"));
