@@ -27,13 +27,13 @@ pub(super) struct Pages<'a> {
     at: &'a Location,
     /// The member of a page that holds its elements.
     key: &'static str,
-    pages_read: usize,
+    requests: usize,
     bytes_read: u64,
 }
 
 impl<'a> Pages<'a> {
     pub(super) fn new(registry: &'a HttpRegistry, at: &'a Location, key: &'static str) -> Self {
-        Self { registry, at, key, pages_read: 0, bytes_read: 0 }
+        Self { registry, at, key, requests: 0, bytes_read: 0 }
     }
 
     /// Returns the elements of the page at `rest` and of all that it links to.
@@ -41,7 +41,7 @@ impl<'a> Pages<'a> {
         let key = self.key;
         let too_long = format!("the list of {key} has more than {MAX_PAGES} pages or {} MiB", MAX_BYTES >> 20);
         let (mut all, mut next) = (Vec::new(), None);
-        while self.pages_read < MAX_PAGES {
+        while self.requests < MAX_PAGES {
             let mut page = call(Method::GET, self.at, rest)?;
             if let Some(next) = next.as_ref() {
                 page.url = continuation(&page.url, next);
@@ -55,8 +55,7 @@ impl<'a> Pages<'a> {
                 return Err(RegistryError::invalid(format_args!("a page of the list of {key} links to itself")));
             }
             let bytes = answer.bytes(MAX_BYTES - self.bytes_read, &too_long).await?;
-            (self.pages_read, self.bytes_read, next) =
-                (self.pages_read + 1, self.bytes_read + bytes.len() as u64, link);
+            (self.requests, self.bytes_read, next) = (self.requests + 1, self.bytes_read + bytes.len() as u64, link);
             let page = serde_json::from_slice::<Value>(&bytes).ok().filter(|page| page["errors"][0].is_null());
             match page.and_then(|mut it| Some(it.as_object_mut()?.remove(key))) {
                 Some(Some(Value::Array(elements))) => all.extend(elements),
@@ -79,13 +78,13 @@ impl<'a> Pages<'a> {
     pub(super) async fn tags(mut self) -> Result<Vec<String>> {
         let (mut all, mut query) = (BTreeSet::new(), format!("?n={PAGE_SIZE}"));
         loop {
-            let (known, pages_before) = (all.len(), self.pages_read);
+            let (known, requests_before) = (all.len(), self.requests);
             let page = match self.tags_at(&query).await {
                 Err(error) if status_of(&error).is_some_and(|status| status != 403) => break,
                 Err(RegistryError::NotFound) if known > 0 => break,
                 page => page?,
             };
-            let looks_full = page.len().is_multiple_of(ROUND) && self.pages_read == pages_before + 1;
+            let looks_full = page.len().is_multiple_of(ROUND) && self.requests == requests_before + 1;
             let next = page.last().filter(|_| looks_full).map(|last| format!("?n={PAGE_SIZE}&last={last}"));
             all.extend(page);
             match next {

@@ -84,7 +84,7 @@ async fn view(
             view.objects = Err((InvalidVector, format!("the template names the content of the vector, but {why}")));
         }
         (Ok(_), Some(attempt)) if attempt.failures() == 0 => {
-            view.vector = Some(Reading { effect: None, attempt: Some(attempt) })
+            view.vector = Some(Reading { effect: None, attempt: Some(attempt) });
         }
         (Ok(reference), attempt) => {
             let namespace = read.get(&Key::<Namespace>::cluster(key.namespace())).await?;

@@ -50,6 +50,7 @@ pub(super) fn violations(root: &Path) -> TaskResult<Vec<String>> {
 }
 
 /// Matches code that takes a message apart, or compares it with fixed words.
+#[allow(clippy::expect_used, reason = "the pattern is constant, and a test compiles it")]
 fn searches() -> regex::Regex {
     let apart = r"(starts_with|ends_with|strip_prefix|strip_suffix|r?split|r?split_once|r?find)\(";
     let fixed = r#"(&?format!|"[^"]*[a-z]{2}|[A-Z_]{3})"#;

@@ -77,8 +77,12 @@ impl Issuer {
         let served = state.clone();
         let answer = move |uri: Uri, form: String| {
             let state = &mut *lock(&served);
-            let status = if state["down"] == true { StatusCode::BAD_GATEWAY } else { StatusCode::OK };
-            std::future::ready((status, Self::answer(state, uri.path(), &form).to_string()))
+            std::future::ready(if state["down"] == true {
+                // As a proxy answers while the provider restarts.
+                (StatusCode::NOT_FOUND, "404 page not found".to_owned())
+            } else {
+                (StatusCode::OK, Self::answer(state, uri.path(), &form).to_string())
+            })
         };
         tokio::spawn(axum::serve(listener, Router::new().fallback(answer)).into_future());
         Self { url, state, secret }
@@ -99,17 +103,17 @@ impl Issuer {
                 let mut claims =
                     json!({"iss": url, "aud": "console", "sub": "7", "exp": 1_i64 << 35, "nonce": state["nonce"]});
                 claims.as_object_mut().unwrap().extend(state["claims"].as_object().cloned().unwrap());
-                let signed = [json!({"alg": state["alg"]}), claims]
+                let message = [json!({"alg": state["alg"]}), claims]
                     .map(|it| BASE64_URL_SAFE_NO_PAD.encode(it.to_string()))
                     .join(".");
                 let signature = match state["alg"].as_str().unwrap() {
-                    "EdDSA" => signer.sign(&Algorithm::EdDsa, signed.as_bytes()).unwrap(),
-                    "HS256" => CoreHmacKey::new("dough").sign(&Algorithm::HmacSha256, signed.as_bytes()).unwrap(),
+                    "EdDSA" => signer.sign(&Algorithm::EdDsa, message.as_bytes()).unwrap(),
+                    "HS256" => CoreHmacKey::new("dough").sign(&Algorithm::HmacSha256, message.as_bytes()).unwrap(),
                     _ => Vec::new(),
                 };
                 let refresh = state["refresh"].as_u64().map(|number| number + 1);
                 state["refresh"] = json!(refresh);
-                let id_token = format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature));
+                let id_token = format!("{message}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature));
                 json!({"id_token": id_token, "access_token": "crumbs", "expires_in": "60", "refresh_token": refresh.map(|it| it.to_string())})
             }
             _ => json!({
@@ -161,7 +165,7 @@ async fn w41_only_the_issuers_keys_and_claims_count() {
         (json!({"aud": ["console", "kubernetes"], "azp": "kubernetes"}), "for another client"),
         (json!({"iss": "https://id.example"}), "is from the issuer"),
         (json!({"exp": 800}), "has expired"),
-        (json!({"exp": null}), "has expired"),
+        (json!({"exp": null}), "no time of expiry"),
         (json!({"nbf": 1200}), "not valid yet"),
         (json!({"nonce": "stale"}), "nonce of another"),
     ] {

@@ -123,7 +123,7 @@ impl Sessions {
         match answer.unwrap_or_else(|late| Err(Problem::unavailable(late))) {
             Ok(true) => (record.confirmed, record.due) = (now, after(now, period)),
             Ok(false) if now < record.trusted_until(period) => {
-                record.due = after(now, period).min(record.trusted_until(period))
+                record.due = after(now, period).min(record.trusted_until(period));
             }
             Err(outage) if outage.status >= 500 => {
                 tracing::warn!(user, problem = outage.detail, "a user's groups cannot be confirmed");

@@ -56,6 +56,7 @@ pub struct GraphEnvironment {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent, and part of the JSON")]
 pub struct GraphStage {
     /// Name of the Order.
     pub order: String,

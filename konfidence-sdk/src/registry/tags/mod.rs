@@ -86,7 +86,7 @@ impl Selector {
             };
             match version.map(|version| (self.range.admit(&version), version)) {
                 Ok((_, version)) if self.excluded.iter().any(|it| it == tag) => {
-                    skipped.push((Skip::Excluded, version, tag))
+                    skipped.push((Skip::Excluded, version, tag));
                 }
                 Ok((Ok(()), version)) => matching.push((version, tag)),
                 Ok((Err(why), version)) => skipped.push((why, version, tag)),
