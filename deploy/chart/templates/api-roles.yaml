@@ -25,7 +25,7 @@ kind: ServiceAccount
 {{- include "konfidence.grant" (list $ (printf "%s-identity" $name) "" $identity $accounts) }}
 
 {{- if .Values.api.oidc.issuer }}
-{{- /* They have no data here, so an upgrade leaves the sessions in them. */}}
+{{- /* They have no data here, so Helm leaves the sessions in them. */}}
 {{- $secrets := list }}
 {{- range until 8 }}
 {{- $secrets = append $secrets (printf "%s-api-sessions-%d" $.Release.Name .) }}

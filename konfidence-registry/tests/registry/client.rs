@@ -102,6 +102,7 @@ async fn refusals_have_their_errors_and_an_outage_ends() {
 async fn a_login_does_not_follow_to_another_port() {
     let storage = Script::start(|path, _| match path {
         "/private" => reply(401, &[("www-authenticate", "Bearer realm=\"/token\"")], ""),
+        _ if path.starts_with("/token") => reply(401, &[], ""),
         _ => reply(200, &[], "layer"),
     })
     .await;

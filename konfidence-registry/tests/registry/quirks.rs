@@ -130,7 +130,7 @@ async fn a60_a_redirect_gets_the_other_hosts_token_and_no_login() {
     let moved = move |it: &Seen| format!("http://{}{}", other.host, it.line.split_once(' ').unwrap().1);
     let registry = Quirky::start(move |it| Some(reply(307, &[("location", &moved(it))], ""))).await;
     registry.assert_is_read().await;
-    registry.real_clients().map(|clients| clients.run(&SKOPEO.replace("--creds ann:hush", "--no-creds")));
+    registry.real_clients().map(|clients| clients.run("oras manifest fetch --registry-config absent.json HOST/web:1"));
 }
 
 #[tokio::test]

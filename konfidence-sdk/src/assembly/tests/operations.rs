@@ -63,5 +63,5 @@ fn a87_a_range_in_the_form_of_helm_gets_its_own_remedy() {
     let mut world = World::new();
     world.template("dev", json!({"components": components(&["web:1.x"])}));
     world.wait(1);
-    assert!(explain(&world.get("dev")).unwrap().to_string().ends_with("write a range as ^1 or ~1.4"));
+    assert!(explain(&world.get("dev")).unwrap().to_string().ends_with("write the range as 1.*"));
 }

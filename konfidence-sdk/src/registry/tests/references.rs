@@ -35,7 +35,7 @@ fn a3_a_broken_reference_is_refused_with_its_fault() {
         ("r.example/web/", "lower-case"),
         ("r.example/apps//cart", "a component's name"),
         ("r.example/web:", "a version is"),
-        ("r.example/web:1?x=y", "a version is"),
+        ("r.example/web:1?x", "a version is"),
         ("r.example/web:^one", "the range is invalid"),
         ("r.example/web@sha256:abc", "a digest is"),
         (&format!("r.example/web:^1@{digest}"), "a range cannot have a digest"),

@@ -122,7 +122,7 @@ impl Templates {
             .with(&[(A::Push, 8), (A::PushUnsigned, 1), (A::RemoveImage, 1), (A::Notify, 6), (A::Refresh, 3)])
             .with(&[(A::Assemble, 2), (A::Configure, 3), (A::Retarget, 1), (A::ToggleSuspend, 1)])
             .with(&[(A::RotatePassword, 1), (A::DeleteVector, 1), (A::PublishByHand, 1)])
-            .with(if has_strangers { &[(A::TakeTag, 6), (A::RemoveRecord, 1), (A::Recreate, 1)] } else { &[] })
+            .with(if has_strangers { &[(A::TakeTag, 24), (A::RemoveRecord, 1), (A::Recreate, 1)] } else { &[] })
             .randomized(seed);
         (scenario.faults.sprint, scenario.faults.time) = (4, scenario.faults.time + 4);
         Scenario { resyncs: seed.is_multiple_of(2), ..scenario }
