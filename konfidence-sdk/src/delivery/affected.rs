@@ -5,7 +5,7 @@
 
 use futures::future::BoxFuture;
 use konfidence_types::delivery::{
-    DeliveredStage, DeploymentTarget, EndpointSlice, GatewayRef, VectorDeployment, label,
+    DeliveredStage, DeploymentTarget, Endpoint, EndpointSlice, GatewayRef, VectorDeployment, label,
 };
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 use kube::core::ResourceExt;
@@ -81,7 +81,8 @@ pub(super) fn keep_readiness(slice: &mut EndpointSlice) {
         endpoints.truncate(1);
         endpoints.shrink_to_fit();
         for endpoint in endpoints {
-            (endpoint.conditions.ready, endpoint.target_ref) = (Some(is_ready), serde_json::Value::Null);
+            *endpoint = Endpoint::default();
+            endpoint.conditions.ready = Some(is_ready);
         }
     }
     let metadata = &mut slice.metadata;

@@ -91,6 +91,7 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredSta
         targets: read.list(&Query::within(namespace)).await?,
         gateways: BTreeMap::new(),
         active_slices: Vec::new(),
+        candidate_slices: Vec::new(),
         live: LiveReads::default(),
         stage,
     };
@@ -101,6 +102,9 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredSta
     let active = view.record().map(|record| vector_id(name, &record.vector, record.stage_generation));
     if let Some(id) = active.as_ref().filter(|_| settings.require_endpoints) {
         view.active_slices = read.list(&Query::within(namespace).by(SLICES_OF_VECTOR, id)).await?.items;
+    }
+    if let Some(id) = current.as_ref().filter(|_| settings.require_endpoints && current != active) {
+        view.candidate_slices = read.list(&Query::within(namespace).by(SLICES_OF_VECTOR, id)).await?.items;
     }
     for id in view.versions.keys().filter(|id| ![&current, &active].contains(&&Some((*id).clone()))) {
         view.deployments.insert(id.clone(), read.get(&Key::new(namespace, id)).await?);

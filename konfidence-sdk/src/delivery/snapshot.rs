@@ -47,6 +47,8 @@ pub(super) struct StageView {
     pub(super) gateways: BTreeMap<GatewayRef, GatewayView>,
     /// The `EndpointSlices` that have the id of the active vector in their label (R97).
     pub(super) active_slices: Vec<Arc<EndpointSlice>>,
+    /// Those of the vector that the Stage asks for, unless that is the active one.
+    pub(super) candidate_slices: Vec<Arc<EndpointSlice>>,
     pub(super) live: LiveReads,
 }
 

@@ -89,7 +89,10 @@ pub struct EndpointSlice {
 impl EndpointSlice {
     /// Returns whether an endpoint can take requests. Kubernetes counts an absent `ready` as true.
     pub fn has_ready_endpoint(&self) -> bool {
-        self.endpoints.iter().flatten().any(|endpoint| endpoint.conditions.ready != Some(false))
+        self.endpoints
+            .iter()
+            .flatten()
+            .any(|it| it.conditions.ready != Some(false) && it.conditions.serving != Some(false))
     }
 
     /// Returns whether a ready endpoint has the port of the Service that is called `port`, or with `None` any port. A port
@@ -120,4 +123,7 @@ pub struct EndpointConditions {
     /// Whether it can take requests.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ready: Option<bool>,
+    /// Whether its pod is ready. With `publishNotReadyAddresses`, `ready` is always true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    serving: Option<bool>,
 }

@@ -65,3 +65,12 @@ fn a87_a_range_in_the_form_of_helm_gets_its_own_remedy() {
     world.wait(1);
     assert!(explain(&world.get("dev")).unwrap().to_string().ends_with("write the range as 1.*"));
 }
+
+#[test]
+fn a100_a_mistyped_mode_is_explained() {
+    let mut world = World::new();
+    world.template("dev", json!({"components": components(&["web:1"])}));
+    let mut template = konfidence_types::VectorTemplate::clone(&world.get("dev"));
+    template.metadata.annotations = Some([("konfidence.cloud/mode".into(), "Assemble".into())].into());
+    assert!(explain(&template).unwrap().to_string().contains("`Assemble`, expected `assemble` or `external`"));
+}

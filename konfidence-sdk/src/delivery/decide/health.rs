@@ -3,6 +3,7 @@
 //! A deployer's word is not enough: Flux looks at workloads only every few minutes, and calls them ready in between.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use konfidence_types::RouteRule;
 use konfidence_types::delivery::{EndpointSlice, label};
@@ -18,18 +19,30 @@ pub(super) struct Outage {
     pub(super) is_exposed: bool,
 }
 
-fn service_of(slice: &EndpointSlice) -> Option<&String> {
-    slice.labels().get(label::SERVICE_NAME)
+fn by_service(slices: &[Arc<EndpointSlice>]) -> BTreeMap<&str, Vec<&EndpointSlice>> {
+    let mut services: BTreeMap<&str, Vec<&EndpointSlice>> = BTreeMap::new();
+    for slice in slices {
+        services.entry(slice.labels().get(label::SERVICE_NAME).map_or("", String::as_str)).or_default().push(slice);
+    }
+    services
+}
+
+/// Returns a Service outside of `rules` that has pods and no ready one. It may have none on purpose, as that of a Job that
+/// has ended.
+pub(super) fn inner_outage<'s>(slices: &'s [Arc<EndpointSlice>], rules: &[RouteRule]) -> Option<&'s str> {
+    let down = by_service(slices).into_iter().find(|(service, slices)| {
+        !rules.iter().any(|rule| rule.service == *service)
+            && slices.iter().any(|slice| slice.endpoints.iter().flatten().next().is_some())
+            && !slices.iter().any(|slice| slice.has_ready_endpoint())
+    });
+    down.map(|(service, _)| service)
 }
 
 impl Rules<'_> {
     /// Returns the first Service of the active vector that is down.
     pub(super) fn find_outage(&self) -> Checked<Option<Outage>> {
         let Some(record) = self.record.filter(|_| self.view.settings.require_endpoints) else { return Ok(None) };
-        let mut watched: BTreeMap<&str, Vec<&EndpointSlice>> = BTreeMap::new();
-        for slice in &self.view.active_slices {
-            watched.entry(service_of(slice).map_or("", String::as_str)).or_default().push(slice);
-        }
+        let watched = by_service(&self.view.active_slices);
         // In assisted mode every Service has the label, so one without watched slices may have been deleted.
         let is_assisted = self.view.targets.items.iter().any(|target| target.is_assisted());
         let is_doubtful = |rule: &&RouteRule| {
@@ -38,14 +51,8 @@ impl Rules<'_> {
         if let Some(outage) = self.exposed_outage(record.rules.iter().filter(is_doubtful))? {
             return Ok(Some(outage));
         }
-        // An inner Service may have no pods on purpose, as that of a Job that has ended.
-        let inner = watched.into_iter().find(|(service, slices)| {
-            !record.rules.iter().any(|rule| rule.service == *service)
-                && slices.iter().any(|slice| slice.endpoints.iter().flatten().next().is_some())
-                && !slices.iter().any(|slice| slice.has_ready_endpoint())
-        });
-        Ok(inner
-            .map(|(service, _)| Outage { message: self.describe(&format!("Service {service}")), is_exposed: false }))
+        Ok(inner_outage(&self.view.active_slices, &record.rules)
+            .map(|service| Outage { message: self.describe(&format!("Service {service}")), is_exposed: false }))
     }
 
     /// Returns the first Service of `rules` that a live read finds down.

@@ -11,6 +11,7 @@ use konfidence_types::gateway::HttpRoute;
 use kube::core::ResourceExt;
 
 use super::gateway::present;
+use super::health::inner_outage;
 use super::{Checked, Reference, Rules, Wait};
 use crate::delivery::route::Backend;
 use crate::delivery::snapshot::{Generation, Standing};
@@ -25,9 +26,16 @@ impl Rules<'_> {
                 let is_terminating = matches!(self.view.standing(), Standing::Terminating | Standing::Predecessor(_));
                 self.name_obstacle().filter(|_| is_terminating).or_else(|| self.nothing_exposed(plan))
             } else {
-                self.route_obstacle().or_else(|| self.path_not_exposed(plan))
+                self.route_obstacle().or_else(|| self.path_not_exposed(plan)).or_else(|| self.inner_service_down(plan))
             }
         })
+    }
+
+    /// R97. A deployer does not see every failure: Flux passes a `StatefulSet` with `OnDelete` whatever its pods do.
+    fn inner_service_down(&self, plan: &ActivationPlan) -> Option<Wait> {
+        let name = inner_outage(&self.view.candidate_slices, &plan.rules)?;
+        let service = ObjectRef::named(&Key::<Service>::new(self.view.namespace_name(), name));
+        Some(Wait::new(BackendNotReady, format!("{service} has no ready endpoint; check its pods")).on(service))
     }
 
     pub(super) fn deployment_not_ready(&self, plan: &ActivationPlan) -> Option<Wait> {

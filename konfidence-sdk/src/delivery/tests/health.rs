@@ -40,6 +40,21 @@ fn r97_an_inner_service_counts_while_it_has_pods() {
 }
 
 #[test]
+fn r97_a_dead_inner_service_holds_the_switch() {
+    let world = World::serving();
+    let id = world.promote("menu:2");
+    let labels = json!({"kubernetes.io/service-name": "cart", "konfidence.cloud/vector-deployment-name": id});
+    // As Kubernetes writes a dead pod of a Service with `publishNotReadyAddresses`.
+    let dead = json!({"conditions": {"ready": true, "serving": false}});
+    world.create::<EndpointSlice>("cart", json!({"metadata": {"labels": labels}, "endpoints": [dead]}));
+    world.deploy(&id);
+    world.pass();
+    assert!(world.phase(&id).ends_with("BackendNotReady"), "{}", world.phase(&id));
+    set_ready(&world, "cart", true);
+    assert!(world.phase(&id).ends_with("WarmingUp"), "{}", world.phase(&id));
+}
+
+#[test]
 fn r97_a_deleted_service_is_noticed_in_assisted_mode() {
     let world = World::serving();
     world.add_target("services", "konfidence.cloud/services", &json!({}));
