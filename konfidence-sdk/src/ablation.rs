@@ -180,6 +180,26 @@ mod enabled {
         TrustsOpenEntry,
         /// K34 of pipelines: votes are sealed without a target.
         SealsAnyPreparation,
+        /// G3: a Stage without a mark is open, whatever the Namespace says.
+        NewStageIsOpen,
+        /// G4: a promotion keeps the stamp that it was created with.
+        StampsStay,
+        /// G6: a clearance is given without live reads.
+        ClearsOnCaches,
+        /// G7: the start does not look at the Stage's mark.
+        StartsOnTheStampAlone,
+        /// G7: a clearance is valid under any mark.
+        AnyClearanceMatches,
+        /// G7: a clearance has no end.
+        ClearanceNeverExpires,
+        /// G8: a resumption does not look at the Stage's mark.
+        ResumesUncleared,
+        /// G10: the mark of a deleted policy is removed.
+        ForgetsMissingPolicies,
+        /// G40: delivery takes all traffic with any allowance.
+        IgnoresAllowedShare,
+        /// G44: delivery does not read the abort.
+        IgnoresAbort,
     }
 
     thread_local! {

@@ -24,6 +24,7 @@ mod ablation;
 
 #[cfg(feature = "assembly")]
 pub mod assembly;
+mod calendar;
 pub mod clock;
 pub mod condition;
 #[cfg(feature = "delivery")]
@@ -35,15 +36,20 @@ pub mod event;
 pub mod indexes;
 pub mod kernel;
 pub mod landscape;
+mod marks;
 pub mod naming;
+pub mod outgoing;
 #[cfg(feature = "pipeline")]
 pub mod pipeline;
+#[cfg(feature = "policy")]
+pub mod policy;
 pub mod project;
 pub mod promotion;
 #[cfg(feature = "registry")]
 pub mod registry;
 #[cfg(any(test, feature = "sim"))]
 pub mod sim;
+mod stages;
 pub mod store;
 pub mod text;
 pub mod upgrade;

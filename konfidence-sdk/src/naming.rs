@@ -10,8 +10,14 @@ const LABEL_MAX: usize = 63;
 /// Characters of the hash in a shortened name: all of 128 bits.
 const HASH: usize = 25;
 /// Characters of the hash at the end of a vector id.
-#[cfg(any(feature = "delivery", feature = "deployer"))]
+#[cfg(any(feature = "delivery", feature = "deployer", feature = "policy"))]
 pub(crate) const VECTOR_ID_HASH: usize = 13;
+
+/// Returns the name of the objects of one generation of a Stage.
+#[cfg(any(feature = "delivery", feature = "policy"))]
+pub(crate) fn vector_id(stage: &str, vector: &str, generation: i64) -> String {
+    format!("{stage}-{}", fnv(&format!("{stage}-{vector}-{generation}"), VECTOR_ID_HASH))
+}
 
 /// Returns the name of the Stage and the hash, if `id` has the form of a vector id.
 #[cfg(any(feature = "delivery", feature = "deployer"))]

@@ -22,8 +22,16 @@ use crate::upgrade::{UpgradePlan, UpgradeRun};
 use crate::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 
 /// The kinds that each domain adds, in the order in which help texts list them.
-const DOMAINS: &[fn() -> Vec<Kind>] =
-    &[promotion, landscape, upgrade, assembly, crate::delivery::kinds, crate::pipeline::kinds, crate::deployer::kinds];
+const DOMAINS: &[fn() -> Vec<Kind>] = &[
+    promotion,
+    landscape,
+    upgrade,
+    assembly,
+    crate::delivery::kinds,
+    crate::pipeline::kinds,
+    crate::deployer::kinds,
+    crate::policy::kinds,
+];
 
 fn promotion() -> Vec<Kind> {
     vec![

@@ -25,6 +25,9 @@ pub const MODE: Extension<Mode> = Extension::new(annotation::MODE);
 /// Config: for how long the source has to serve a vector before it is promoted (R70).
 pub const REQUIRE_SOURCE_ACTIVE: Extension<GoDuration> = Extension::new(annotation::REQUIRE_SOURCE_ACTIVE);
 
+/// Stage: how long a replaced vector keeps running, in place of the controllers' `--drain-period` (G51).
+pub const DRAIN_PERIOD: Extension<GoDuration> = Extension::new("konfidence.cloud/drain-period");
+
 /// The values of [`MODE`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -50,11 +53,19 @@ pub struct Invalid {
     why: String,
 }
 
-impl<T: Serialize + DeserializeOwned> Extension<T> {
-    const fn new(name: &'static str) -> Self {
+impl<T> Extension<T> {
+    /// Declares the annotation `name`.
+    pub const fn new(name: &'static str) -> Self {
         Self { name, value: PhantomData }
     }
 
+    /// Returns the name of the annotation.
+    pub const fn name(&self) -> &'static str {
+        self.name
+    }
+}
+
+impl<T: Serialize + DeserializeOwned> Extension<T> {
     /// Returns the value, or `None` if the object does not have the annotation.
     pub fn read(&self, object: &ObjectMeta) -> Option<Result<T, Invalid>> {
         let text = object.annotations.as_ref()?.get(self.name)?;

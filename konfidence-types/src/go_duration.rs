@@ -202,3 +202,9 @@ impl JsonSchema for GoDuration {
         schema(64, &rule(&["<= duration('876000h')"]), "duration must be at most 876000h")
     }
 }
+
+/// Returns the schema of a positive Go duration of at most `HOURS`.
+pub(crate) fn positive<const HOURS: u32>(_: &mut SchemaGenerator) -> Schema {
+    let bounds = rule(&["> duration('0s')", &format!("<= duration('{HOURS}h')")]);
+    schema(32, &bounds, &format!("duration must be above 0 and at most {HOURS}h"))
+}

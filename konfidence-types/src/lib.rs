@@ -63,6 +63,7 @@ pub mod gateway;
 pub mod kratix;
 pub mod label;
 pub mod pipeline;
+pub mod policy;
 pub mod upgrade;
 
 pub use condition::{Condition, Conditions, Time, condition, condition_type};

@@ -16,6 +16,33 @@ pub(crate) fn absent_not_null(schema: &mut Schema) {
     }
 }
 
+/// Transforms the schema of a struct that denies unknown fields. A definition may not say so: the server prunes them.
+pub(crate) fn strict(schema: &mut Schema) {
+    absent_not_null(schema);
+    schema.remove("additionalProperties");
+}
+
+/// Makes a list a map by `name`, so that the server refuses a name that stands twice.
+pub(crate) fn keyed_by_name(schema: &mut Schema) {
+    schema.insert("x-kubernetes-list-type".into(), "map".into());
+    schema.insert("x-kubernetes-list-map-keys".into(), vec!["name"].into());
+}
+
+/// Names `gates` in the schema of a config in order to refuse it. If it were pruned, the flow would run without them (G12).
+pub(crate) fn refusing_gates(schema: &mut Schema) {
+    if let Some(properties) = schema.get_mut("properties").and_then(Value::as_object_mut) {
+        let gates = serde_json::json!({
+            "description": "Refused: gates belong in a StagePolicy.",
+            "type": "array",
+            "items": {"type": "object", "x-kubernetes-preserve-unknown-fields": true},
+            "x-kubernetes-validations": [
+                {"rule": "size(self) == 0", "message": "a config has no gates; write them in a StagePolicy for its target"},
+            ],
+        });
+        properties.insert("gates".into(), gates);
+    }
+}
+
 fn drop_null_type(property: &mut Map<String, Value>) {
     if let Some(Value::Array(types)) = property.get_mut("type") {
         types.retain(|kind| kind != "null");

@@ -120,7 +120,7 @@ pub struct ActiveRecord {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct RouteRule {
-    /// Name of the result, and its path element.
+    /// Name of the result, and its path element. For a result at `/` or at a path of several elements, that whole path.
     #[schemars(length(min = 1, max = 63))]
     pub name: String,
     /// Component that the result belongs to.
@@ -134,6 +134,13 @@ pub struct RouteRule {
     /// How the path of a request is rewritten.
     #[serde(default)]
     pub rewrite: PathRewrite,
+}
+
+impl RouteRule {
+    /// Returns the prefix of the paths that it serves.
+    pub fn path(&self) -> String {
+        format!("/{}", self.name.trim_start_matches('/'))
+    }
 }
 
 /// Rewriting of a request's path before the request is sent to the Service.

@@ -42,7 +42,7 @@ pub const DEFAULT_KEEP_LAST_PROMOTIONS: i64 = 10;
 )]
 #[cfg_attr(feature = "cel", kube(cel))]
 #[serde(rename_all = "camelCase")]
-#[schemars(transform = schema::absent_not_null)]
+#[schemars(transform = schema::absent_not_null, transform = schema::refusing_gates)]
 #[x_kube(validation = (
     "self.source.kind != 'Stage' || !has(self.source.landscape) || \
      self.source.landscape != self.target.landscape || self.source.name != self.target.name",

@@ -56,7 +56,10 @@ pub(super) fn rules(results: Option<&DeploymentResults>, namespace: &str) -> Res
     let mut components: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (component, results) in results.into_iter().flatten() {
         for result in results.iter().filter(|result| is_exposed(result)) {
-            components.entry(&result.name).or_default().push(component);
+            components
+                .entry(result.spec["Ingress"]["Path"].as_str().map_or(&result.name, rule_name))
+                .or_default()
+                .push(component);
             match rule(component, result, namespace) {
                 Ok(rule) => rules.push(rule),
                 Err((reason, detail)) => offenders.push((reason, format!("{} ({detail})", result.name))),
@@ -139,6 +142,9 @@ fn rule(component: &str, result: &DeploymentResult, namespace: &str) -> Result<R
     if !is_path_element(&result.name) {
         return Err((InvalidIngressName, format!("of {component}")));
     }
+    if let Some(path) = ingress.path.as_ref().filter(|path| !path.starts_with('/') || !is_rule_name(rule_name(path))) {
+        return Err((InvalidIngressName, format!("the path {path:?}, which is not like / or /api/v1")));
+    }
     if service.namespace != namespace {
         return Err((CrossNamespaceBackend, format!("Service {}/{}", service.namespace, service.k8s_name)));
     }
@@ -148,7 +154,7 @@ fn rule(component: &str, result: &DeploymentResult, namespace: &str) -> Result<R
         let offered = if numbers.is_empty() { String::new() } else { format!(", which has {}", numbers.join(", ")) };
         (reason, format!("{wanted}Service {}{offered}", service.k8s_name))
     })?;
-    let (name, component) = (result.name.clone(), component.to_owned());
+    let (name, component) = (ingress.path.as_deref().map_or(&*result.name, rule_name).to_owned(), component.to_owned());
     Ok(RouteRule { name, component, service: service.k8s_name, port, rewrite: ingress.rewrite })
 }
 
@@ -174,7 +180,20 @@ fn choose_port(ports: &[ServicePort], wanted: Option<&IngressPort>) -> Result<i3
 pub(super) fn are_valid(rules: &[RouteRule]) -> bool {
     rules.len() <= MAX_RULES
         && rules.is_sorted_by(|one, next| one.name < next.name)
-        && rules.iter().all(|rule| is_path_element(&rule.name) && is_dns_label(&rule.service) && is_port(rule.port))
+        && rules.iter().all(|rule| is_rule_name(&rule.name) && is_dns_label(&rule.service) && is_port(rule.port))
+}
+
+/// Returns the name of the rule for a path: its only element, or else the whole path (G50).
+pub(super) fn rule_name(path: &str) -> &str {
+    let path = path.strip_suffix('/').filter(|rest| !rest.is_empty()).unwrap_or(path);
+    path.strip_prefix('/').filter(|element| !element.is_empty() && !element.contains('/')).unwrap_or(path)
+}
+
+fn is_rule_name(name: &str) -> bool {
+    match name.strip_prefix('/') {
+        Some(path) => path.is_empty() || (name.len() <= MAX_NAME && path.split('/').all(is_path_element)),
+        None => is_path_element(name),
+    }
 }
 
 fn is_port(number: i32) -> bool {

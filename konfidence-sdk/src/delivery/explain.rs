@@ -138,6 +138,7 @@ fn kept(version: ObjectRef, why: Kept) -> Fact {
             ("RouteNotSettled", Waiting, "stays until the Gateway has programmed the final route".into())
         }
         Kept::Draining(end) => ("Draining", Waiting, format!("is retired after the drain, at {end:.0}")),
+        Kept::Previous => ("KeptForRollback", Note, "is kept running for a rollback".into()),
         Kept::Fallback => ("ActiveVectorNotReady", Waiting, "stays while the active vector is not ready".into()),
         Kept::ForInspection => ("Inspection", Note, "never became active, and stays for inspection".into()),
         Kept::Drained | Kept::Surplus => ("Retiring", Active, "is retired next".into()),

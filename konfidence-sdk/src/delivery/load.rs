@@ -6,6 +6,7 @@ use std::sync::Arc;
 use konfidence_types::delivery::{
     DeliveredStage, DeploymentTarget, EndpointSlice, GatewayRef, Service, VectorDeployment, VectorMigration, label,
 };
+use konfidence_types::extension::DRAIN_PERIOD;
 use konfidence_types::gateway::{Gateway, GatewayClass};
 use kube::core::ResourceExt;
 
@@ -14,6 +15,7 @@ use super::decide::Reference;
 use super::snapshot::{GatewayView, LiveReads, Snapshot, StageView, Subject};
 use super::{DeliveryStore, Settings, Unit, route_name, vector_id};
 use crate::kernel::{Reader, Seen, controller_of};
+use crate::marks::Marked;
 use crate::naming::{VECTOR_ID_HASH, split_vector_id};
 use crate::store::{Index, Key, Listed, Object, ObjectStore, Query, StoreError};
 
@@ -92,9 +94,21 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredSta
         gateways: BTreeMap::new(),
         active_slices: Vec::new(),
         candidate_slices: Vec::new(),
+        kept: None,
         live: LiveReads::default(),
         stage,
     };
+    if let Some(period) = view.stage.value(&DRAIN_PERIOD) {
+        view.settings.drain_period = period.as_signed_duration();
+    }
+    view.kept = view.record().and_then(|record| {
+        let kept =
+            record.kept.clone().filter(|kept| !kept.rules.is_empty() && super::content::are_valid(&kept.rules))?;
+        let mut record = record.clone();
+        record.vector_deployment = vector_id(name, &kept.vector, kept.stage_generation);
+        (record.vector, record.stage_generation, record.rules) = (kept.vector, kept.stage_generation, kept.rules);
+        Some(record)
+    });
 
     // These are read by name as well, because only such a read is live after a write of the object has conflicted.
     let vector = &view.stage.spec.vector;
@@ -153,7 +167,13 @@ async fn gateway_view(
     let claimed = Query::all().by(ROUTES_BY_GATEWAY, claim(&route_name(stage.name()), reference));
     let mut namesakes = read.list(&claimed).await?.items;
     namesakes.retain(|route| route.metadata.namespace.as_deref() != Some(stage.namespace()));
-    Ok(GatewayView { gateway, controller: class.found().map(|it| it.spec.controller_name.clone()), namesakes })
+    let features = class.found().map(|it| it.spec.supported_features.clone()).unwrap_or_default();
+    Ok(GatewayView {
+        gateway,
+        features,
+        controller: class.found().map(|it| it.spec.controller_name.clone()),
+        namesakes,
+    })
 }
 
 /// Adds to `snapshot` what `check` asks for. `read` is live.

@@ -151,7 +151,14 @@ fn stamps(view: &StageView) -> Vec<String> {
     let activations = view.activations.values().filter_map(Seen::found).filter_map(|it| it.status.as_ref());
     let conditions = view.status().iter().flat_map(|status| &status.conditions).map(since).collect::<Vec<_>>();
     activations
-        .flat_map(|status| status.conditions.iter().map(since).chain(status.warm.iter().map(|warm| warm.at.clone())))
+        .flat_map(|status| {
+            status
+                .conditions
+                .iter()
+                .map(since)
+                .chain(status.warm.iter().map(|warm| warm.at.clone()))
+                .chain(status.routed.iter().map(|step| step.at.clone()))
+        })
         .chain(conditions)
         .chain(view.own_versions().filter_map(|version| version.condition(VECTOR_ACTIVATED)).map(since))
         .chain(view.record().map(|record| record.activated_at.clone()))

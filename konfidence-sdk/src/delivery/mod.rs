@@ -25,7 +25,7 @@ use jiff::SignedDuration;
 use crate::clock::SystemClock;
 use crate::event::NoEvents;
 use crate::kernel::Reconciler;
-use crate::naming::{VECTOR_ID_HASH, fnv, split_vector_id};
+use crate::naming::split_vector_id;
 
 mod affected;
 mod content;
@@ -60,7 +60,7 @@ pub const MANAGER: &str = "delivery-controller";
 /// assert_eq!(konfidence_sdk::delivery::vector_id("dev", vector, 1), "dev-454d9sd667v7z");
 /// ```
 pub fn vector_id(stage: &str, vector: &str, generation: i64) -> String {
-    format!("{stage}-{}", fnv(&format!("{stage}-{vector}-{generation}"), VECTOR_ID_HASH))
+    crate::naming::vector_id(stage, vector, generation)
 }
 
 /// Returns the name of the Stage that `id` can be a vector id of.

@@ -49,6 +49,8 @@ pub(super) struct StageView {
     pub(super) active_slices: Vec<Arc<EndpointSlice>>,
     /// Those of the vector that the Stage asks for, unless that is the active one.
     pub(super) candidate_slices: Vec<Arc<EndpointSlice>>,
+    /// The kept vector of the record, as a record of its own (G48).
+    pub(super) kept: Option<ActiveVector>,
     pub(super) live: LiveReads,
 }
 
@@ -58,6 +60,8 @@ pub(super) struct GatewayView {
     pub(super) gateway: Seen<Gateway>,
     /// The `controllerName` of its class.
     pub(super) controller: Option<String>,
+    /// The features that its class says it has.
+    pub(super) features: Vec<String>,
     /// The routes of the stage's name in other namespaces that are attached to it.
     pub(super) namesakes: Vec<Arc<HttpRoute>>,
 }

@@ -11,6 +11,7 @@ use super::snapshot::StageView;
 use super::{Delivery, DeliveryStore, route_name};
 use crate::condition::Moves;
 use crate::kernel::{self, Guard, NoteStyle, OnFailure, WriteId};
+use crate::marks::{ABORTED, ALLOWANCE, MARK};
 use crate::store::{Key, Object, Version};
 
 pub(super) type Step = kernel::Step<Delivery>;
@@ -72,6 +73,8 @@ pub enum Action {
     ReportTarget,
     /// Tells the deployer of a VectorDeployment that nothing waits for it any more (R94).
     ReportSuperseded,
+    /// Writes into the active record whether the Stage is marked, or drops its kept vector (G9, G48).
+    UpdateRecord,
 }
 
 /// Purpose of a write of the route.
@@ -94,6 +97,8 @@ pub enum RouteWrite {
     Move,
     /// Undoes what another writer did (R52).
     Repair,
+    /// Gives the candidate the share of a step (G40).
+    Split,
 }
 
 /// Formats as what the controller does next, such as `switch the route to the new vector`.
@@ -117,6 +122,8 @@ impl fmt::Display for Action {
             Self::Route(RouteWrite::Detach) => "detach the route from its Gateway",
             Self::Route(RouteWrite::Move) => "move the route to another Gateway",
             Self::Route(RouteWrite::Repair) => "repair the route",
+            Self::Route(RouteWrite::Split) => "give the new vector the share of its step",
+            Self::UpdateRecord => "update the active record",
             Self::DeleteRoute => "delete the route",
             Self::DeletePredecessor => "delete the route of an earlier Stage",
             Self::Commit { .. } => "record the new vector as active",
@@ -141,7 +148,7 @@ pub(super) fn write(action: Action, write: Write) -> Step {
 
 /// Identifies a write, apart from the times in which its attempts differ.
 pub(super) fn write_id<S: ?Sized>(write: &kernel::Write<S>) -> WriteId {
-    WriteId::of(write, &["lastTransitionTime", "activatedAt", "at", annotation::ROUTE_WRITTEN_AT])
+    WriteId::of(write, &["lastTransitionTime", "activatedAt", "at", "until", annotation::ROUTE_WRITTEN_AT])
 }
 
 /// Formats a time with milliseconds, because waits of one second count from it.
@@ -155,7 +162,9 @@ pub(super) fn confirm_stage(stage: &DeliveredStage) -> Step {
         ablate!(TrustsCachedStage => return Value::Null);
         let Some(DeliveredStage { metadata, status, .. }) = stage else { return Value::Null };
         let (active, refused) = status.as_ref().map_or((&None, &None), |status| (&status.active, &status.refused));
-        json!([metadata.uid, metadata.generation, active, refused, metadata.deletion_timestamp])
+        let marks =
+            [MARK.name(), ALLOWANCE.name(), ABORTED.name()].map(|name| metadata.annotations.as_ref()?.get(name));
+        json!([metadata.uid, metadata.generation, active, refused, metadata.deletion_timestamp, marks])
     }
     Step::guard(Action::ConfirmStage, Guard::holds(&Key::of(stage), decisive, decisive(Some(stage))))
 }

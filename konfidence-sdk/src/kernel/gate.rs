@@ -51,6 +51,14 @@ impl Verdict {
         *self == Self::Open
     }
 
+    /// Returns why it is not open.
+    pub(crate) fn message(&self) -> Option<&str> {
+        match self {
+            Self::Open => None,
+            Self::Wait { message, .. } | Self::Closed { message, .. } | Self::Unknown { message, .. } => Some(message),
+        }
+    }
+
     /// Chains gates: the first one that is not open decides, and later ones are not evaluated.
     pub fn and_then(self, next: impl FnOnce() -> Self) -> Self {
         if self.is_open() { next() } else { self }

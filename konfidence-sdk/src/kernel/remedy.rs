@@ -26,6 +26,18 @@ pub enum Remedy {
     /// Deletes an upgrade run.
     #[non_exhaustive]
     CancelRun { run: String },
+    /// Approves a promotion, or votes for it.
+    #[non_exhaustive]
+    Approve { namespace: String, promotion: String },
+    /// Removes a policy and its marks.
+    #[non_exhaustive]
+    LiftPolicy { namespace: String, policy: String },
+    /// Lets the rollout of a Stage, named as `LANDSCAPE/NAME`, leave its step.
+    #[non_exhaustive]
+    ContinueRollout { namespace: String, stage: String, step: i32 },
+    /// Starts an aborted rollout again.
+    #[non_exhaustive]
+    RetryRollout { namespace: String, stage: String },
 }
 
 impl Remedy {
@@ -45,6 +57,12 @@ impl Remedy {
             Self::ApproveGroup { run, group } => {
                 format!("konfidence upgrade approve {run} --group='{}'", group.replace('\'', r"'\''"))
             }
+            Self::Approve { namespace, promotion } => format!("konfidence approve {promotion} -n {namespace}"),
+            Self::LiftPolicy { namespace, policy } => format!("konfidence lift policy/{policy} -n {namespace}"),
+            Self::ContinueRollout { namespace, stage, step } => {
+                format!("konfidence continue stage/{stage} --step {step} -n {namespace}")
+            }
+            Self::RetryRollout { namespace, stage } => format!("konfidence retry stage/{stage} -n {namespace}"),
             Self::ResumeRun { run } => format!("konfidence upgrade resume {run}"),
             Self::CancelRun { run } => format!("kubectl delete upgraderun {run}"),
         }

@@ -7,6 +7,7 @@
 use jiff::{SignedDuration, Timestamp};
 use konfidence_types::Time;
 use konfidence_types::pipeline::{EndReason, HealthyCluster, HistoryEntry, MAX_HISTORY};
+use konfidence_types::policy::Outcome;
 
 use crate::clock::after;
 use crate::condition::to_the_second;
@@ -56,6 +57,7 @@ pub(super) fn qualifies(entry: &HistoryEntry, soak_seconds: i32, now: Timestamp)
     ablate!(DegradedQualifies => return entry.healthy_time.is_some() && healthy_seconds(entry, now) >= soak_seconds.into());
     entry.healthy_time.is_some()
         && (entry.is_open() || entry.ended(EndReason::Superseded))
+        && entry.outcome() == Outcome::Passed
         && healthy_seconds(entry, now) >= soak_seconds.into()
 }
 

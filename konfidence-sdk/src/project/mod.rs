@@ -31,6 +31,8 @@
 //! ```
 
 mod builder;
+#[cfg(feature = "policy")]
+mod releases;
 #[cfg(test)]
 mod tests;
 
@@ -40,6 +42,8 @@ use std::sync::Arc;
 use konfidence_types::{Landscape, Stage, VectorPromotionConfig, VectorTemplate};
 
 pub use builder::ProjectBuilder;
+#[cfg(feature = "policy")]
+pub use releases::{Endorsed, Releases};
 
 use crate::kernel::Interrupted;
 use crate::store::{Key, Namespace, Object, ObjectRef, ObjectStore, Patch, StoreError};

@@ -18,6 +18,7 @@ use crate::indexes::{
 };
 use crate::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use crate::kernel::{Changed, KindUse, KindVisitor, Reader, keys};
+use crate::marks::{GUARDED, Marked, REQUIRE_SOURCE_ROLLOUT};
 use crate::store::{Index, Key, Listed, Object, Query, StoreError, narrowed};
 
 type Read<'a> = Reader<'a, dyn PromotionStore>;
@@ -26,7 +27,8 @@ pub(super) type Keys = BTreeSet<Key<VectorPromotionConfig>>;
 /// Promotions by the source Stage whose activation they wait for, as `landscape/name` (R70).
 const PROMOTIONS_BY_AWAITED_SOURCE: Index<VectorPromotion> =
     Index::<VectorPromotion>::new("awaited-source", |object| {
-        let has_gate = object["metadata"]["annotations"].get(annotation::REQUIRE_SOURCE_ACTIVE).is_some();
+        let gates = [annotation::REQUIRE_SOURCE_ACTIVE, REQUIRE_SOURCE_ROLLOUT.name()];
+        let has_gate = gates.iter().any(|gate| object["metadata"]["annotations"].get(gate).is_some());
         let promotion = has_gate.then(|| narrowed(object)).flatten();
         promotion.as_ref().map(awaited_source).unwrap_or_default()
     })
@@ -94,7 +96,7 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Promotions>) {
         Err(_) => {}
     }));
     // Only its labels prove that a namespace belongs to the Landscape that names it (P1).
-    let namespace = KindUse::<Namespace, _>::watched(|read, namespace| Box::pin(by_namespace(read, &namespace.key)));
+    let namespace = KindUse::<Namespace, _>::watched(|read, namespace| Box::pin(by_namespace(read, namespace)));
     kinds.kind(namespace.verbs([Get]));
     let template = KindUse::<VectorTemplate, _>::watched(|read, template| Box::pin(by_template(read, &template.key)));
     let template = template.reading(&["/status/latestVector"]);
@@ -147,10 +149,13 @@ async fn by_landscape(read: &Read<'_>, landscape: &Key<Landscape>) -> Result<Key
 }
 
 /// Returns the configs affected by the Landscapes that have recorded `namespace`, whose labels validate that (P1).
-async fn by_namespace(read: &Read<'_>, namespace: &Key<Namespace>) -> Result<Keys, StoreError> {
+async fn by_namespace(read: &Read<'_>, namespace: &Changed<Namespace>) -> Result<Keys, StoreError> {
     ablate!(NamespaceAffectsNothing => return Ok(Keys::new()));
-    let claiming: Listed<Landscape> = read.list(&Query::all().by(LANDSCAPES_BY_NAMESPACE, namespace.name())).await?;
-    let mut keys = Keys::new();
+    let name = namespace.key.name();
+    let claiming: Listed<Landscape> = read.list(&Query::all().by(LANDSCAPES_BY_NAMESPACE, name)).await?;
+    // G3
+    let is_guarded = namespace.readable().is_some_and(|project| project.has(&GUARDED));
+    let mut keys = if is_guarded { configs(read, Query::within(name)).await? } else { Keys::new() };
     for landscape in claiming.items {
         keys.extend(by_landscape(read, &Key::of(&*landscape)).await?);
     }

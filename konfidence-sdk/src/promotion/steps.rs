@@ -71,6 +71,8 @@ pub enum Action {
     OpenSourceGate,
     /// Writes `status.state` alone, because the source gate changes no condition (R70).
     ShowState,
+    /// Adds or removes the annotation `gated`, as the target gains or loses its policies (G4).
+    Stamp,
 }
 
 impl Action {

@@ -14,7 +14,7 @@ use kube::core::{Expression, Selector, SelectorExt};
 use regex::{Regex, RegexBuilder};
 
 use super::labels;
-use crate::kernel::schedule::{Schedule, Window, Windows, instant_of};
+use crate::kernel::schedule::{Schedule, Window, Windows, instant_of, time_zone};
 
 /// Maximum size of a compiled pattern, in bytes (U5).
 const MAX_PATTERN: usize = 256 * 1024;
@@ -67,19 +67,7 @@ impl InvalidPlan {
     }
 
     fn zone(&mut self, path: &str, name: Option<&String>) -> TimeZone {
-        let found = name.filter(|name| !name.is_empty()).and_then(|name| {
-            let zone =
-                TimeZone::get(name).ok().filter(|zone| !zone.is_unknown() && !name.eq_ignore_ascii_case("localtime"));
-            let problem = || {
-                if jiff::tz::db().is_definitively_empty() {
-                    format!("{name:?} cannot be looked up; install the time zone database where this program runs")
-                } else {
-                    format!("{name:?} is not a time zone; use an IANA name such as Europe/Lisbon")
-                }
-            };
-            self.check(format_args!("{path}.timeZone"), zone.ok_or_else(problem))
-        });
-        found.unwrap_or(TimeZone::UTC)
+        self.check(format_args!("{path}.timeZone"), time_zone(name.map(String::as_str))).unwrap_or(TimeZone::UTC)
     }
 
     fn duration(&mut self, path: impl Display, text: Option<&String>) -> Option<SignedDuration> {

@@ -72,6 +72,9 @@ pub struct VectorActivationStatus {
     /// When the Gateway was seen to know the new backends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warm: Option<WarmRoute>,
+    /// The step of a rollout that the Gateway has programmed last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routed: Option<RoutedStep>,
 }
 
 impl VectorActivation {
@@ -108,6 +111,28 @@ impl ActivationPlan {
     /// Returns the plan of `rules` for the VectorDeployment with the name `id` and the uid `deployment_uid`.
     pub fn new(id: &str, deployment_uid: &str, stage_generation: i64, rules: Vec<RouteRule>) -> Self {
         Self { vector_deployment: id.into(), deployment_uid: deployment_uid.into(), stage_generation, rules }
+    }
+}
+
+/// A step of a rollout, as it was first seen programmed.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RoutedStep {
+    /// Its number, from 1.
+    pub step: i32,
+    /// The percentage of the traffic that the vector has.
+    pub traffic: i32,
+    /// `metadata.generation` of the route.
+    pub generation: i64,
+    /// When it was first seen programmed, in RFC 3339 with milliseconds.
+    #[schemars(extend("format" = "date-time"))]
+    pub at: String,
+}
+
+impl RoutedStep {
+    /// Records that the route of `step` was seen programmed in `generation` at the time `at`.
+    pub fn new(step: i32, traffic: i32, generation: i64, at: String) -> Self {
+        Self { step, traffic, generation, at }
     }
 }
 

@@ -165,12 +165,15 @@ pub struct Ingress {
     pub port: Option<IngressPort>,
     /// How the path of a request is rewritten.
     pub rewrite: PathRewrite,
+    /// The path at which it is served. Absent: `/` and the name of the result.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub path: Option<String>,
 }
 
 impl Ingress {
     /// Exposes a result.
     pub fn exposed(port: Option<IngressPort>, rewrite: PathRewrite) -> Self {
-        Self { enabled: true, port, rewrite }
+        Self { enabled: true, port, rewrite, path: None }
     }
 }
 

@@ -23,7 +23,9 @@ use crate::catalogue::Kind;
 use crate::condition::conditions;
 use crate::gateway::{Gateway, GatewayClass, HttpRoute};
 
-pub use activation::{ActivationPlan, VectorActivation, VectorActivationSpec, VectorActivationStatus, WarmRoute};
+pub use activation::{
+    ActivationPlan, RoutedStep, VectorActivation, VectorActivationSpec, VectorActivationStatus, WarmRoute,
+};
 #[doc(hidden)]
 pub use checked::{Checked, Unusable};
 pub use deployment::{
@@ -34,7 +36,9 @@ pub use migration::{
     ArtifactDeployment, ArtifactDeploymentSpec, VectorMigration, VectorMigrationSpec, VectorMigrationStatus,
 };
 pub use reason::{ActivationPhase, ActivationReason, DeliveryEvent, DeploymentReason, TargetReason};
-pub use record::{ActiveVector, DeliveredStage, DeliveredStageSpec, DeliveredStageStatus, GatewayRef, MAX_RULES};
+pub use record::{
+    ActiveVector, DeliveredStage, DeliveredStageSpec, DeliveredStageStatus, GatewayRef, KeptVector, MAX_RULES,
+};
 #[doc(hidden)]
 pub use service::{Endpoint, EndpointConditions, EndpointSlice, Service, ServicePort, ServiceSpec};
 pub use stage_version::{StageRef, StageVersion, StageVersionSpec, StageVersionStatus};
@@ -124,4 +128,7 @@ pub mod annotation {
     pub const INGRESS_PORT: &str = "konfidence.cloud/ingress-port";
     /// Service: `strip` removes the result's path element from requests (R9).
     pub const INGRESS_REWRITE: &str = "konfidence.cloud/ingress-rewrite";
+
+    /// Service: the path at which its result is served, such as `/` or `/api/v1` (G50).
+    pub const INGRESS_PATH: &str = "konfidence.cloud/ingress-path";
 }

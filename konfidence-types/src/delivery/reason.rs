@@ -80,6 +80,16 @@ vocabulary! {
         BackendOfAnotherVector,
         /// `InProgress`: a served path would disappear, probably because of a mistyped opt-in (R98).
         PathNotExposed,
+        /// The vector is ready, and the policies of the Stage allow it no traffic yet (G24).
+        WaitingForPolicy,
+        /// The Gateway has programmed a step of the rollout (G40).
+        Verifying,
+        /// No route can give the vector the shares of its steps (G42).
+        CannotSplit,
+        /// A check or a user has aborted the rollout (G44).
+        Aborted,
+        /// The annotation `drain-period` of the Stage is no duration (G51).
+        InvalidDrainPeriod,
     }
 }
 

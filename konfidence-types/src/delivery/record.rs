@@ -44,6 +44,41 @@ pub struct ActiveVector {
     /// `stageVersion` of the record before this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous: Option<String>,
+    /// Whether the Stage has policies. A controller that does not know this field stops, instead of ignoring them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub guarded: bool,
+    /// The previous vector, while `keepPrevious` keeps it running.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kept: Option<KeptVector>,
+}
+
+/// A vector that still runs, and the rules that would give it the traffic back.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct KeptVector {
+    /// The vector.
+    pub vector: String,
+    /// `metadata.generation` of the Stage that it was activated for.
+    pub stage_generation: i64,
+    /// The rules of its route.
+    #[schemars(length(max = 16))]
+    pub rules: Vec<RouteRule>,
+    /// When it may be retired, in RFC 3339 with milliseconds.
+    #[schemars(extend("format" = "date-time"))]
+    pub until: String,
+}
+
+impl KeptVector {
+    /// Keeps the vector of `record` until the time `until`.
+    pub fn new(record: &ActiveVector, until: String) -> Self {
+        Self {
+            vector: record.vector.clone(),
+            stage_generation: record.stage_generation,
+            rules: record.rules.clone(),
+            until,
+        }
+    }
 }
 
 /// A Gateway, or one of its listeners.

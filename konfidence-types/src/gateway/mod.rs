@@ -110,11 +110,34 @@ pub struct RouteKind {
 #[derive(CustomResource, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[kube(group = "gateway.networking.k8s.io", version = "v1", kind = "GatewayClass", plural = "gatewayclasses")]
 #[kube(schema = "disabled", derive = "PartialEq", doc = "Names the controller that implements Gateways of this class.")]
+#[kube(attr = "cfg_attr(true, serde(from = \"StoredClass\"))")]
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
 pub struct GatewayClassSpec {
     /// The name under which that controller reports on routes.
     pub controller_name: String,
+    /// The names in `status.supportedFeatures`. Empty: the implementation does not say.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub supported_features: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct StoredClass {
+    #[serde(default)]
+    metadata: kube::core::ObjectMeta,
+    spec: GatewayClassSpec,
+    #[serde(default)]
+    status: serde_json::Value,
+}
+
+impl From<StoredClass> for GatewayClass {
+    fn from(StoredClass { metadata, mut spec, status }: StoredClass) -> Self {
+        // Before version 1.2 of the Gateway API they are plain strings.
+        let features = status["supportedFeatures"].as_array().into_iter().flatten();
+        spec.supported_features
+            .extend(features.filter_map(|it| it["name"].as_str().or(it.as_str())).map(str::to_owned));
+        Self { metadata, spec }
+    }
 }
 
 /// A condition that another controller wrote. Every field may be absent.

@@ -123,7 +123,7 @@ pub struct Match {
 impl Match {
     /// Matches requests whose `header` is exactly `value` and whose path begins with the elements of `prefix`.
     pub fn header_and_prefix(header: &str, value: &str, prefix: String) -> Self {
-        let header = HeaderMatch { name: header.into(), value: value.into(), ..HeaderMatch::default() };
+        let header = HeaderMatch::exact(header, value);
         Self { headers: vec![header], path: PathMatch { value: prefix, ..PathMatch::default() }, ..Self::default() }
     }
 }
@@ -140,6 +140,18 @@ pub struct HeaderMatch {
     pub name: String,
     /// The value to compare with.
     pub value: String,
+}
+
+impl HeaderMatch {
+    /// Matches a header that has exactly this value.
+    pub fn exact(name: &str, value: &str) -> Self {
+        Self { name: name.into(), value: value.into(), ..Self::default() }
+    }
+
+    /// Matches a header by a regular expression.
+    pub fn regex(name: &str, pattern: &str) -> Self {
+        Self { type_: "RegularExpression".into(), ..Self::exact(name, pattern) }
+    }
 }
 
 impl Default for HeaderMatch {
@@ -180,6 +192,9 @@ pub struct Filter {
     /// The settings of a `URLRewrite`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url_rewrite: Option<UrlRewrite>,
+    /// For the type `ResponseHeaderModifier`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub response_header_modifier: Option<HeaderModifier>,
 }
 
 impl Filter {
@@ -187,14 +202,21 @@ impl Filter {
     pub fn set_header(name: &str, value: &str) -> Self {
         let set = vec![Header { name: name.into(), value: value.into() }];
         let request_header_modifier = Some(HeaderModifier { set, ..HeaderModifier::default() });
-        Self { type_: "RequestHeaderModifier".into(), request_header_modifier, url_rewrite: None }
+        Self { type_: "RequestHeaderModifier".into(), request_header_modifier, ..Self::default() }
+    }
+
+    /// Adds a header to the response, and keeps those of the same name.
+    pub fn add_response_header(name: &str, value: &str) -> Self {
+        let add = vec![Header { name: name.into(), value: value.into() }];
+        let response_header_modifier = Some(HeaderModifier { add, ..HeaderModifier::default() });
+        Self { type_: "ResponseHeaderModifier".into(), response_header_modifier, ..Self::default() }
     }
 
     /// Removes the matched prefix from the path.
     pub fn strip_prefix() -> Self {
         let path = Some(PathModifier { type_: "ReplacePrefixMatch".into(), replace_prefix_match: Some("/".into()) });
         let url_rewrite = Some(UrlRewrite { hostname: None, path });
-        Self { type_: "URLRewrite".into(), request_header_modifier: None, url_rewrite }
+        Self { type_: "URLRewrite".into(), url_rewrite, ..Self::default() }
     }
 }
 

@@ -45,6 +45,13 @@ pub struct EnvironmentSpec {
     /// What charts are told about its Clusters. The version replaces a Product's, and the APIs add to a Product's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub helm: Option<Capabilities>,
+    /// Windows and freezes, as in a `StagePolicy`. A promotion begins only while all are open.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32), transform = schema::keyed_by_name)]
+    pub gates: Vec<crate::policy::TimeGate>,
+    /// The checks of each deployment. They need the domain `policy`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verification: Option<crate::policy::Verification>,
 }
 
 impl Environment {

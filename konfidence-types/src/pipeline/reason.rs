@@ -213,6 +213,10 @@ vocabulary! {
         PreparationNotFound,
         /// `False`: it belongs to another Order.
         ForeignPreparation,
+        /// A window or a freeze of the Environment is closed (G22).
+        WaitingForWindow,
+        /// The stage has gone back from the Preparation, because that failed its checks (G49).
+        VerificationFailed,
     }
 }
 

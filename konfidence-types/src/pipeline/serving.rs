@@ -231,6 +231,9 @@ pub struct HistoryEntry {
     /// The Clusters that were healthy at `healthyTime`, until the deployment record is stored.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub healthy_clusters: Vec<HealthyCluster>,
+    /// The result of the Environment's checks, if it had any at the promotion.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verification: Option<crate::policy::VerificationState>,
 }
 
 impl HistoryEntry {
@@ -256,7 +259,13 @@ impl HistoryEntry {
             paused_seconds: None,
             longest_healthy_seconds: None,
             healthy_clusters: Vec::new(),
+            verification: None,
         }
+    }
+
+    /// Returns the outcome of its checks. Without any it has passed.
+    pub fn outcome(&self) -> crate::policy::Outcome {
+        self.verification.as_ref().map_or(crate::policy::Outcome::Passed, |verification| verification.outcome)
     }
 
     /// Returns whether the entry has not ended.

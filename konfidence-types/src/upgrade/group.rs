@@ -45,7 +45,7 @@ pub struct RolloutGroup {
     pub success_criteria: Option<String>,
     /// Timeout for the health checks of one resource, as a Go duration. Absent: `1h`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(schema_with = "duration::<876_000>")]
+    #[schemars(schema_with = "go_duration::positive::<876_000>")]
     pub health_timeout: Option<String>,
     /// Whether resources that are already at the target have to be healthy too. Absent: those that a run moved there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -56,7 +56,7 @@ pub struct RolloutGroup {
     pub approval: Option<String>,
     /// Soak time before the next group, as a Go duration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(schema_with = "duration::<876_000>")]
+    #[schemars(schema_with = "go_duration::positive::<876_000>")]
     pub wait_after: Option<String>,
     /// Number of failures that are tolerated, or a percentage of the group. Absent: 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -68,7 +68,7 @@ pub struct RolloutGroup {
     pub on_failure: Option<String>,
     /// Time without progress after which the run is reported as `Stalled`, as a Go duration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(schema_with = "duration::<876_000>")]
+    #[schemars(schema_with = "go_duration::positive::<876_000>")]
     pub progress_deadline: Option<String>,
 }
 
@@ -142,7 +142,7 @@ pub struct UpgradeWindow {
     #[schemars(length(max = 256), regex(pattern = NO_CONTROL_CHARACTERS))]
     pub schedule: String,
     /// The length, as a Go duration of at most `744h`.
-    #[schemars(schema_with = "duration::<744>")]
+    #[schemars(schema_with = "go_duration::positive::<744>")]
     pub duration: String,
     /// IANA time zone of the schedule. Absent: UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -158,12 +158,6 @@ fn share<const MIN: u8>(_: &mut SchemaGenerator) -> Schema {
         "maximum": i32::MAX,
         "pattern": if MIN == 0 { "^(0|[1-9][0-9]?|100)%$" } else { "^([1-9][0-9]?|100)%$" },
     })
-}
-
-/// Returns the schema of a positive Go duration of at most `HOURS`.
-fn duration<const HOURS: u32>(_: &mut SchemaGenerator) -> Schema {
-    let bounds = go_duration::rule(&["> duration('0s')", &format!("<= duration('{HOURS}h')")]);
-    go_duration::schema(32, &bounds, &format!("duration must be above 0 and at most {HOURS}h"))
 }
 
 fn labels(_: &mut SchemaGenerator) -> Schema {

@@ -5,13 +5,15 @@ use konfidence_types::delivery::ActivationReason::{
     self, Activated, AlreadyActive, BackendNotFound, BackendNotReady, BackendOfAnotherVector, GatewayAPIMissing,
     NotExposed, PreviousRouteTerminating, Programmed, RouteConflict, RouteRejected, StageNameCollision, Superseded,
 };
-use konfidence_types::delivery::{ActivationPlan, DeliveryEvent, VectorActivation, WarmRoute, condition_type};
+use konfidence_types::delivery::{
+    ActivationPlan, DeliveryEvent, RoutedStep, VectorActivation, WarmRoute, condition_type,
+};
 use konfidence_types::{RefusedActivation, StageReason};
 use kube::core::ResourceExt;
 
 use super::course::{Goal, Progress};
 use super::{Checked, Rules, Wait};
-use crate::delivery::route::Verdict;
+use crate::delivery::route::{Verdict, names};
 use crate::delivery::snapshot::Generation;
 use crate::delivery::steps::{self, STYLE, Step, Write, confirm_stage};
 use crate::delivery::{Action, content};
@@ -19,6 +21,12 @@ use crate::kernel::Notes;
 
 /// Maximum length of `vectorHistory`.
 const HISTORY: usize = 10;
+
+/// A route that has just been found programmed.
+enum Sighting {
+    Warm(WarmRoute),
+    Step(RoutedStep),
+}
 
 /// Returns whether an activation has not ended.
 fn is_unfinished(activation: &VectorActivation) -> bool {
@@ -41,7 +49,11 @@ pub(super) fn is_unwatched(reason: ActivationReason) -> bool {
 impl<'a> Rules<'a> {
     /// Returns the activation of the current generation while it can still be committed (R14).
     pub(in crate::delivery) fn candidate(&self) -> Option<&'a VectorActivation> {
-        self.current.as_ref()?.activation.own().filter(|it| is_unfinished(it) && !self.is_refused(it))
+        self.current
+            .as_ref()?
+            .activation
+            .own()
+            .filter(|it| is_unfinished(it) && !self.is_refused(it) && self.abort().is_none())
     }
 
     pub(super) fn is_refused(&self, activation: &VectorActivation) -> bool {
@@ -67,6 +79,12 @@ impl<'a> Rules<'a> {
             } else if self.current.as_ref().is_none_or(|current| current.id != id) {
                 let step = self.finish(activation, None, Skipped, Superseded, "the Stage asks for another vector");
                 // On an outdated Stage, the activation of a newer generation looks the same.
+                self.draft.propose([confirm_stage(&view.stage)], step)
+            } else if let Some(abort) =
+                self.abort().filter(|_| !view.own_route().is_some_and(|route| names(route, &id)))
+            {
+                // The route is written first, so this end says that the traffic is back.
+                let step = self.finish(activation, None, Failed, ActivationReason::Aborted, &abort.to_string());
                 self.draft.propose([confirm_stage(&view.stage)], step)
             } else {
                 false
@@ -102,7 +120,8 @@ impl<'a> Rules<'a> {
                 return self.write_route(goal, true) || self.refuse(activation, reason) || self.retire();
             }
             Progress::Waits(wait) => self.waiting(activation, None, wait, None),
-            Progress::Warmed(wait, warm) => self.waiting(activation, None, wait, Some(warm)),
+            Progress::Warmed(wait, warm) => self.waiting(activation, None, wait, Some(Sighting::Warm(warm))),
+            Progress::Routed(wait, step) => self.waiting(activation, None, wait, Some(Sighting::Step(step))),
         };
         self.write_route(goal, true) || self.retire() || step.is_some_and(|step| self.draft.propose([], step))
     }
@@ -129,7 +148,7 @@ impl<'a> Rules<'a> {
         };
         let (goal, progress) = self.course(activation, &plan)?;
         let wait = match progress {
-            Progress::Waits(wait) | Progress::Warmed(wait, _) => wait,
+            Progress::Waits(wait) | Progress::Warmed(wait, _) | Progress::Routed(wait, _) => wait,
             Progress::Commit | Progress::Refuse(_) => {
                 Wait::new(ActivationReason::WaitingForGateway, "the route is as planned")
             }
@@ -147,6 +166,7 @@ impl<'a> Rules<'a> {
         let same = self.record.filter(|before| before.vector_deployment == record.vector_deployment);
         record.previous = same.map_or_else(|| self.record.map(|it| it.stage_version.clone()), |it| it.previous.clone());
 
+        record.kept = same.map_or_else(|| self.to_keep(), |same| same.kept.clone());
         let mut notes = self.stage_notes();
         notes.set(konfidence_types::condition_type::READY, true, StageReason::Active, super::report::active(&record));
         self.note_serving(&mut notes, Some(&record));
@@ -180,7 +200,7 @@ impl<'a> Rules<'a> {
         activation: &VectorActivation,
         plan: Option<&ActivationPlan>,
         wait: Wait,
-        warm: Option<WarmRoute>,
+        seen: Option<Sighting>,
     ) -> Option<Step> {
         let (stored, reason) = (activation.phase().map(|(_, condition)| condition), wait.reason);
         if is_unwatched(reason) || reason == RouteRejected {
@@ -189,12 +209,18 @@ impl<'a> Rules<'a> {
         // Such keys are reconciled as soon as the kind is served.
         self.draft.plan.retry |= reason == GatewayAPIMissing;
         let mut notes = Notes::of(STYLE, activation, self.draft.now());
-        let message = self.draft.mark_overdue(&mut notes, stored, reason.as_str(), &wait.message);
+        // A window or a step may take any time, and the policy has timeouts of its own.
+        let message = if matches!(reason, ActivationReason::WaitingForPolicy | ActivationReason::Verifying) {
+            notes.remove(condition_type::OVERDUE);
+            wait.message.clone()
+        } else {
+            self.draft.mark_overdue(&mut notes, stored, reason.as_str(), &wait.message)
+        };
         self.wait = Some(wait);
         let notes = Self::with_phase(notes, InProgress, reason, None, &message);
         let is_shown = activation.status.as_ref().is_some_and(|status| status.conditions == notes.conditions);
-        (!is_shown || plan.is_some() || warm.is_some())
-            .then(|| write_status(Action::ReportActivation, activation, notes, plan, warm))
+        (!is_shown || plan.is_some() || seen.is_some())
+            .then(|| write_status(Action::ReportActivation, activation, notes, plan, seen))
     }
 
     fn finish(
@@ -255,13 +281,17 @@ fn write_status(
     activation: &VectorActivation,
     notes: Notes,
     plan: Option<&ActivationPlan>,
-    warm: Option<WarmRoute>,
+    seen: Option<Sighting>,
 ) -> Step {
     let write = Write::edit_status(activation, |activation| {
         let status = activation.status.get_or_insert_default();
         (status.conditions, status.observed_generation) = (notes.conditions, activation.metadata.generation);
         status.plan = plan.map(|plan| plan.clone().into()).or(status.plan.take());
-        status.warm = warm.or(status.warm.take());
+        match seen {
+            Some(Sighting::Warm(warm)) => status.warm = Some(warm),
+            Some(Sighting::Step(step)) => status.routed = Some(step),
+            None => {}
+        }
     });
     steps::write(action, write).with_events(notes.events)
 }

@@ -2,13 +2,14 @@
 
 use jiff::SignedDuration;
 use konfidence_types::delivery::ActivationReason::{GatewayRefusesRoute, RouteRejected, WaitingForGateway, WarmingUp};
-use konfidence_types::delivery::{ActivationPlan, ActiveVector, VectorActivation, WarmRoute, annotation};
+use konfidence_types::delivery::{ActivationPlan, ActiveVector, RoutedStep, VectorActivation, WarmRoute, annotation};
 use konfidence_types::gateway::HttpRoute;
 use kube::core::ResourceExt;
 
+use super::allowance::{Allowed, routed_step};
 use super::{Checked, Rules, Wait};
 use crate::clock::after;
-use crate::delivery::route::{Verdict, Wanted, standby};
+use crate::delivery::route::{Verdict, Wanted, names, standby};
 use crate::delivery::snapshot::Standing;
 use crate::delivery::steps::stamp;
 use crate::delivery::{Check, RouteWrite};
@@ -33,6 +34,8 @@ pub(super) enum Progress {
     Waits(Wait),
     /// It waits, and the warm route has just been found programmed.
     Warmed(Wait, WarmRoute),
+    /// It waits, and the route of a step has just been found programmed.
+    Routed(Wait, RoutedStep),
     Commit,
     /// It fails, with this reason for `status.refused`.
     Refuse(&'static str),
@@ -41,7 +44,9 @@ pub(super) enum Progress {
 impl<'a> Rules<'a> {
     /// Returns the route of the active record. It keeps the previous backends until the clean write is due.
     pub(super) fn goal_of_record(&mut self) -> Goal<'a> {
-        let Some(record) = self.record else { return Goal::Unchanged };
+        let Some(record) = self.serving else {
+            return if self.has_unearned_route() { Goal::Absent } else { Goal::Unchanged };
+        };
         if record.rules.is_empty() {
             return Goal::Absent;
         }
@@ -66,6 +71,11 @@ impl<'a> Rules<'a> {
     where
         'a: 'p,
     {
+        match self.allowed(activation, plan) {
+            Allowed::Nothing => return self.held_course(activation, plan, None),
+            Allowed::Step(step, allowance) => return self.held_course(activation, plan, Some((step, allowance))),
+            Allowed::Everything => {}
+        }
         if plan.rules.is_empty() {
             return Ok(self.without_route(plan));
         }
@@ -104,7 +114,7 @@ impl<'a> Rules<'a> {
     {
         let (verdict, stored) = (self.verdict(), standby(route));
         let mut wanted =
-            Wanted::of_plan(&self.view.stage, plan).beside(self.record.map_or(&[], |record| &record.rules));
+            Wanted::of_plan(&self.view.stage, plan).beside(self.serving.map_or(&[], |record| &record.rules));
         wanted.standby.retain(|rule, backend| stored.get(rule).is_some_and(|stored| *stored == *backend));
         if verdict.is_rejection() {
             // R52: the Gateway may only be missing a Service of the previous vector.
@@ -170,6 +180,10 @@ impl<'a> Rules<'a> {
             (Goal::Route(wanted, Some(RouteWrite::Flip)), Progress::Waits(rules.waiting_for_gateway()))
         };
         let planned = Wanted::of_plan(stage, plan);
+        // The steps have warmed the route, and a warm write would take their traffic back.
+        if routed_step(activation).is_some() && self.view.own_route().is_some_and(|route| names(route, planned.id)) {
+            return Ok(flip(self, planned.beside(self.serving.map_or(&[], |record| &record.rules))));
+        }
         // If the serving route is broken already, the new vector may be the cure.
         let Some((record, route, warm)) = warm_up.filter(|_| is_warm || !verdict.is_rejection()) else {
             return Ok(flip(self, planned));
@@ -193,7 +207,7 @@ impl<'a> Rules<'a> {
     where
         'a: 'p,
     {
-        let (record, route) = self.record.zip(self.view.own_route())?;
+        let (record, route) = self.serving.zip(self.view.own_route())?;
         let warm = Wanted::of_record(&self.view.stage, record).beside(&plan.rules);
         let serves_record = route.annotations().get(annotation::ACTIVE_DEPLOYMENT) == Some(&record.vector_deployment)
             && !route.spec.parent_refs.is_empty();
@@ -208,7 +222,7 @@ impl<'a> Rules<'a> {
     }
 
     /// R47
-    fn rejected(
+    pub(super) fn rejected(
         &mut self,
         activation: &VectorActivation,
         message: String,
@@ -217,14 +231,14 @@ impl<'a> Rules<'a> {
     ) -> Progress {
         let since = self.draft.waiting_since(activation.phase().map(|(_, it)| it), RouteRejected.as_str());
         // Without a record there is nothing to return to.
-        if self.record.is_some() && (is_final || self.draft.has_come(after(since, REJECTION_GRACE))) {
+        if self.serving.is_some() && (is_final || self.draft.has_come(after(since, REJECTION_GRACE))) {
             Progress::Refuse(reason)
         } else {
             Progress::Waits(Wait::new(RouteRejected, message))
         }
     }
 
-    fn waiting_for_gateway(&self) -> Wait {
+    pub(super) fn waiting_for_gateway(&self) -> Wait {
         let gateway = self.parent().map(|gateway| format!(" {gateway}")).unwrap_or_default();
         let remedy = "if that lasts, check that the Gateway and its class exist and that their controller runs";
         Wait::new(WaitingForGateway, format!("gateway{gateway} has not reported on the new route yet; {remedy}"))

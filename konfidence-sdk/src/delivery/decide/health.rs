@@ -60,7 +60,7 @@ impl Rules<'_> {
         let rules: Vec<_> = rules.into_iter().collect();
         self.draft.read(rules.iter().map(|rule| Check::Endpoints(rule.service.clone())))?;
         let down = rules.into_iter().find(|rule| !self.takes_requests(&rule.service, None));
-        let message = down.map(|rule| self.describe(&format!("Service {} of /{}", rule.service, rule.name)));
+        let message = down.map(|rule| self.describe(&format!("Service {} of {}", rule.service, rule.path())));
         Ok(message.map(|message| Outage { message, is_exposed: true }))
     }
 

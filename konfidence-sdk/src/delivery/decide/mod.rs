@@ -9,6 +9,7 @@
 //! | `children`, `migration` | the creation of StageVersion, VectorDeployment and VectorActivation (R1, R5, R13, R15) |
 //! | `gateway` | the Gateway of the stage, and the move to another (R20, R21, R44) |
 //! | `course`, `preflight` | the wanted route, and how far the candidate is (R14, R42, R68) |
+//! | `allowance`, `kept` | the same on a Stage with policies: steps, aborts and the kept vector (G40 to G48) |
 //! | `route` | the write that makes the stored route the wanted one (R17, R52, R75, R77) |
 //! | `activation` | the commit or the refusal (R47, R49) |
 //! | `retire` | the deletion of StageVersions (R56 to R58) |
@@ -18,11 +19,13 @@
 //! `results` and `targets` decide for the other two units.
 
 mod activation;
+mod allowance;
 mod children;
 mod course;
 mod draft;
 mod gateway;
 mod health;
+mod kept;
 mod migration;
 mod preflight;
 mod record;
@@ -82,6 +85,8 @@ impl Wait {
 pub(super) struct Rules<'a> {
     pub(super) view: &'a StageView,
     pub(super) record: Option<&'a ActiveVector>,
+    /// The vector that has the traffic apart from the candidate: the active one, or during a rollback the kept one.
+    serving: Option<&'a ActiveVector>,
     /// The current generation, unless its vector is empty.
     pub(super) current: Option<Generation<'a>>,
     draft: Draft<'a>,
@@ -104,6 +109,7 @@ impl<'a> Rules<'a> {
             record,
             current,
             draft,
+            serving: record,
             halted: None,
             migration: None,
             wait: None,
@@ -116,6 +122,7 @@ impl<'a> Rules<'a> {
         }
         rules.halted = rules.invalid_namespace().or_else(|| rules.damage());
         if rules.halted.is_none() {
+            rules.serving = rules.fallback()?.or(record);
             rules.outage = rules.find_outage()?;
             rules.confirm_health_before_retirement()?;
         }
@@ -129,7 +136,9 @@ impl<'a> Rules<'a> {
     fn advance(&mut self) -> Checked<bool> {
         Ok(self.restore_record()?
             || self.finish_activations()
+            || self.retry_aborted()
             || self.create_children()?
+            || self.update_record()
             || self.move_record()
             || self.activate()?
             || self.report_superseded()

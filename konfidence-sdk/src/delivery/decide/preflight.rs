@@ -3,10 +3,11 @@
 use konfidence_types::RouteRule;
 use konfidence_types::delivery::ActivationReason::{
     BackendNotFound, BackendNotReady, BackendOfAnotherVector, DeploymentNotReady, GatewayAPIMissing,
-    GatewayRefConflict, NoExposedResults, PathNotExposed, PreviousRouteTerminating, RemoteTargetUnsupported,
-    RouteConflict,
+    GatewayRefConflict, InvalidDrainPeriod, NoExposedResults, PathNotExposed, PreviousRouteTerminating,
+    RemoteTargetUnsupported, RouteConflict,
 };
 use konfidence_types::delivery::{ActivationPlan, Service, VectorDeployment, annotation};
+use konfidence_types::extension::DRAIN_PERIOD;
 use konfidence_types::gateway::HttpRoute;
 use kube::core::ResourceExt;
 
@@ -21,14 +22,20 @@ use crate::store::{Key, ObjectRef};
 impl Rules<'_> {
     /// Returns the first obstacle to `plan` that watched objects show.
     pub(super) fn preflight(&self, plan: &ActivationPlan) -> Option<Wait> {
-        self.deployment_not_ready(plan).or_else(|| self.remote_target()).or_else(|| {
-            if plan.rules.is_empty() {
-                let is_terminating = matches!(self.view.standing(), Standing::Terminating | Standing::Predecessor(_));
-                self.name_obstacle().filter(|_| is_terminating).or_else(|| self.nothing_exposed(plan))
-            } else {
-                self.route_obstacle().or_else(|| self.path_not_exposed(plan)).or_else(|| self.inner_service_down(plan))
-            }
-        })
+        self.deployment_not_ready(plan)
+            .or_else(|| self.remote_target())
+            .or_else(|| self.invalid_drain_period())
+            .or_else(|| {
+                if plan.rules.is_empty() {
+                    let is_terminating =
+                        matches!(self.view.standing(), Standing::Terminating | Standing::Predecessor(_));
+                    self.name_obstacle().filter(|_| is_terminating).or_else(|| self.nothing_exposed(plan))
+                } else {
+                    self.route_obstacle()
+                        .or_else(|| self.path_not_exposed(plan))
+                        .or_else(|| self.inner_service_down(plan))
+                }
+            })
     }
 
     /// R97. A deployer does not see every failure: Flux passes a `StatefulSet` with `OnDelete` whatever its pods do.
@@ -45,6 +52,15 @@ impl Rules<'_> {
             let message = format!("VectorDeployment {} is not ready: {}", key.name(), self.deployer_says());
             Wait::new(DeploymentNotReady, message).on(ObjectRef::named(&key))
         })
+    }
+
+    /// G51
+    fn invalid_drain_period(&self) -> Option<Wait> {
+        let invalid = DRAIN_PERIOD.read(&self.view.stage.metadata)?.err()?;
+        Some(
+            Wait::new(InvalidDrainPeriod, format!("{invalid}; correct or remove it"))
+                .on(ObjectRef::of(&*self.view.stage)),
+        )
     }
 
     /// R23
@@ -78,9 +94,9 @@ impl Rules<'_> {
         let (lost, why) = lost.find_map(|rule| Some((rule, content::suspect_opt_in(deployment, &rule.name)?)))?;
         (self.view.stage.annotations().get(name) != Some(id)).then(|| {
             let message = format!(
-                "/{} is served now and would disappear ({why}); promote a corrected vector, or, to take the path off the \
+                "{} is served now and would disappear ({why}); promote a corrected vector, or, to take the path off the \
                  air, annotate the Stage with {name}={id}",
-                lost.name
+                lost.path()
             );
             Wait::new(PathNotExposed, message).on(ObjectRef::of(&*self.view.stage))
         })
@@ -118,7 +134,7 @@ impl Rules<'_> {
         self.draft.read(rules.iter().map(|rule| Check::Service(rule.service.clone())))?;
         for rule in rules {
             if let Some(why) = self.missing_backend((&rule.service, rule.port)) {
-                let message = format!("{} of /{} {why}; check the deployer", service(rule), rule.name);
+                let message = format!("{} of {} {why}; check the deployer", service(rule), rule.path());
                 return Ok(Some(Wait::new(BackendNotFound, message).on(service(rule))));
             }
         }
@@ -127,10 +143,10 @@ impl Rules<'_> {
             rules.iter().find_map(|it| Some((it, self.view.live.foreign_pods.get(&it.service)?)))
         {
             let message = format!(
-                "{} of /{} also selects the pod {pod} of the vector {other}; have the deployer add the vector id to \
+                "{} of {} also selects the pod {pod} of the vector {other}; have the deployer add the vector id to \
                  selectors and pod labels, as the shipped templates do, and promote another vector",
                 service(rule),
-                rule.name
+                rule.path()
             );
             return Ok(Some(Wait::new(BackendOfAnotherVector, message).on(service(rule))));
         }
@@ -146,7 +162,7 @@ impl Rules<'_> {
         Ok(rules.iter().find(|rule| !is_ready(rule)).map(|rule| {
             let remedy = "check its pods, its selector and its targetPort";
             let message =
-                format!("{} of /{} has no ready endpoint for port {}; {remedy}", service(rule), rule.name, rule.port);
+                format!("{} of {} has no ready endpoint for port {}; {remedy}", service(rule), rule.path(), rule.port);
             Wait::new(BackendNotReady, message).on(service(rule))
         }))
     }

@@ -11,6 +11,7 @@ use super::{Checked, Rules};
 use crate::delivery::snapshot::StageView;
 use crate::delivery::steps::{self, Write, stamp};
 use crate::delivery::{Action, Check, content, route, vector_id};
+use crate::marks::{MARK, Marked};
 
 const RESTORE_RECORD: &str = "restore it, or remove status.active so that it is rebuilt from the last activation";
 
@@ -101,6 +102,7 @@ impl Rules<'_> {
         record.rules.clone_from(&plan.rules);
         record.gateway = gateway.filter(|_| !plan.rules.is_empty());
         record.activated_at = stamp(self.draft.now());
+        record.guarded = self.view.stage.has(&MARK);
         record
     }
 

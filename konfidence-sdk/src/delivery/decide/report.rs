@@ -8,9 +8,11 @@ use konfidence_types::delivery::{
 };
 use konfidence_types::gateway::HttpRoute;
 use konfidence_types::{Condition, Conditions, GROUP, ServingReason, StageReason, VectorDeploymentRef};
+use kube::ResourceExt;
 use kube::core::Resource;
 
 use super::activation::is_unwatched;
+use super::allowance::routed_step;
 use super::gateway::not_found;
 use super::preflight::unexposed;
 use super::{Reference, Rules, Wait};
@@ -137,6 +139,10 @@ impl Rules<'_> {
             return (StageReason::VectorEmpty, "spec.vector is empty; promote a vector to the Stage".into());
         };
         let Generation { version, deployment, activation, id, .. } = current;
+        if let Some(abort) = self.abort() {
+            let remedy = format!("promote another vector, or run `konfidence retry stage/{}`", self.view.name());
+            return (StageReason::ActivationFailed, format!("{abort}; {remedy}"));
+        }
         if let Some(why) = version.occupied().or(deployment.occupied()).or(activation.occupied()) {
             return (StageReason::NameOccupied, why.into());
         }
@@ -248,7 +254,7 @@ impl Rules<'_> {
         })
     }
 
-    fn is_recorded(&self, id: &str) -> bool {
+    pub(super) fn is_recorded(&self, id: &str) -> bool {
         self.record.is_some_and(|record| record.vector_deployment == id)
     }
 
@@ -264,7 +270,15 @@ impl Rules<'_> {
         }
         let (id, controller) = (route::served_id(route).unwrap_or_default(), self.controller(&gateway));
         let (namespace, name, paths) = (&gateway.namespace, &gateway.name, route::paths(route).join(", "));
-        let serving = format!("serving vector {id} through gateway {namespace}/{name}: {paths}");
+        let candidate = self.candidate().filter(|it| route::names(route, &it.name_any()));
+        let vectors = match candidate.and_then(|it| Some((it.name_any(), routed_step(it)?.traffic))) {
+            Some((new, traffic)) if new != id => format!("{id} ({}%) and vector {new} ({traffic}%)", 100 - traffic),
+            Some((_, 0)) if !route::has_users(route, id) => {
+                return (ServingReason::NeverActivated, format!("only previews reach the first vector {id}"));
+            }
+            _ => id.to_owned(),
+        };
+        let serving = format!("serving vector {vectors} through gateway {namespace}/{name}: {paths}");
         // A warm or a clean write changes nothing that users get, so the Gateway's silence about it is no news.
         let was_serving = self.view.condition(SERVING).is_some_and(|it| it.status == "True")
             && self.is_recorded(id)

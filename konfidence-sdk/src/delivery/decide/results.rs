@@ -148,5 +148,7 @@ fn ingress(service: &Service, is_result: bool) -> Result<Option<Ingress>, String
     };
     let port = text(service, annotation::INGRESS_PORT);
     let port = port.map(|port| port.parse().map_or_else(|_| IngressPort::Name(port.into()), IngressPort::Number));
-    Ok(Some(Ingress::exposed(port, rewrite)))
+    let mut ingress = Ingress::exposed(port, rewrite);
+    ingress.path = text(service, annotation::INGRESS_PATH).map(str::to_owned);
+    Ok(Some(ingress))
 }

@@ -1,9 +1,11 @@
 //! A stage's HTTPRoute as data: the route that is wanted, how a stored one differs, and what the Gateway says of it.
 
+mod split;
 mod stored;
 mod verdict;
 mod wanted;
 
+pub(super) use split::{Side, Split, has_users};
 pub(super) use stored::{keep_other_writers, lost_field, names, other_writer, paths, served_id, standby};
 pub(super) use verdict::{Verdict, has_report, was_accepted};
 pub(super) use wanted::{Backend, Wanted};

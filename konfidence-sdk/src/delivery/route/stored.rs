@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use konfidence_types::delivery::{VECTOR_HEADER, annotation};
-use konfidence_types::gateway::{HttpRoute, HttpRouteSpec, Rule};
+use konfidence_types::gateway::{Filter, HttpRoute, HttpRouteSpec, Rule};
 use kube::core::ResourceExt;
 
 use super::Backend;
 use crate::delivery::MANAGER;
+use crate::delivery::content::rule_name;
 
 /// Returns the rules of `route`, with the namespace of each backend spelled out.
 pub(super) fn rules_with_defaults(route: &HttpRoute) -> Vec<Rule> {
@@ -20,13 +21,18 @@ pub(super) fn rules_with_defaults(route: &HttpRoute) -> Vec<Rule> {
 
 /// Returns the values that `rule` sets `x-vector-id` to.
 pub(super) fn ids(rule: &Rule) -> impl Iterator<Item = &str> {
-    let headers = rule.filters.iter().flat_map(|filter| &filter.request_header_modifier).flat_map(|it| &it.set);
+    ids_of(&rule.filters)
+}
+
+pub(super) fn ids_of(filters: &[Filter]) -> impl Iterator<Item = &str> {
+    let headers = filters.iter().flat_map(|filter| &filter.request_header_modifier).flat_map(|it| &it.set);
     headers.filter(|header| header.name == VECTOR_HEADER).map(|header| &*header.value)
 }
 
-/// Returns the vector id that the rules of `route` give to requests.
+/// Returns the vector id that the rules of `route` give to requests; during a rollout, that of the active vector.
 pub(in crate::delivery) fn served_id(route: &HttpRoute) -> Option<&str> {
-    route.spec.rules.iter().flat_map(ids).next()
+    let annotated = route.annotations().get(annotation::ACTIVE_DEPLOYMENT).map(String::as_str);
+    route.spec.rules.iter().flat_map(ids).min_by_key(|id| Some(*id) != annotated)
 }
 
 /// Returns whether the annotation or a rule of `route` has the vector id `id`.
@@ -37,14 +43,16 @@ pub(in crate::delivery) fn names(route: &HttpRoute, id: &str) -> bool {
 
 /// Returns the paths that `route` answers for.
 pub(in crate::delivery) fn paths(route: &HttpRoute) -> Vec<&str> {
-    route.spec.rules.iter().flat_map(|rule| &rule.matches).map(|it| &*it.path.value).collect()
+    let mut paths: Vec<_> = route.spec.rules.iter().flat_map(|rule| &rule.matches).map(|it| &*it.path.value).collect();
+    paths.dedup();
+    paths
 }
 
 /// Returns the backends of weight 0, by the name of their rule.
 pub(in crate::delivery) fn standby(route: &HttpRoute) -> BTreeMap<&str, Backend<'_>> {
     let rules = route.spec.rules.iter().filter_map(|rule| {
         let backend = rule.backend_refs.iter().find(|backend| backend.weight == 0)?;
-        let path = rule.matches.first().map_or("", |it| it.path.value.trim_start_matches('/'));
+        let path = rule.matches.first().map_or("", |it| rule_name(&it.path.value));
         Some((path, (&*backend.name, backend.port.unwrap_or_default())))
     });
     rules.collect()

@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use konfidence_types::delivery::{
-    ActivationPlan, ActiveVector, DeliveredStage, GatewayRef, STAGE_HEADER, VECTOR_HEADER, annotation, label,
-};
-use konfidence_types::gateway::{BackendRef, Filter, HttpRoute, HttpRouteSpec, Match, ParentRef, Rule};
-use konfidence_types::{PathRewrite, RouteRule};
+use konfidence_types::RouteRule;
+use konfidence_types::delivery::{ActivationPlan, ActiveVector, DeliveredStage, GatewayRef, annotation, label};
+use konfidence_types::gateway::{BackendRef, HttpRoute, HttpRouteSpec, ParentRef, Rule};
 use kube::core::ResourceExt;
 
 use super::route_name;
+use super::split::{Side, Split};
 use super::stored::{ids, rules_with_defaults};
 use crate::delivery::MANAGER;
 use crate::kernel::controller_reference;
@@ -27,18 +26,20 @@ pub(in crate::delivery) struct Wanted<'a> {
     pub(in crate::delivery) rules: &'a [RouteRule],
     /// The backends of weight 0, by the name of their rule (R68).
     pub(in crate::delivery) standby: BTreeMap<&'a str, Backend<'a>>,
+    /// During a step of a rollout, the rules are those of this split instead.
+    pub(in crate::delivery) split: Option<Split<'a>>,
 }
 
 impl<'a> Wanted<'a> {
     pub(in crate::delivery) fn of_record(stage: &'a DeliveredStage, record: &'a ActiveVector) -> Self {
         let (id, vector, generation) = (&record.vector_deployment, &record.vector, record.stage_generation);
-        Self { stage, id, vector, generation, rules: &record.rules, standby: BTreeMap::new() }
+        Self { stage, id, vector, generation, rules: &record.rules, standby: BTreeMap::new(), split: None }
     }
 
     /// Returns the route of a plan for the Stage's current vector.
     pub(in crate::delivery) fn of_plan(stage: &'a DeliveredStage, plan: &'a ActivationPlan) -> Self {
         let (id, vector, generation) = (&plan.vector_deployment, &stage.spec.vector, plan.stage_generation);
-        Self { stage, id, vector, generation, rules: &plan.rules, standby: BTreeMap::new() }
+        Self { stage, id, vector, generation, rules: &plan.rules, standby: BTreeMap::new(), split: None }
     }
 
     /// Adds the backends of `other` with weight 0, for each rule of the same name that has another backend (R68).
@@ -75,14 +76,18 @@ impl<'a> Wanted<'a> {
 
     /// R27 to R31
     fn http_rules(&self) -> Vec<Rule> {
-        let (stage, namespace) = (self.stage.name_any(), self.stage.namespace().unwrap_or_default());
+        if let Some(split) = &self.split {
+            return split.rules();
+        }
+        let (stage, namespace) = (&*self.stage.name_any(), &*self.stage.namespace().unwrap_or_default());
+        let active = Side { id: self.id, rules: self.rules };
+        let alone = Split { stage, namespace, active, candidate: Side::default(), traffic: 0 };
         let rule = |rule: &RouteRule| {
-            let mut filters = vec![Filter::set_header(VECTOR_HEADER, self.id)];
-            filters.extend((rule.rewrite == PathRewrite::Strip).then(Filter::strip_prefix));
-            let mut backends = vec![BackendRef::service(&namespace, &rule.service, rule.port, 1)];
-            let standby = self.standby.get(&*rule.name);
-            backends.extend(standby.map(|(service, port)| BackendRef::service(&namespace, service, *port, 0)));
-            Rule::new(Match::header_and_prefix(STAGE_HEADER, &stage, format!("/{}", rule.name)), filters, backends)
+            let (mut written, standby) = (alone.rule(active, rule), self.standby.get(&*rule.name));
+            written
+                .backend_refs
+                .extend(standby.map(|(service, port)| BackendRef::service(namespace, service, *port, 0)));
+            written
         };
         self.rules.iter().map(rule).collect()
     }

@@ -28,6 +28,20 @@ use jiff::{SignedDuration, Timestamp, ToSpan};
 
 use self::local::Local;
 
+/// Looks a time zone up by its IANA name. Without one it is UTC.
+pub(crate) fn time_zone(name: Option<&str>) -> Result<TimeZone, String> {
+    let Some(name) = name.filter(|name| !name.is_empty()) else { return Ok(TimeZone::UTC) };
+    TimeZone::get(name).ok().filter(|zone| !zone.is_unknown() && !name.eq_ignore_ascii_case("localtime")).ok_or_else(
+        || {
+            if jiff::tz::db().is_definitively_empty() {
+                format!("{name:?} cannot be looked up; install the time zone database where this program runs")
+            } else {
+                format!("{name:?} is not a time zone; use an IANA name such as Europe/Lisbon")
+            }
+        },
+    )
+}
+
 /// A cron expression that is not accepted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("schedule {expression:?} {problem}")]

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use konfidence_types::pipeline::{
-    After, ApprovalPolicy, Conditions, HistoryEntry, Mode, Order, Preparation, QueuedReason,
+    After, ApprovalPolicy, Conditions, EndReason, HistoryEntry, Mode, Order, Preparation, QueuedReason,
 };
+use konfidence_types::policy::Outcome;
 use kube::core::ResourceExt;
 
 use super::Gate;
@@ -43,10 +44,51 @@ pub(crate) fn lacking(order: &Order, preparation: &Preparation) -> Option<String
     (!gates.is_empty()).then(|| format!("was rendered before its Order asked for {}", gates.join(" and for ")))
 }
 
+/// Returns the last good Preparation, if the deployed one has failed its checks and the stage goes back by itself (G49).
+pub(crate) fn fallback<'a>(
+    history: &[HistoryEntry],
+    preparations: &'a [Arc<Preparation>],
+) -> Option<&'a Arc<Preparation>> {
+    history.first()?.verification.as_ref().filter(|it| it.outcome == Outcome::Failed && it.roll_back)?;
+    let good = history
+        .iter()
+        .filter(|it| it.healthy_time.is_some() && it.ended(EndReason::Superseded) && it.outcome() == Outcome::Passed);
+    good.filter(|it| withdrawn(history, &it.preparation_name).is_none()).find_map(|entry| {
+        preparations
+            .iter()
+            .find(|it| it.name_any() == entry.preparation_name && it.spec.artifact.digest == entry.digest)
+    })
+}
+
+/// Returns the failed check because of which the stage has gone back from a Preparation.
+fn withdrawn<'a>(history: &'a [HistoryEntry], preparation: &str) -> Option<&'a str> {
+    let verification = history.iter().find(|entry| entry.preparation_name == preparation)?.verification.as_ref()?;
+    (verification.outcome == Outcome::Failed && verification.roll_back).then_some(&*verification.message)
+}
+
 /// Returns the candidate, which under `Manual` need not be Ready, or the condition `Queued` of a stage without one.
 ///
 /// `preparations` include those of the Order and the requested one.
 pub(crate) fn candidate<'a>(
+    order: &Order,
+    requested: Option<&str>,
+    history: &[HistoryEntry],
+    preparations: &'a [Arc<Preparation>],
+) -> Result<&'a Arc<Preparation>, Gate> {
+    if let Some(good) = fallback(history, preparations).filter(|it| is_own(it, order)) {
+        return Ok(good);
+    }
+    let wanted = wanted(order, requested, history.iter().find(|entry| entry.promotion_record.is_some()), preparations)?;
+    let name = wanted.name_any();
+    withdrawn(history, &name).map_or(Ok(wanted), |why| {
+        Err(Gate::closed(
+            QueuedReason::VerificationFailed,
+            format!("{name} was taken back ({why}): release a new Preparation"),
+        ))
+    })
+}
+
+fn wanted<'a>(
     order: &Order,
     requested: Option<&str>,
     deployed: Option<&HistoryEntry>,

@@ -18,6 +18,7 @@ use konfidence_types::pipeline::{Environment, EvidenceReason, HistoryEntry, Orde
 use kube::core::ResourceExt;
 
 use super::records::{Found, Request};
+use crate::calendar::Calendar;
 use crate::kernel::is_controlled_by;
 
 /// The state of a gate, or of one part of it, with the reason and the message of its condition.
@@ -159,6 +160,13 @@ impl Case<'_> {
         let recent = entries.find_map(|entry| entry.promotion_record.as_deref());
         recent.or_else(|| self.preparation.status.as_ref()?.promotion_record.as_deref())
     }
+}
+
+/// Returns the windows and freezes of an Environment (G22).
+pub(crate) fn calendar(environment: Option<&Environment>) -> Calendar {
+    Calendar::new(
+        environment.into_iter().flat_map(|it| &it.spec.gates).map(|gate| (&gate.name, &gate.window, &gate.freeze)),
+    )
 }
 
 /// Returns the beginning of a revision or digest, for messages.

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use konfidence_types::pipeline::{After, EndReason, EvidenceReason, HistoryEntry, UpstreamReason};
+use konfidence_types::policy::Outcome;
 use kube::core::ResourceExt;
 
 use super::{Case, Gate, Stage, State, Witness, short};
@@ -123,8 +124,9 @@ fn passage<'a>(case: &Case<'a>, after: &'a After) -> Passage<'a> {
     }
     let mut matching: Vec<&HistoryEntry> = Vec::new();
     for entry in stage.history().iter().filter(|entry| entry.product_revision == *revision) {
-        // A later degradation of the same Preparation overrules an earlier soak (K46).
-        if !matching.iter().any(|it| it.preparation_name == entry.preparation_name && it.ended(EndReason::Degraded)) {
+        // A later degradation or failed check of the same Preparation overrules an earlier soak (K46, G49).
+        let is_bad = |it: &HistoryEntry| it.ended(EndReason::Degraded) || it.outcome() == Outcome::Failed;
+        if !matching.iter().any(|it| it.preparation_name == entry.preparation_name && is_bad(it)) {
             matching.push(entry);
         }
     }
@@ -140,6 +142,12 @@ fn passage<'a>(case: &Case<'a>, after: &'a After) -> Passage<'a> {
         let gate =
             Gate::open(UpstreamReason::Satisfied, format!("{name} has run revision {revision} healthily{soaked}"));
         return Passage { after, gate, until, evidence: None, qualifying };
+    }
+    if let Some(entry) = matching.first().filter(|it| it.healthy_time.is_some() && it.outcome() != Outcome::Passed) {
+        let is_running = entry.is_open() && entry.outcome() == Outcome::Inconclusive;
+        let reason = if is_running { UpstreamReason::Soaking } else { UpstreamReason::NotDeployedUpstream };
+        let why = entry.verification.as_ref().map_or("", |it| &it.message);
+        return closed(reason, format!("has not passed its checks with revision {revision}: {why}"));
     }
     if let Some(entry) = soaking {
         let progress = match (until, &entry.paused_since) {

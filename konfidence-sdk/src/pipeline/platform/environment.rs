@@ -8,10 +8,12 @@ use konfidence_types::pipeline::condition_type::READY;
 use konfidence_types::pipeline::{BackendReason, Cluster, Conditions, Environment, PlatformReason};
 
 use super::{Platform, Subject, Unit, report};
+use crate::calendar::{Calendar, INVALID};
 use crate::kernel::{Changed, Keys, Notes, Plan};
 use crate::pipeline::access::Read;
 use crate::pipeline::attempt::STYLE;
 use crate::pipeline::backend::{self, Barred, is_stalled};
+use crate::pipeline::gates::calendar;
 use crate::pipeline::{Settings, indexes};
 use crate::store::{Key, Query, StoreError};
 
@@ -19,6 +21,7 @@ pub(super) struct Loaded {
     environment: Arc<Environment>,
     selected: Vec<Arc<Cluster>>,
     admitted: Result<(), Barred>,
+    calendar: Calendar,
 }
 
 pub(super) async fn load(settings: &Settings, read: &Read<'_>, key: &Key<Environment>) -> Result<Subject, StoreError> {
@@ -27,16 +30,29 @@ pub(super) async fn load(settings: &Settings, read: &Read<'_>, key: &Key<Environ
     let project = read.optional().get(&backend::project_of(&environment, settings)).await?;
     let admitted = backend::admits(&environment, &clusters, &project, settings);
     let selected = backend::selected(&environment, &clusters).unwrap_or_default();
-    Ok(Subject::Environment(Box::new(Loaded { environment, selected, admitted })))
+    Ok(Subject::Environment(Box::new(Loaded {
+        calendar: calendar(Some(&environment)),
+        environment,
+        selected,
+        admitted,
+    })))
 }
 
-pub(super) fn decide(Loaded { environment, selected, admitted }: &Loaded, now: Timestamp, plan: &mut Plan<Platform>) {
+pub(super) fn decide(
+    Loaded { environment, selected, admitted, calendar }: &Loaded,
+    now: Timestamp,
+    plan: &mut Plan<Platform>,
+) {
     let mut notes = Notes::of(STYLE, &**environment, now);
     match admitted {
         Ok(()) => notes.set(READY, true, PlatformReason::Ready, "Orders may deploy here"),
         Err(barred) => notes.set(READY, false, barred.reason, &barred.message),
     };
     notes.stall(READY, admitted.as_ref().is_err_and(|barred| is_stalled(barred.reason)));
+    if let Some(mistake) = calendar.mistake(now) {
+        notes.set(READY, false, INVALID, mistake);
+        notes.stall(READY, true);
+    }
     plan.retry = admitted.as_ref().is_err_and(|barred| barred.reason == BackendReason::ArgoCDNotInstalled);
     report(plan, &**environment, |it| {
         let status = it.status.get_or_insert_default();

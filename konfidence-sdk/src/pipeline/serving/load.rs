@@ -11,10 +11,11 @@ use kube::core::ResourceExt;
 use super::requests::{Answers, ServingMemory};
 use super::targets::{Site, application_name};
 use super::{ServingUnit, Servings};
+use crate::calendar::Calendar;
 use crate::kernel::{Seen, is_controlled_by};
 use crate::pipeline::access::{Denied, Read};
-use crate::pipeline::gates::Stage;
 use crate::pipeline::gates::candidate::candidate;
+use crate::pipeline::gates::{Stage, calendar};
 use crate::pipeline::records::Place;
 use crate::pipeline::{Settings, backend, indexes};
 use crate::store::{Key, Listed, Object, ObjectStore, Query, StoreError};
@@ -67,6 +68,7 @@ pub(super) struct Objects {
     pub(super) product: Option<Arc<Product>>,
     pub(super) site: Site,
     pub(super) project: Seen<AppProject>,
+    pub(super) calendar: Calendar,
     /// The candidate's upstream stages.
     pub(super) stages: BTreeMap<String, Stage>,
     /// After live reads: the sites of those that still run the candidate's revision.
@@ -177,7 +179,8 @@ async fn stage(read: &Read<'_>, settings: &Settings, key: &Key<Serving>) -> Resu
         }
         objects.site = site(read, settings, key, &order).await?;
         objects.project = project(read, settings, &objects.site).await?;
-        if let Ok(candidate) = candidate(&order, requested, serving.deployed(), &objects.preparations).cloned() {
+        if let Ok(candidate) = candidate(&order, requested, serving.history(), &objects.preparations).cloned() {
+            objects.calendar = calendar(objects.site.environment.as_deref());
             gates(read, settings, &order, &candidate, &mut objects).await?;
         }
     }

@@ -9,6 +9,7 @@ use konfidence_types::pipeline::{
     AccessReason, ApprovedReason, BackendReason, ChecksReason, Conditions, EvidenceReason, Mode, Order, Preparation,
     QueuedReason, Serving, ServingReason, UpstreamReason,
 };
+use konfidence_types::policy::Outcome;
 use kube::core::ResourceExt;
 
 use super::{Pipelines, named, waiting_with};
@@ -16,7 +17,9 @@ use crate::kernel::{Fact, FactState, Remedy};
 use crate::pipeline::Refusal;
 use crate::pipeline::backend::Barred;
 use crate::pipeline::gates::candidate::{candidate, is_own, lacking, newest};
-use crate::pipeline::gates::{Case, Cause, Gate, Stage, State, Witness, approvals, checks, evidence, short, upstream};
+use crate::pipeline::gates::{
+    Case, Cause, Gate, Stage, State, Witness, approvals, calendar, checks, evidence, short, upstream,
+};
 use crate::pipeline::records::{Found, Request};
 use crate::store::{Key, ObjectRef};
 
@@ -66,6 +69,11 @@ impl Pipelines {
                 format!("signing: {} cannot be deployed until it is signed: {}", unsigned.name_any(), ready.message);
             Fact::new("signing", FactState::Waiting, text).object(ObjectRef::of(unsigned))
         }));
+        let checks =
+            deployed.and_then(|entry| entry.verification.as_ref()).filter(|it| it.outcome == Outcome::Inconclusive);
+        facts.extend(
+            checks.map(|it| Fact::new("verification", FactState::Active, format!("verification: {}", it.message))),
+        );
         facts.push(self.queue(&stage, preparation));
         let outdated =
             preparation.and_then(|it| Some(format!("outdated: {} {}", it.name_any(), lacking(&stage.order, it)?)));
@@ -83,8 +91,7 @@ impl Pipelines {
 
     fn queue(&self, stage: &Stage, preparation: Option<&Preparation>) -> Fact {
         let requested = stage.serving().and_then(|serving| serving.spec.preparation_name.as_deref());
-        let deployed = stage.serving().and_then(|serving| serving.deployed());
-        let candidate = candidate(&stage.order, requested, deployed, &self.preparations);
+        let candidate = candidate(&stage.order, requested, stage.history(), &self.preparations);
         let Some(preparation) = preparation else {
             return match candidate {
                 Ok(it) => Fact::new("queue", FactState::Note, format!("next: {} is queued", it.name_any())),
@@ -198,6 +205,17 @@ impl Pipelines {
             stage.serving().map(|it| &**it),
             environment.is_none().then_some(&order.spec.environment_ref.name),
         ));
+        facts.extend(calendar(environment).verdicts(now).map(|(name, verdict)| {
+            let progress = if verdict.is_open() {
+                FactState::Done
+            } else if verdict.until().is_some() {
+                FactState::Waiting
+            } else {
+                FactState::Blocked
+            };
+            Fact::new("window", progress, format!("window: gate {name}: {}", verdict.message().unwrap_or("open")))
+                .until(verdict.until())
+        }));
         let starved = serving.and_then(|it| it.condition(STARVED)).filter(|it| it.status == "True");
         facts.extend(starved.map(|it| Fact::new("starved", FactState::Blocked, format!("starved: {}", it.message))));
         facts

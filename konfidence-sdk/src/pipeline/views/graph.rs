@@ -229,6 +229,7 @@ impl Pipelines {
             Some((Ok(QueuedReason::WaitingForEvidence), message)) => ("Queued · evidence", message.clone()),
             Some((Ok(QueuedReason::WaitingForBackend), message)) => ("Queued · backend", message.clone()),
             Some((Ok(QueuedReason::WaitingForPreparation), message)) => ("Queued · preparation", message.clone()),
+            Some((Ok(QueuedReason::WaitingForWindow), message)) => ("Queued · window", message.clone()),
             Some((Ok(QueuedReason::Recording), message)) => ("Queued · recording", message.clone()),
             _ if is_candidate => ("Not promoted", "the Serving has not looked at it yet".to_owned()),
             _ if !votes.is_open() => (APPROVALS, approvals::evaluate(preparation).message),

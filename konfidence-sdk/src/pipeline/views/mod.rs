@@ -95,7 +95,7 @@ impl Pipelines {
     fn next(&self, stage: &Stage) -> Option<(&Preparation, bool)> {
         let requested = stage.serving().and_then(|serving| serving.spec.preparation_name.as_deref());
         let deployed = stage.serving().and_then(|serving| serving.deployed());
-        if let Ok(candidate) = candidate(&stage.order, requested, deployed, &self.preparations) {
+        if let Ok(candidate) = candidate(&stage.order, requested, stage.history(), &self.preparations) {
             return Some((candidate, true));
         }
         let newest = newest(&stage.order, &self.preparations)?;

@@ -67,7 +67,8 @@ impl Deciding<'_> {
         let snapshot = self.snapshot;
         match snapshot.target_stage(&next.stored.spec.target) {
             Err(missing) => self.block(index, &missing),
-            Ok(stage) => self.start(index, stage),
+            Ok(stage) if self.is_cleared_to_start(next, stage) => self.start(index, stage),
+            Ok(_) => {}
         }
         true
     }

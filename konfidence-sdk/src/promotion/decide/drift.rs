@@ -156,6 +156,7 @@ impl Deciding<'_> {
             annotations,
         };
         let mut promotion = Box::new(promotion(config, new));
+        self.snapshot.stamp(&mut promotion, None);
         if let Some(stamp) = self.proof_of_soak(&promotion)? {
             promotion.annotations_mut().insert(annotation::SOURCE_ACTIVE.to_owned(), stamp);
         }

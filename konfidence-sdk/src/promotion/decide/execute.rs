@@ -142,6 +142,10 @@ impl Deciding<'_> {
         if record.is_some_and(|record| member.is_covered_by(record.sequence)) {
             let message = format!("Stage {} carries a newer promotion of this config", Key::of(stage));
             self.retire(index, stage, stage_is_stored, last, (SucceededReason::PromotionFailed, message));
+        } else if !self.is_cleared_to_resume(member, stage) {
+            let message =
+                format!("Stage {} or its policies changed after the start; retry the promotion", Key::of(stage));
+            self.retire(index, stage, stage_is_stored, last, (SucceededReason::PromotionFailed, message));
         } else if !member.gate_is_open() {
             // No controller starts such a promotion: another writer has edited its status (S4).
             let why = if member.approval_is_open() { "before its source had served it" } else { "without approval" };

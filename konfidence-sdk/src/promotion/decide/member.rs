@@ -9,7 +9,7 @@ use kube::core::ResourceExt;
 use crate::promotion::objects::attempt::Attempt;
 use crate::promotion::objects::clock_skew::trusted_time;
 use crate::promotion::objects::source_gate::awaits_source;
-use crate::promotion::objects::state::{Phase, conditions_of, gate_is_open, needs_approval};
+use crate::promotion::objects::state::{Phase, awaits_clearance, conditions_of, gate_is_open, needs_approval};
 use crate::store::{Key, ObjectRef, Version};
 
 /// A promotion that belongs to the config being decided (R2).
@@ -121,9 +121,9 @@ impl Member {
         matches!(self.phase, Phase::Ready | Phase::Blocked) && self.gate_is_open() && !self.is_deleting()
     }
 
-    /// Returns whether both gates are open: approval and the source gate.
+    /// Returns whether all gates are open: approval, the source gate and the policies of the Stage.
     pub(crate) fn gate_is_open(&self) -> bool {
-        self.approval_is_open() && !awaits_source(&self.stored)
+        self.approval_is_open() && !awaits_source(&self.stored) && !awaits_clearance(&self.stored)
     }
 
     /// Returns whether the member is pending and its source gate is closed (R70).

@@ -7,6 +7,7 @@
 //!   execute   P34-P37      finish or resume what is in progress, or `retire` it
 //!   queue     R5 P26 P7    supersede obsolete, `restored` and surplus promotions; request approval
 //!   source_gate  R70       supersede what the source will not serve; store that a soak has ended
+//!   clearance G4           stamp the promotions that need the clearance of a policy
 //!   drift     P6-P8        decide on the next promotion, consulting `hold`, `pacing` and `staleness`
 //!   creation  P7 R10       create it, which ends the plan
 //!   choose    P24-P32      supersede lower promotions and start the next, or block it
@@ -20,6 +21,7 @@
 mod checks;
 mod choose;
 mod cleanup;
+pub(super) mod clearance;
 mod config;
 mod creation;
 mod drift;
@@ -134,6 +136,7 @@ impl<'a> Deciding<'a> {
         deciding.limit_waiting();
         deciding.await_approval();
         deciding.open_source_gates()?;
+        deciding.update_stamps();
         deciding.creation = deciding.drift(deciding.base.is_none())?;
         if !deciding.create() {
             let all_started = deciding.start_next();

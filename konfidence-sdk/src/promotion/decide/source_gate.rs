@@ -14,6 +14,7 @@ use serde_json::json;
 use super::member::Member;
 use super::queue::Successor;
 use super::{Deciding, NeededChecks};
+use crate::marks::{GATED, REQUIRE_SOURCE_ROLLOUT};
 use crate::promotion::objects::source_gate::{awaits_source, soak};
 use crate::promotion::objects::state::Phase;
 use crate::promotion::snapshot::controller_uid;
@@ -68,6 +69,9 @@ impl Deciding<'_> {
             return Ok(None);
         }
         let Ok(Some(stage)) = self.snapshot.source_stage(&promotion.spec.source) else { return Ok(None) };
+        if soak(promotion, &promotion.spec.source) == Ok(None) {
+            return Ok(Some(format!("{}@rollout", stage.uid().unwrap_or_default())));
+        }
         // A view of any age proves that the vector was served, but only a live read that it was served until now.
         let has_soak = soak(promotion, &promotion.spec.source) != Ok(Some(GoDuration::ZERO));
         if has_soak && !self.settled(Check::Serving(Key::of(stage)))? {
@@ -88,7 +92,8 @@ impl Deciding<'_> {
                 Phase::Ready => shows_waiting,
                 _ => false,
             };
-            let has_gate = || member.stored.annotations().contains_key(annotation::REQUIRE_SOURCE_ACTIVE);
+            let gates = [annotation::REQUIRE_SOURCE_ACTIVE, REQUIRE_SOURCE_ROLLOUT.name(), GATED.name()];
+            let has_gate = || gates.iter().any(|gate| member.stored.annotations().contains_key(*gate));
             if is_wrong && has_gate() && member.is_pending() && !member.is_opening && !member.is_written() {
                 let merge = json!({"status": {"state": member.phase.state().as_str()}});
                 let write = Write::status(&member.key(), member.version(), merge);

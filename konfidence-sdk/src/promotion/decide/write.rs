@@ -125,6 +125,9 @@ impl Deciding<'_> {
             annotation::PROMOTED_BY: member.key().to_string(),
             annotation::PROMOTIONS: records,
         }}});
+        for (name, value) in super::clearance::changed_marks(&member.stored, stage) {
+            merge["metadata"]["annotations"][name] = value.into();
+        }
         if stage.spec.vector != member.vector() {
             merge["spec"] = json!({"vector": self.pinned_vector(index)});
         }

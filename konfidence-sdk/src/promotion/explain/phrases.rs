@@ -24,6 +24,7 @@ pub(super) fn action(action: Action) -> &'static str {
         Action::WriteConfigStatus => "reports its sequence and last results",
         Action::Delete => "is cleaned up",
         Action::OpenSourceGate => "records that its source has served the vector",
+        Action::Stamp => "follows the policies of its Stage",
         Action::ShowState => "shows its state",
     }
 }

@@ -51,6 +51,10 @@ impl Explainer<'_> {
             waits.push(wait(Blocked, "Approval", "waits for approval"));
         }
         waits.extend(self.source_wait(index));
+        let stage = self.facts.snapshot.target_stage(&member.stored.spec.target);
+        if stage.is_ok_and(|stage| !self.decided.is_cleared_to_start(member, stage)) {
+            waits.push(wait(Waiting, "Policy", "waits for the gates of its Stage"));
+        }
         if self.decided.is_suspended() {
             waits.push(wait(Blocked, "Resume", "waits until the config is resumed"));
         }

@@ -1,6 +1,6 @@
 //! The annotations of the source gate, with which a promotion waits until its source has served the vector (R70).
 
-use konfidence_types::annotation::{REQUIRE_SOURCE_ACTIVE, SOURCE_ACTIVE};
+use konfidence_types::annotation::REQUIRE_SOURCE_ACTIVE;
 use konfidence_types::{GoDuration, SourceKind, SourceRef, VectorPromotion, VectorPromotionConfig, extension};
 use kube::core::ResourceExt;
 
@@ -10,8 +10,7 @@ use crate::condition::foreign;
 /// Returns whether `promotion` has the source gate and the controller has not opened it yet. Such a promotion is
 /// `Waiting`, approved or not.
 pub fn awaits_source(promotion: &VectorPromotion) -> bool {
-    let annotations = promotion.annotations();
-    annotations.contains_key(REQUIRE_SOURCE_ACTIVE) && annotations.get(SOURCE_ACTIVE).is_none_or(String::is_empty)
+    crate::marks::awaits_source(promotion)
 }
 
 /// Returns the soak that a config or a promotion with this `source` asks for; `None` if it has no source gate.

@@ -22,6 +22,7 @@ use konfidence_types::{
 use kube::core::ResourceExt;
 
 use super::source_gate::awaits_source;
+use crate::marks::{CLEARANCE, GATED, Marked};
 
 /// The phase of a promotion. It is finer than the [`PromotionState`] that the API shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -79,7 +80,7 @@ impl Phase {
     /// Returns the phase that `promotion` has once `conditions` are written.
     pub(crate) fn with_conditions(promotion: &VectorPromotion, conditions: &[Condition]) -> Self {
         match Self::of(conditions, needs_approval(promotion)) {
-            Self::Ready if awaits_source(promotion) => Self::Waiting,
+            Self::Ready if awaits_source(promotion) || awaits_clearance(promotion) => Self::Waiting,
             phase => phase,
         }
     }
@@ -118,6 +119,11 @@ impl Phase {
     pub fn was_started(self) -> bool {
         matches!(self, Self::InProgress | Self::Succeeded | Self::TimedOut | Self::Refused)
     }
+}
+
+/// Returns whether the Stage of `promotion` has policies that have not cleared it. It is then `Waiting`, approved or not.
+pub fn awaits_clearance(promotion: &VectorPromotion) -> bool {
+    promotion.has(&GATED) && !promotion.has(&CLEARANCE)
 }
 
 /// Returns the stored conditions of a promotion, which are empty before the first status write.

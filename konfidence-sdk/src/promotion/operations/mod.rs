@@ -12,6 +12,7 @@ mod publish;
 mod refusal;
 mod reject;
 mod release;
+mod roll_back;
 mod status;
 mod summary;
 mod suspend;

@@ -13,6 +13,7 @@ use serde_json::json;
 use super::Unchanged;
 use super::refusal::{Refusal, user_name};
 use crate::kernel::{Reconciler, not_stored, operate};
+use crate::marks::{Marked, ROLLBACK};
 use crate::naming::promotion_name;
 use crate::promotion::Promotions;
 use crate::promotion::decide::exhausted::exhausted;
@@ -26,12 +27,14 @@ use crate::promotion::snapshot::{Snapshot, controller_uid};
 use crate::store::{Key, ObjectRef, Query, StoreError, Version};
 
 /// The promotion that a user asks for.
-struct Request<'a> {
-    vector: &'a str,
-    by: &'a str,
+pub(super) struct Request<'a> {
+    pub(super) vector: &'a str,
+    pub(super) by: &'a str,
     /// The promotion that is retried, whose target replaces the config's.
-    retries: Option<&'a VectorPromotion>,
-    is_unchanged: Unchanged<'a>,
+    pub(super) retries: Option<&'a VectorPromotion>,
+    /// The reason, if it is a rollback.
+    pub(super) rollback: Option<String>,
+    pub(super) is_unchanged: Unchanged<'a>,
 }
 
 impl Reconciler<Promotions> {
@@ -77,7 +80,7 @@ impl Reconciler<Promotions> {
         if vector.chars().any(char::is_control) {
             return Err(Refusal::ControlCharacter { config: config.clone() });
         }
-        self.create_promotion(config, &Request { vector, by, retries: None, is_unchanged }).await
+        self.create_promotion(config, &Request { vector, by, retries: None, rollback: None, is_unchanged }).await
     }
 
     /// Creates and returns a new promotion with the vector and target of one that failed, was rejected or was
@@ -112,13 +115,19 @@ impl Reconciler<Promotions> {
             phase if !phase.is_terminal() => Err(Refusal::StillLive { promotion: key.clone(), state: phase.state() }),
             _ => {
                 let config = Key::new(key.namespace(), &ended.spec.vector_promotion_config_name);
-                let request = Request { vector: &ended.spec.vector, by, retries: Some(&ended), is_unchanged };
+                let request = Request {
+                    vector: &ended.spec.vector,
+                    by,
+                    retries: Some(&ended),
+                    rollback: ended.value(&ROLLBACK),
+                    is_unchanged,
+                };
                 self.create_promotion(&config, &request).await
             }
         }
     }
 
-    async fn create_promotion(
+    pub(super) async fn create_promotion(
         &self,
         key: &Key<VectorPromotionConfig>,
         request: &Request<'_>,
@@ -220,7 +229,10 @@ fn next_promotion(
         source_version: source.map(|source| source.version),
         annotations,
     };
-    Ok(promotion(config, new))
+    let mut promotion = promotion(config, new);
+    promotion.put(&ROLLBACK, request.rollback.as_ref());
+    snapshot.stamp(&mut promotion, Some(request.by));
+    Ok(promotion)
 }
 
 /// Returns the sequence in the record of `target`, which for a retry need not be the config's target (R5).

@@ -255,6 +255,15 @@ pub enum Refusal {
         /// Key of the config.
         config: Key<VectorPromotionConfig>,
     },
+    /// The Stage has no config, no earlier vector, or a suspended config.
+    #[error("{stage} cannot be rolled back: {why}")]
+    #[non_exhaustive]
+    CannotRollBack {
+        /// The Stage.
+        stage: konfidence_types::TargetRef,
+        /// The cause and the remedy.
+        why: String,
+    },
 }
 
 const SUPERSEDED: &str = "that is final; choose a newer one, or retry it to promote its vector again";

@@ -13,6 +13,7 @@ use super::{Snapshot, newest_source_version, promoted_stage, recorded_namespace}
 use crate::indexes::PROMOTIONS_BY_CONFIG;
 use crate::kernel::{Reader, Seen};
 use crate::promotion::PromotionStore;
+use crate::promotion::decide::clearance::is_new;
 use crate::promotion::objects::source_gate::awaits_source;
 use crate::promotion::objects::state::Phase;
 use crate::store::{Key, Query, StoreError};
@@ -37,6 +38,13 @@ pub(crate) async fn load_through<S: PromotionStore + ?Sized>(
     let mut snapshot = load_own(read, inbox, key).await?;
     if let Some(config) = snapshot.config.found() {
         snapshot.feeders = ring::feeders(read, config).await?;
+    }
+    let targets = live(&snapshot).map(|it| &it.spec.target).chain(snapshot.config.found().map(|it| &it.spec.target));
+    if { targets }.any(|target| snapshot.target_stage(target).is_ok_and(|stage| is_new(stage))) {
+        match read.get(&Key::cluster(key.namespace())).await {
+            Err(StoreError::Forbidden { .. }) if read.is_dry_run() => {}
+            project => _ = snapshot.namespaces.insert(key.namespace().into(), project?),
+        }
     }
     Ok(snapshot)
 }

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;
 use konfidence_types::{
-    Landscape, SourceKind, SourceRef, Stage, TargetRef, VectorPromotion, VectorPromotionConfig, VectorTemplate, label,
+    Landscape, SourceKind, SourceRef, Stage, TargetRef, VectorPromotion, VectorPromotionConfig, VectorTemplate,
 };
 use kube::core::ResourceExt;
 
@@ -32,6 +32,7 @@ use super::objects::record::{Record, RecordMemo};
 use super::steps::Step;
 use crate::kernel::{CheckResult, Facts, RefusedWrites, Seen};
 use crate::naming;
+pub(crate) use crate::stages::{is_labelled_for, recorded_namespace};
 use crate::store::{Key, Unreadable};
 
 /// The objects that one decision on a config reads.
@@ -50,7 +51,7 @@ pub struct Snapshot {
     pub feeders: Vec<Arc<VectorPromotionConfig>>,
     /// Landscapes that the config or a live promotion refers to, by name; all in the config's namespace (P1).
     pub landscapes: BTreeMap<String, Seen<Landscape>>,
-    /// The namespaces in those Landscapes' `status.namespace`, by name.
+    /// The namespaces in those Landscapes' `status.namespace`, by name. While a target is new, also that of the project (G3).
     pub namespaces: BTreeMap<String, Seen<Namespace>>,
     /// The template that is the config's source, if its source is one.
     pub template: Seen<VectorTemplate>,
@@ -214,23 +215,6 @@ impl Snapshot {
     pub(crate) fn next_name(&self) -> String {
         naming::promotion_name(self.key.name(), self.highest_sequence().saturating_add(1))
     }
-}
-
-/// Returns a Landscape's `status.namespace`, unless it contradicts the immutable `spec.namespace` and so was set by
-/// another writer (P1).
-pub(crate) fn recorded_namespace(landscape: &Landscape) -> Option<&str> {
-    let recorded = landscape.status.as_ref()?.namespace.as_deref().filter(|namespace| !namespace.is_empty())?;
-    let asked_for = landscape.spec.namespace.as_deref().filter(|namespace| !namespace.is_empty());
-    asked_for.is_none_or(|asked_for| asked_for == recorded).then_some(recorded)
-}
-
-/// Returns whether the labels of a namespace name `landscape` and its parent namespace (R62). A Landscape's name is
-/// unique only within its project.
-pub(crate) fn is_labelled_for(namespace: &Seen<Namespace>, parent: &str, landscape: &str) -> bool {
-    namespace.found().is_some_and(|namespace| {
-        let is_label = |name: &str, value: &str| namespace.labels().get(name).is_some_and(|label| label == value);
-        is_label(label::LANDSCAPE, landscape) && is_label(label::PARENT, parent)
-    })
 }
 
 /// Returns the uid of the controller owner, if there is one.

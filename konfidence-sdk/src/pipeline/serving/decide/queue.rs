@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::{Draft, describe, describe_entry};
 use crate::condition::to_the_second;
-use crate::pipeline::gates::candidate::candidate;
+use crate::pipeline::gates::candidate::{candidate, fallback};
 use crate::pipeline::gates::upstream::{self, Upstream};
 use crate::pipeline::gates::{Case, Gate, State, Witness, approvals, checks, evidence};
 use crate::pipeline::history::{self, Health};
@@ -59,7 +59,7 @@ impl Passed<'_> {
 impl Draft<'_> {
     pub(super) fn queue(&mut self, requests: &RegistryRequests<'_>) -> Outcome {
         let (objects, requested) = (self.objects, self.serving.spec.preparation_name.as_deref());
-        let preparation = match candidate(self.order, requested, self.status.deployed(), &objects.preparations) {
+        let preparation = match candidate(self.order, requested, &self.status.history, &objects.preparations) {
             Ok(preparation) => &**preparation,
             Err(queued) => {
                 self.withdraw();
@@ -105,7 +105,13 @@ impl Draft<'_> {
         requests: &RegistryRequests<'_>,
     ) -> Outcome {
         let (mut passed, backend) = (self.pass(case, requests), self.backend());
-        let is_open = |passed: &Passed<'_>| passed.held().is_none() && backend.is_ok();
+        let calendar = &self.objects.calendar;
+        // A freeze never keeps a release that has failed its checks.
+        let closed = calendar.obstacle(self.now).filter(|_| !self.goes_back());
+        self.wake_up.extend(calendar.next_change(self.now));
+        let obstacle = backend.err().map(|barred| (QueuedReason::WaitingForBackend, barred.message));
+        let obstacle = obstacle.or(closed.map(|message| (QueuedReason::WaitingForWindow, message)));
+        let is_open = |passed: &Passed<'_>| passed.held().is_none() && obstacle.is_none();
         if is_open(&passed) {
             match pending.filter(|it| it.statement == statement(case, &passed, it.entry.started_time.0)) {
                 Some(pending) => return self.complete(case, &passed, pending, requests),
@@ -122,8 +128,8 @@ impl Draft<'_> {
             self.status.promotion = pending.filter(|_| gate.state != State::Closed).cloned();
             return Outcome::Settled;
         }
-        if let Err(barred) = &backend {
-            self.wait(case, Some(&passed), (QueuedReason::WaitingForBackend, &barred.message));
+        if let Some((reason, message)) = &obstacle {
+            self.wait(case, Some(&passed), (*reason, message));
             self.status.promotion = None;
             return Outcome::Settled;
         }
@@ -132,6 +138,10 @@ impl Draft<'_> {
         self.status.promotion = Some(PendingPromotion::new(entry, statement(case, &passed, started)));
         self.record(case, &passed, Gate::unknown("", "is being stored"));
         Outcome::Begun
+    }
+
+    fn goes_back(&self) -> bool {
+        fallback(&self.status.history, &self.objects.preparations).is_some()
     }
 
     /// Evaluates the gates in their order (K32).
@@ -197,14 +207,18 @@ impl Draft<'_> {
             Err(gate) => self.record(case, passed, gate),
             Ok(found) => {
                 entry.promotion_record = found.digest();
+                // What it goes back to has passed already. Checking that again could walk back through the whole history.
+                if case.environment.is_some_and(|it| it.spec.verification.is_some()) && !self.goes_back() {
+                    entry.verification.get_or_insert_default().message =
+                        "the checks begin once it is healthy, and need the domain policy".into();
+                }
                 let since = self.status.waiting_since.as_ref().map_or(self.now, |since| since.0.min(self.now));
                 self.transitions
                     .push(Transition::Promoted { mode: self.order.mode(), queued: self.now.duration_since(since) });
                 self.notes.normal(PipelineEvent::Promoted, format!("{} is promoted", describe_entry(&entry)));
                 history::promote(&mut self.status.history, entry, self.now);
                 let requested = self.serving.spec.preparation_name.as_deref();
-                if let Err(queued) =
-                    candidate(self.order, requested, self.status.deployed(), &self.objects.preparations)
+                if let Err(queued) = candidate(self.order, requested, &self.status.history, &self.objects.preparations)
                 {
                     self.rest(&queued);
                 }

@@ -50,6 +50,17 @@ impl Draft<'_> {
             self.notes.set(READY, None, ServingReason::Pending, "nothing is deployed yet");
             return;
         };
+        if let Some(failed) =
+            newest.verification.as_ref().filter(|it| it.outcome == konfidence_types::policy::Outcome::Failed)
+        {
+            let message = format!(
+                "{} has failed its checks ({}): promote another Preparation",
+                describe_entry(deployed),
+                failed.message
+            );
+            self.notes.set(READY, false, ServingReason::DeploymentFailed, message);
+            return;
+        }
         let ready: Vec<_> = targets.iter().filter(|target| !target.is(TargetReason::ClusterNotReady)).collect();
         let (status, reason, text) = if newest.ended(EndReason::Degraded) {
             (Some(false), ServingReason::DeploymentFailed, "is degraded: repair it, or promote another Preparation")

@@ -1,0 +1,190 @@
+//! The checks of rollouts and of pipelines (G60 to G64). Only positive evidence passes one.
+//!
+//! Requests run in the background as *probes*, and their results live in the memory of the process. Each probe judges the whole
+//! time of its run, or the present, so a restart only repeats it.
+
+mod http;
+mod job;
+mod probes;
+mod prometheus;
+
+use std::fmt;
+use std::sync::Arc;
+
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
+use konfidence_types::GoDuration;
+use konfidence_types::policy::{Check, Job, Outcome};
+use serde::{Deserialize, Serialize};
+
+pub(super) use self::probes::Evidence;
+pub use self::probes::{Memory, Probe};
+use super::Action;
+use super::records::Records;
+use crate::clock::after;
+use crate::kernel::{Domain, Facts, Plan};
+use crate::outgoing::{Outgoing, Request};
+use crate::store::ObjectStore;
+
+/// What checks need from outside.
+#[derive(Clone, Debug)]
+pub struct Checks {
+    outgoing: Arc<dyn Outgoing>,
+    pub(super) namespace: String,
+}
+
+impl Checks {
+    /// Sends requests through `outgoing`, and reads the templates of Jobs from `namespace`.
+    pub fn new(outgoing: Arc<dyn Outgoing>, namespace: impl Into<String>) -> Self {
+        Self { outgoing, namespace: namespace.into() }
+    }
+}
+
+/// Without servers, and with the templates in `konfidence-system`.
+impl Default for Checks {
+    fn default() -> Self {
+        Self::new(Arc::new(|_: &Request| Err("this program has no servers for checks".to_owned())), "konfidence-system")
+    }
+}
+
+/// The latest result of one check.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Reading {
+    /// Name of the check.
+    pub name: String,
+    /// Whether it has passed.
+    pub outcome: Outcome,
+    /// The evidence, or what is missing.
+    pub message: String,
+    /// The time that it is about. `None`: there is no answer yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub measured: Option<Timestamp>,
+    /// Up to 60 values of a query, each with its Unix time, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub points: Vec<(i64, f64)>,
+    /// The lowest good value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub min: Option<f64>,
+    /// The highest good value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max: Option<f64>,
+}
+
+impl Reading {
+    fn new(outcome: Outcome, message: impl Into<String>) -> Self {
+        Self { outcome, message: crate::condition::foreign(&message.into()), ..Self::default() }
+    }
+
+    fn inconclusive(message: impl Into<String>) -> Self {
+        Self::new(Outcome::Inconclusive, message)
+    }
+
+    fn at(self, time: Timestamp) -> Self {
+        Self { measured: Some(time), ..self }
+    }
+}
+
+impl fmt::Display for Reading {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let outcome = match self.outcome {
+            Outcome::Passed => "has passed",
+            Outcome::Failed => "has failed",
+            _ => "is inconclusive",
+        };
+        write!(f, "check {} {outcome}: {}", self.name, self.message)
+    }
+}
+
+/// The checks of one step, or of one deployment of a pipeline.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Run {
+    /// What its reports and Jobs are bound to.
+    pub(super) attempt: String,
+    pub(super) checks: Vec<Check>,
+    pub(super) since: Timestamp,
+    pub(super) duration: SignedDuration,
+    pub(super) timeout: SignedDuration,
+    pub(super) vector: String,
+    pub(super) id: String,
+    pub(super) stage: String,
+    pub(super) namespace: String,
+    /// The exposed Services. `None` in a pipeline, which has no route and no preview.
+    pub(super) services: Option<Vec<String>>,
+    /// The namespace and the owner of its Jobs.
+    pub(super) owner: (String, OwnerReference),
+}
+
+/// A domain that runs checks.
+pub(super) trait Checking:
+    Domain<Action = Action, Effect = Probe<<Self as Domain>::Key>, Store: ObjectStore<Job>>
+{
+}
+
+impl Checking for super::Policies {}
+impl Checking for super::Verifications {}
+
+/// Returns the `given` timeout, or else a day where a person is waited for, and otherwise half an hour.
+pub(super) fn timeout(given: Option<GoDuration>, needs_approval: bool, checks: &[Check]) -> GoDuration {
+    let waits_for_user = needs_approval || checks.iter().any(|check| check.reported.is_some());
+    given.unwrap_or(GoDuration::from_secs(if waits_for_user { 24 * 3600 } else { 1800 }))
+}
+
+/// Returns what is wrong with a check.
+pub(super) fn mistake(check: &Check) -> Option<String> {
+    let text = check.http.as_ref().map(|it| &it.path).or(check.prometheus.as_ref().and_then(|it| it.query.as_ref()));
+    // `${1}` belongs to `label_replace`.
+    let is_unknown = text.is_some_and(|text| {
+        Run::default().fill(text).split("${").skip(1).any(|rest| !rest.starts_with(char::is_numeric))
+    });
+    let unknown =
+        is_unknown.then(|| "has an unknown placeholder; use ${id}, ${stage}, ${namespace} or ${services}".to_owned());
+    unknown
+        .or_else(|| prometheus::limits(check.prometheus.as_ref()?).err())
+        .map(|why| format!("check {} {why}", check.name))
+}
+
+impl Run {
+    pub(super) fn end(&self) -> Timestamp {
+        after(self.since, self.duration)
+    }
+
+    /// The values are names of Kubernetes, which need no escaping in a query or a path.
+    fn fill(&self, text: &str) -> String {
+        let services = self.services.as_deref().unwrap_or_default().join("|");
+        let values = [
+            ("${id}", &self.id),
+            ("${stage}", &self.stage),
+            ("${namespace}", &self.namespace),
+            ("${services}", &services),
+        ];
+        values.into_iter().fold(text.to_owned(), |text, (placeholder, value)| text.replace(placeholder, value))
+    }
+
+    /// Returns a reading for each check, and plans the probes and Jobs that are due.
+    pub(super) fn evaluate<D: Checking>(
+        &self,
+        facts: &Facts<'_, D>,
+        evidence: &Evidence,
+        records: &Records,
+        plan: &mut Plan<D>,
+    ) -> Vec<Reading> {
+        let readings = self.checks.iter().map(|check| {
+            let reading = match &check.reported {
+                // Live reads have found a later step than the caches, whose watch will follow.
+                _ if evidence.run.as_ref() != Some(self) => Reading::inconclusive(probes::UNANSWERED),
+                _ if let Some(mistake) = mistake(check) => Reading::inconclusive(mistake).at(self.since),
+                Some(reporters) => match records.report(&self.attempt, &self.vector, &check.name, reporters) {
+                    Some((passed, text)) => Reading::new(if passed { Outcome::Passed } else { Outcome::Failed }, text),
+                    None => Reading::inconclusive(format!("needs `konfidence report` from {reporters}")),
+                }
+                .at(self.since),
+                None if let Some(job) = evidence.jobs.get(&check.name) => self.follow_job(facts, job, plan),
+                None => self.follow_probe(facts, check, evidence, plan),
+            };
+            Reading { name: check.name.clone(), ..reading }
+        });
+        readings.collect()
+    }
+}

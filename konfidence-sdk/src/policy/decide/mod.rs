@@ -1,0 +1,71 @@
+//! The decisions. The families of rules of a Stage are tried in this order, and the first that has a step makes the plan:
+//!
+//! | file | decides |
+//! |---|---|
+//! | `marks` | the mark (G2), and the record of what the Stage has served (G26) |
+//! | `rollout` | the allowance, the steps and the abort (G24, G40 to G46) |
+//! | `clearance` | which promotion may start (G5) |
+//!
+//! `marks` also decides for a project, and `status` for a policy.
+
+mod clearance;
+mod marks;
+mod rollout;
+mod status;
+
+use jiff::Timestamp;
+
+use super::gates::Gates;
+use super::load::Subject;
+use super::snapshot::StageView;
+use super::steps::STYLE;
+use super::{GateState, Live, Overridden, Policies};
+use crate::event::{Event, Severity};
+use crate::kernel::{Decision, Facts, LiveChecks, Plan};
+use crate::store::ObjectRef;
+
+/// A result that may have to wait for live reads.
+type Checked<T = ()> = Result<T, LiveChecks<Live>>;
+
+/// One decision for a Stage.
+struct Rules<'a> {
+    facts: Facts<'a, Policies>,
+    view: &'a StageView,
+    gates: Gates<'a>,
+    now: Timestamp,
+    plan: Plan<Policies>,
+}
+
+pub(super) fn decide(facts: &Facts<'_, Policies>) -> Decision<Policies> {
+    let (now, mut plan) = (facts.now, Plan::default());
+    match &facts.snapshot.0 {
+        Subject::Stage(view) => {
+            let mut rules = Rules { facts: *facts, view, gates: Gates::new(view, now), now, plan };
+            for family in [Rules::mark, Rules::record_served, Rules::roll_out, Rules::clear] {
+                family(&mut rules)?;
+                if !rules.plan.steps.is_empty() {
+                    return Ok(rules.plan);
+                }
+            }
+            plan = rules.plan;
+            view.records.clean_up(now, &mut plan);
+        }
+        Subject::Records(records) => records.clean_up(now, &mut plan),
+        Subject::Policy(view) => plan.steps.extend(status::report(facts, view)?),
+        Subject::Project(namespace, policies) => plan.steps.extend(marks::guard(facts, namespace, policies)?),
+        Subject::Nothing => {}
+    }
+    // The memory holds the probes of a running step, and nothing else.
+    plan.gone = plan.steps.is_empty() && plan.wake_up.is_none();
+    Ok(plan)
+}
+
+/// Returns a warning for each closed gate that an override lets `object` pass (G28).
+fn warnings(object: &ObjectRef, gates: &[GateState]) -> Vec<Event> {
+    gates.iter().filter_map(|gate| Some(warning(object, &gate.name, gate.overridden.as_ref()?))).collect()
+}
+
+fn warning(object: &ObjectRef, gate: &str, overridden: &Overridden) -> Event {
+    let note = format!("gate {gate} is passed by an override of {}: {}", overridden.by, overridden.reason);
+    STYLE.event(object.clone(), Severity::Warning, "GateOverridden", note)
+}

@@ -1,0 +1,104 @@
+//! The mistakes of a policy that its schema cannot see. Each closes the policy's Stages (G13).
+
+use std::collections::BTreeSet;
+
+use konfidence_types::policy::{Gate, PolicyTarget, Rollout};
+use kube::ResourceExt;
+
+use super::affected::POLICIES_BY_LANDSCAPE;
+use super::load::{Read, policies_of};
+use super::snapshot::Policy;
+use super::{StageName, checks};
+use crate::calendar::Calendar;
+use crate::store::{Query, StoreError};
+
+/// Parses the windows of `policy`, and notes its first mistake.
+pub(super) async fn examine(read: &Read<'_>, project: &str, policy: &mut Policy) -> Result<(), StoreError> {
+    policy.calendar = Calendar::new(policy.gates().iter().map(|gate| (&gate.name, &gate.window, &gate.freeze)));
+    let own = policy.gates().iter().find_map(of_gate).or_else(|| of_rollout(policy.rollout()?));
+    let shared = cycle(read, project, policy).await?.or(second_rollout(read, project, policy).await?);
+    policy.mistake = policy.mistake.take().or(own).or(shared);
+    Ok(())
+}
+
+/// A store without a schema accepts these too.
+fn of_gate(gate: &Gate) -> Option<String> {
+    let kinds = [
+        gate.window.is_some(),
+        gate.freeze.is_some(),
+        gate.approvals.is_some(),
+        !gate.served_in.is_empty(),
+        gate.reported.is_some(),
+    ];
+    if kinds.into_iter().filter(|has| *has).count() != 1 {
+        return Some(format!(
+            "gate {} needs exactly one of window, freeze, approvals, servedIn and reported",
+            gate.name
+        ));
+    }
+    gate.approvals
+        .as_ref()
+        .filter(|it| it.required < 1)
+        .map(|_| format!("gate {} requires no vote; require at least 1", gate.name))
+}
+
+fn of_rollout(rollout: &Rollout) -> Option<String> {
+    let mut before = 0;
+    for (number, step) in (1..).zip(&rollout.steps) {
+        if !(before..=100).contains(&step.traffic) {
+            return Some(format!(
+                "step {number} has the traffic {}; write {before} to 100, because steps never go down",
+                step.traffic
+            ));
+        }
+        before = step.traffic;
+        if let Some(name) = step.checks.iter().find(|name| rollout.checks.iter().all(|check| check.name != **name)) {
+            return Some(format!("step {number} names the unknown check {name:?}; add it to rollout.checks"));
+        }
+    }
+    let unused =
+        rollout.checks.iter().find(|check| !rollout.steps.iter().any(|step| step.checks.contains(&check.name)));
+    let unused = unused
+        .map(|check| format!("check {} would never run; name it in the checks of a step, or remove it", check.name));
+    unused.or_else(|| rollout.checks.iter().find_map(checks::mistake))
+}
+
+/// Follows the gates `servedIn` until they lead back to a Stage of `policy`.
+async fn cycle(read: &Read<'_>, project: &str, policy: &Policy) -> Result<Option<String>, StoreError> {
+    let named = |policy: &Policy, path: &str| -> Vec<_> {
+        let stages = policy.upstream().map(|it| StageName::new(project, &it.landscape, &it.name));
+        stages.map(|stage| (format!("{path}{stage}"), stage)).collect()
+    };
+    let (mut next, mut seen) = (named(policy, ""), BTreeSet::new());
+    while let Some((path, stage)) = next.pop() {
+        if policy.target.covers(&stage.landscape, &stage.name) {
+            return Ok(Some(format!(
+                "servedIn forms a cycle, in which {stage} waits for {path}; remove one of these gates, or narrow the target"
+            )));
+        }
+        if seen.insert(stage.clone()) {
+            next.extend(
+                policies_of(read, &stage)
+                    .await?
+                    .iter()
+                    .flat_map(|other| named(other, &format!("{path}, which waits for "))),
+            );
+        }
+    }
+    Ok(None)
+}
+
+async fn second_rollout(read: &Read<'_>, project: &str, policy: &Policy) -> Result<Option<String>, StoreError> {
+    if policy.rollout().is_none() {
+        return Ok(None);
+    }
+    let own = &policy.target;
+    let overlaps = |other: &PolicyTarget| {
+        own.stages.is_empty() || own.stages.iter().any(|name| other.covers(&own.landscape, name))
+    };
+    let others = read.list(&Query::within(project).by(POLICIES_BY_LANDSCAPE, &own.landscape)).await?.items;
+    let other = others.iter().find(|it| {
+        it.spec.rollout.is_some() && !it.spec.lifted && overlaps(&it.spec.target) && it.name_any() != policy.name
+    });
+    Ok(other.map(|other| format!("policy {} has a rollout for the same Stage; keep one of the two", other.name_any())))
+}

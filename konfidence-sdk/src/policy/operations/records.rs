@@ -1,0 +1,259 @@
+//! Votes, overrides and reports. Each creates one `GateRecord`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use konfidence_types::pipeline::Serving;
+use konfidence_types::policy::{Author, Check, GateRecord, GateRecordSpec, RecordType, Subjects};
+use konfidence_types::{GoDuration, VectorPromotion};
+use kube::ResourceExt;
+
+use super::{Refusal, bad_request, check_reason, refused};
+use crate::event::Severity;
+use crate::kernel::{Edited, Reader, Reconciler};
+use crate::naming::fnv;
+use crate::policy::gates::{Gates, STEPS, counts};
+use crate::policy::records::Records;
+use crate::policy::snapshot::{Policy, StageView};
+use crate::policy::steps::STYLE;
+use crate::policy::{Policies, StageName, Verifications, verification};
+use crate::store::{Key, ObjectRef};
+
+/// Maximum duration of an override.
+pub const MAX_OVERRIDE: GoDuration = GoDuration::from_secs(24 * 3600);
+
+/// The result of something outside of Konfidence, for a gate or a check `reported`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CheckReport {
+    name: String,
+    vector: String,
+    passed: bool,
+    comment: String,
+}
+
+impl CheckReport {
+    /// States whether `vector` has `passed` the gate or check `name`. For a pipeline, `vector` is the name of the Preparation.
+    pub fn new(name: impl Into<String>, vector: impl Into<String>, passed: bool, comment: impl Into<String>) -> Self {
+        Self { name: name.into(), vector: vector.into(), passed, comment: comment.into() }
+    }
+
+    fn reporters<'a>(&self, checks: &'a [Check]) -> Option<&'a Subjects> {
+        checks.iter().find(|check| check.name == self.name)?.reported.as_ref()
+    }
+
+    fn spec(
+        &self,
+        stage: String,
+        attempt: String,
+        reporters: &[&Subjects],
+        author: &Author,
+    ) -> Result<GateRecordSpec, Refusal> {
+        let Some(first) = reporters.first() else {
+            let message = format!(
+                "{stage} has no gate {0} of the kind reported, and no check {0} that waits for {1} now: `konfidence explain` shows both",
+                self.name, self.vector
+            );
+            return Err(refused("UnknownGate", message));
+        };
+        if !reporters.iter().any(|it| it.includes(author)) {
+            return Err(refused(
+                "NotAReporter",
+                format!(
+                    "a report of {} would not count for {} of {stage}: it has to come from {first}",
+                    author.name, self.name
+                ),
+            ));
+        }
+        let mut spec = spec(
+            RecordType::Report,
+            stage,
+            &self.vector,
+            attempt,
+            with_groups(author, reporters.iter().flat_map(|it| &it.groups)),
+        );
+        (spec.gates, spec.passed, spec.reason) =
+            (vec![self.name.clone()], self.passed, check_reason(&self.comment, false)?);
+        Ok(spec)
+    }
+}
+
+/// Keeps only the groups that matter. A user can have hundreds, and every viewer reads the record.
+pub(super) fn with_groups<'a>(author: &Author, named: impl IntoIterator<Item = &'a String>) -> Author {
+    let groups: BTreeSet<_> = named.into_iter().filter(|group| author.groups.contains(group)).cloned().collect();
+    Author::new(&author.name, groups.into_iter().collect())
+}
+
+pub(super) fn spec(type_: RecordType, stage: String, vector: &str, attempt: String, author: Author) -> GateRecordSpec {
+    let mut spec = GateRecordSpec::default();
+    (spec.type_, spec.stage, spec.vector, spec.attempt, spec.author) = (type_, stage, vector.into(), attempt, author);
+    spec
+}
+
+fn named(project: &str, spec: GateRecordSpec, earlier: &Records, now: Timestamp) -> GateRecord {
+    let name = format!("{:?}-{}", spec.type_, fnv(&format!("{now} {} {spec:?}", earlier.len()), 13)).to_lowercase();
+    let mut record = GateRecord::new(&name, spec);
+    record.metadata.namespace = Some(project.into());
+    record
+}
+
+fn ensure_pending(view: &StageView, promotion: &VectorPromotion) -> Result<(), Refusal> {
+    if view.pending().iter().any(|pending| pending.metadata.uid == promotion.metadata.uid) {
+        return Ok(());
+    }
+    let message = format!(
+        "promotion {} does not wait for the gates of a policy: `konfidence explain` shows its state",
+        Key::of(promotion)
+    );
+    Err(refused("NotWaiting", message))
+}
+
+impl Reconciler<Policies> {
+    pub(super) async fn record(&self, view: &StageView, spec: GateRecordSpec) -> Result<Arc<GateRecord>, Refusal> {
+        Ok(self.store().create(&named(&view.name.project, spec, &view.records, self.clock().now())).await?)
+    }
+
+    /// Casts the vote of `author` for a promotion, unless they have. Returns `None` if its Stage has no gate `approvals`.
+    ///
+    /// # Errors
+    ///
+    /// A [`Refusal`] if the promotion has started, or if the vote would count for no gate.
+    pub async fn vote(
+        &self,
+        promotion: &VectorPromotion,
+        author: &Author,
+        comment: &str,
+    ) -> Result<Option<Edited<GateRecord>>, Refusal> {
+        let (view, uid) = (self.view(&StageName::target_of(promotion)).await?, promotion.uid().unwrap_or_default());
+        let gates: Vec<_> =
+            view.policies.iter().flat_map(Policy::gates).filter_map(|gate| gate.approvals.as_ref()).collect();
+        let author = with_groups(author, gates.iter().flat_map(|gate| &gate.groups));
+        if let Some(cast) = view.records.of(RecordType::Vote, &uid).find(|vote| vote.spec.author == author) {
+            return Ok(Some(Edited { object: cast.clone(), changed: false }));
+        }
+        let Some(counted) = gates.iter().map(|gate| counts(gate, promotion, &author)).min() else { return Ok(None) };
+        ensure_pending(&view, promotion)?;
+        counted.map_err(|why| {
+            refused(
+                "VoteWouldNotCount",
+                format!(
+                    "the vote for promotion {} would not count, because {why}: ask another approver",
+                    Key::of(promotion)
+                ),
+            )
+        })?;
+        let mut spec = spec(RecordType::Vote, view.name.to_string(), &promotion.spec.vector, uid, author);
+        spec.reason = check_reason(comment, false)?;
+        Ok(Some(Edited { object: self.record(&view, spec).await?, changed: true }))
+    }
+
+    /// Lets `promotion` pass `gates` for `duration`, and emits a warning. Without a promotion it is for the vector that the
+    /// Stage asks for. Unless `author` is among the `overriders` of every gate, admission demands a gatekeeper.
+    ///
+    /// # Errors
+    ///
+    /// A [`Refusal`] for an unknown gate, a missing reason, a duration above [`MAX_OVERRIDE`], or if nothing waits.
+    pub async fn override_gates(
+        &self,
+        stage: &StageName,
+        promotion: Option<&VectorPromotion>,
+        gates: &[String],
+        duration: GoDuration,
+        author: &Author,
+        reason: &str,
+    ) -> Result<Arc<GateRecord>, Refusal> {
+        if duration > MAX_OVERRIDE || duration == GoDuration::ZERO {
+            return Err(bad_request(
+                "InvalidDuration",
+                format!("an override lasts more than 0 and at most 24h, not {duration}"),
+            ));
+        }
+        let view = self.view(stage).await?;
+        let all = Gates::new(&view, self.clock().now());
+        let (all, vector, attempt, object) = match promotion {
+            Some(it) if view.cleared().map(|it| it.promotion) != it.uid() => {
+                ensure_pending(&view, it)?;
+                (all.of_promotion(it), &*it.spec.vector, it.uid().unwrap_or_default(), ObjectRef::of(it))
+            }
+            _ if view.is_changing() && view.activation.is_some() | view.rollout().is_some() => {
+                (all.of_traffic(), view.vector(), view.written_attempt(), ObjectRef::of(&*view.stage))
+            }
+            _ => {
+                return Err(refused(
+                    "NotWaiting",
+                    format!("no vector waits for the traffic of Stage {stage}: name a promotion that waits"),
+                ));
+            }
+        };
+        let known: Vec<_> = all.iter().map(|gate| &*gate.name).chain(view.rollout().map(|_| STEPS)).collect();
+        if gates.is_empty() || gates.iter().any(|gate| !known.contains(&&**gate)) {
+            return Err(bad_request(
+                "UnknownGate",
+                format!("{object} does not have the gates {gates:?}: name some of {known:?}"),
+            ));
+        }
+        let overriders: Vec<_> =
+            all.iter().filter(|gate| gates.contains(&gate.name)).map(|gate| gate.overriders.as_ref()).collect();
+        let signer = with_groups(author, overriders.iter().flatten().flat_map(|it| &it.groups));
+        let mut spec = spec(RecordType::Override, stage.to_string(), vector, attempt, signer);
+        spec.as_gatekeeper = gates.iter().any(|gate| gate == STEPS)
+            || !overriders.iter().all(|it| it.is_some_and(|it| it.includes(author)));
+        (spec.gates, spec.duration, spec.reason) = (gates.to_vec(), Some(duration), check_reason(reason, true)?);
+        let record = self.record(&view, spec).await?;
+        let note = format!("{} overrides {} of {stage} for {duration}: {reason}", author.name, gates.join(", "));
+        self.events().emit(STYLE.event(object, Severity::Warning, "OverrideRecorded", note));
+        Ok(record)
+    }
+
+    /// Records a report for a check of the Stage's current step, or else for a gate.
+    ///
+    /// # Errors
+    ///
+    /// A [`Refusal`] if the Stage has neither, or if `author` is not among their users.
+    pub async fn report(
+        &self,
+        stage: &StageName,
+        report: &CheckReport,
+        author: &Author,
+    ) -> Result<Arc<GateRecord>, Refusal> {
+        let view = self.view(stage).await?;
+        let run = view.run().filter(|run| run.vector == report.vector).unwrap_or_default();
+        let spec = if let Some(reporters) = report.reporters(&run.checks) {
+            report.spec(stage.to_string(), run.attempt.clone(), &[reporters], author)
+        } else {
+            let gates = view.policies.iter().flat_map(Policy::gates).filter(|gate| gate.name == report.name);
+            report.spec(
+                stage.to_string(),
+                String::new(),
+                &gates.filter_map(|gate| gate.reported.as_ref()).collect::<Vec<_>>(),
+                author,
+            )
+        };
+        self.record(&view, spec?).await
+    }
+}
+
+impl Reconciler<Verifications> {
+    /// Records a report for a check of the deployment of an Order.
+    ///
+    /// # Errors
+    ///
+    /// A [`Refusal`] if no such check waits for that Preparation, or if `author` is not among its users.
+    pub async fn report(
+        &self,
+        order: &Key<Serving>,
+        report: &CheckReport,
+        author: &Author,
+    ) -> Result<Arc<GateRecord>, Refusal> {
+        let found = verification::load(&Reader::cached(self.store()).live(), order).await?;
+        let (run, records) =
+            found.filter(|it| it.run.vector == report.vector).map(|it| (it.run, it.records)).unwrap_or_default();
+        let spec = report.spec(
+            verification::stage_of(order.name()),
+            run.attempt,
+            report.reporters(&run.checks).as_slice(),
+            author,
+        )?;
+        Ok(self.store().create(&named(order.namespace(), spec, &records, self.clock().now())).await?)
+    }
+}

@@ -1,0 +1,126 @@
+//! Continuing, aborting and retrying a rollout.
+
+use std::sync::Arc;
+
+use konfidence_types::Stage;
+use konfidence_types::policy::{Author, GateRecord, RecordType};
+
+use super::records::{spec, with_groups};
+use super::{Refusal, check_reason, refused};
+use crate::event::Severity;
+use crate::kernel::{Edited, Reconciler, operate};
+use crate::marks::{ABORTED, Abort, Marked};
+use crate::policy::steps::STYLE;
+use crate::policy::{Policies, StageName};
+use crate::store::{Key, ObjectRef, Patch};
+
+impl Reconciler<Policies> {
+    /// Approves the step that `attempt` names, which is that of a [`RolloutState`](crate::policy::RolloutState). Its duration and
+    /// its checks still apply.
+    ///
+    /// # Errors
+    ///
+    /// A [`Refusal`] unless that step waits for an approval.
+    pub async fn continue_rollout(
+        &self,
+        stage: &StageName,
+        attempt: &str,
+        author: &Author,
+        comment: &str,
+    ) -> Result<Arc<GateRecord>, Refusal> {
+        let view = self.view(stage).await?;
+        if !view
+            .progress()
+            .is_some_and(|it| it.attempt() == attempt && view.run().is_some() && view.awaits_continue(&it))
+        {
+            return Err(refused(
+                "NotWaiting",
+                format!("no such step of Stage {stage} waits for an approval: `konfidence status` shows its rollout"),
+            ));
+        }
+        let mut spec =
+            spec(RecordType::Continue, stage.to_string(), view.vector(), attempt.into(), with_groups(author, []));
+        spec.reason = check_reason(comment, false)?;
+        self.record(&view, spec).await
+    }
+
+    /// Takes all traffic from the vector that a Stage asks for. Delivery does that by itself, also while this domain is down.
+    ///
+    /// # Errors
+    ///
+    /// A [`Refusal`] if that vector is active, or is not `vector`.
+    pub async fn abort(
+        &self,
+        stage: &StageName,
+        vector: Option<&str>,
+        by: &str,
+        reason: &str,
+    ) -> Result<Edited<Stage>, Refusal> {
+        let reason = check_reason(reason, true)?;
+        operate(|| async {
+            // Only the Stage is read, so that nothing else can stand in the way.
+            let found = self.stage(stage).await?;
+            let (wanted, active) = (&found.spec.vector, found.status.as_ref().and_then(|it| it.active.as_ref()));
+            let is_active =
+                active.is_some_and(|it| it.vector == *wanted && Some(it.stage_generation) == found.metadata.generation);
+            if is_active || wanted.is_empty() || vector.is_some_and(|vector| vector != wanted) {
+                return Err(refused(
+                    "NoRollout",
+                    format!("Stage {stage} has no such rollout: `konfidence rollback` takes an active vector back"),
+                ));
+            }
+            if Abort::of(&*found, wanted).is_some() {
+                return Ok(Ok(Edited { object: found, changed: false }));
+            }
+            let abort = Abort { vector: wanted.clone(), reason: reason.clone(), by: by.into() };
+            let written =
+                self.store().patch(&Key::of(&*found), &Patch::edit(&*found, |it| it.put(&ABORTED, Some(&abort)))).await;
+            Ok(written.map(|object| {
+                self.events().emit(STYLE.event(
+                    ObjectRef::of(&*object),
+                    Severity::Warning,
+                    "RolloutAborted",
+                    format!("{wanted}: {abort}"),
+                ));
+                Edited { object, changed: true }
+            }))
+        })
+        .await
+    }
+
+    /// Removes the abort, so that the rollout begins again at its first step.
+    ///
+    /// # Errors
+    ///
+    /// A [`Refusal`] if there is no abort of `vector`, or if delivery has not acted on it yet.
+    pub async fn retry_rollout(
+        &self,
+        stage: &StageName,
+        vector: Option<&str>,
+        by: &str,
+    ) -> Result<Arc<Stage>, Refusal> {
+        let retried: Arc<Stage> = operate(|| async {
+            let view = self.view(stage).await?;
+            if view.abort().is_none_or(|abort| vector.is_some_and(|vector| vector != abort.vector)) {
+                return Err(refused(
+                    "NotAborted",
+                    format!("Stage {stage} has no such aborted rollout: `konfidence status` shows its state"),
+                ));
+            }
+            if view.candidate().is_some() {
+                return Err(refused(
+                    "StillAborting",
+                    format!("the traffic of Stage {stage} is still being taken back: try again in a moment"),
+                ));
+            }
+            Ok(self
+                .store()
+                .patch(&Key::of(&*view.stage), &Patch::edit(&*view.stage, |it| it.put(&ABORTED, None)))
+                .await)
+        })
+        .await?;
+        let note = format!("{by} retries the rollout of {}", retried.spec.vector);
+        self.events().emit(STYLE.event(ObjectRef::of(&*retried), Severity::Normal, "RolloutRetried", note));
+        Ok(retried)
+    }
+}

@@ -1,0 +1,230 @@
+//! The gates and the rollout of a Stage as data, for a command line or a page. It is computed on request, so waiting writes nothing.
+
+use jiff::{SignedDuration, Timestamp};
+use konfidence_types::policy::{PolicyTarget, RolloutStep, StagePolicy};
+use konfidence_types::{Landscape, Stage};
+use kube::ResourceExt;
+use serde::Serialize;
+
+use super::gates::Gates;
+use super::snapshot::{Policy, StageView};
+use super::{GateState, Policies, Reading, Refusal, StageName, load};
+use crate::clock::after;
+use crate::kernel::{Reader, Reconciler};
+use crate::marks::{MARK, Marked};
+use crate::store::{Query, StoreError};
+
+/// Maximum number of changes of windows and freezes that are followed within the coming week.
+const MAX_CHANGES: usize = 400;
+
+/// A Stage under its policies.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct StageGates {
+    /// The Stage.
+    pub stage: StageName,
+    /// Names of its policies, also of those that are missing.
+    pub policies: Vec<String>,
+    /// Whether the controller has marked it with these policies as they are now.
+    pub is_enforced: bool,
+    /// Its gates, as a new promotion would find them.
+    pub gates: Vec<GateState>,
+    /// The promotions that have not started, newest first.
+    pub promotions: Vec<PromotionGates>,
+    /// The beginning and the end of each time within the next seven days in which all windows and freezes are open.
+    pub open_times: Vec<(Timestamp, Timestamp)>,
+    /// The gates that keep a deployed vector from its first traffic.
+    pub holding_traffic: Vec<GateState>,
+    /// Its rollout, until the vector is active.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollout: Option<RolloutState>,
+}
+
+/// The gates of one promotion.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct PromotionGates {
+    /// Its name.
+    pub name: String,
+    /// Its vector.
+    pub vector: String,
+    /// Its gates.
+    pub gates: Vec<GateState>,
+}
+
+/// A running or aborted rollout.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct RolloutState {
+    /// The new vector.
+    pub vector: String,
+    /// Its id, which is the value of the preview header.
+    pub id: String,
+    /// Identifies this step of this attempt.
+    pub attempt: String,
+    /// The vector that has the rest of the traffic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub active: Option<String>,
+    /// All steps.
+    pub steps: Vec<RolloutStep>,
+    /// The current step, from 1. It is 0 during the deployment, and beyond `steps` during the final switch.
+    pub step: i32,
+    /// The percentage that the Gateway has last programmed for the new vector.
+    pub traffic: i32,
+    /// When the Gateway had programmed the step.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub since: Option<Timestamp>,
+    /// The end of the step's duration, once it is programmed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ends: Option<Timestamp>,
+    /// When the step times out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deadline: Option<Timestamp>,
+    /// Whether the step is programmed, and an approver has yet to continue it.
+    pub awaits_approval: bool,
+    /// The checks of the step. Their values are up to a minute old.
+    pub checks: Vec<Reading>,
+    /// What delivery waits for, while the step is not programmed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits_for: Option<String>,
+    /// Why the vector has lost its traffic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<String>,
+    /// Whether that is an abort, which can be retried.
+    pub is_aborted: bool,
+}
+
+impl StageGates {
+    pub(super) fn of(view: &StageView, now: Timestamp) -> Self {
+        let (gates, mark) = (Gates::new(view, now), view.mark());
+        let promotions = view.pending().into_iter();
+        let is_before_traffic = view.candidate().is_some() && view.routed().is_none_or(|routed| routed.traffic == 0);
+        Self {
+            stage: view.name.clone(),
+            is_enforced: view.stage.value(&MARK) == mark,
+            policies: mark.unwrap_or_default().policies.into_keys().collect(),
+            gates: gates.of_stage(),
+            promotions: promotions
+                .map(|it| PromotionGates {
+                    name: it.name_any(),
+                    vector: it.spec.vector.clone(),
+                    gates: gates.of_promotion(it),
+                })
+                .collect(),
+            open_times: open_times(&view.policies, now),
+            holding_traffic: gates
+                .of_traffic()
+                .into_iter()
+                .filter(|gate| is_before_traffic && !gate.passes())
+                .collect(),
+            rollout: rollout(view),
+        }
+    }
+
+    /// Returns the gates of the promotion `name`; none if it has started.
+    pub fn of_promotion(&self, name: &str) -> &[GateState] {
+        self.promotions.iter().find(|promotion| promotion.name == name).map_or(&[], |promotion| &promotion.gates)
+    }
+}
+
+fn open_times(policies: &[Policy], now: Timestamp) -> Vec<(Timestamp, Timestamp)> {
+    let (end, mut time, mut open) =
+        (after(now, SignedDuration::from_hours(7 * 24)), now, Vec::<(Timestamp, Timestamp)>::new());
+    for _ in 0..MAX_CHANGES {
+        let next = policies.iter().filter_map(|policy| policy.calendar.next_change(time)).fold(end, Timestamp::min);
+        if policies.iter().all(|policy| policy.calendar.is_open(time)) {
+            let from = open.pop_if(|(_, until)| *until == time).map_or(time, |(from, _)| from);
+            open.push((from, next));
+        }
+        if next == end {
+            break;
+        }
+        time = next;
+    }
+    open
+}
+
+fn rollout(view: &StageView) -> Option<RolloutState> {
+    let progress = view
+        .progress()
+        .filter(|it| !it.has_ended || view.has_failed())
+        .or_else(|| view.abort().map(|_| super::snapshot::Progress::default()))?;
+    let (run, active) = (view.run(), view.active_vector());
+    let failure =
+        view.has_failed().then(|| view.abort().map_or_else(|| view.delivery_says().into(), |abort| abort.to_string()));
+    let traffic = view.routed().map_or(0, |routed| routed.traffic);
+    Some(RolloutState {
+        vector: view.vector().into(),
+        id: view.id(),
+        attempt: progress.attempt(),
+        active: active.map(|active| active.vector.clone()),
+        step: progress.step,
+        traffic: if active.is_none() && traffic > 0 { 100 } else { traffic },
+        deadline: progress.deadline().filter(|_| failure.is_none()),
+        awaits_approval: run.is_some() && view.awaits_continue(&progress),
+        waits_for: (run.is_none() && failure.is_none()).then(|| view.delivery_says().into()),
+        since: run.as_ref().map(|run| run.since),
+        ends: run.map(|run| run.end()),
+        failure,
+        is_aborted: view.abort().is_some(),
+        steps: progress.rollout.steps,
+        checks: progress.readings,
+    })
+}
+
+impl Reconciler<Policies> {
+    /// Returns the gates and the rollout of a Stage. Writes nothing.
+    ///
+    /// # Errors
+    ///
+    /// A [`Refusal`] if the Stage does not exist or cannot be read.
+    pub async fn gates(&self, stage: &StageName) -> Result<StageGates, Refusal> {
+        Ok(StageGates::of(&self.view(stage).await?, self.clock().now()))
+    }
+
+    /// Finds a Stage through its Landscape.
+    ///
+    /// # Errors
+    ///
+    /// A [`Refusal`] if it does not exist or cannot be read.
+    pub async fn stage(&self, name: &StageName) -> Result<std::sync::Arc<Stage>, Refusal> {
+        let found = load::stage(&Reader::cached(self.store()), name).await?;
+        found.ok_or_else(|| super::operations::not_found(format!("Stage {name}"), &name.project))
+    }
+
+    /// Returns the gates of every Stage of a project that has a policy. There are none where policies are not installed.
+    pub async fn overview(&self, project: &str) -> Result<Vec<StageGates>, StoreError> {
+        let (read, mut all) = (Reader::cached(self.store()), Vec::new());
+        let policies = match read.list(&Query::<StagePolicy>::within(project)).await {
+            Err(StoreError::NotServed { .. }) => return Ok(all),
+            listed => Policy::all(&listed?),
+        };
+        for (name, stage) in self.stages(project).await? {
+            if stage.has(&MARK)
+                || policies.iter().any(|it| it.target.covers(&name.landscape, &name.name) && !it.is_lifted())
+            {
+                all.extend(load::stage_view(&read, &name).await?.map(|view| StageGates::of(&view, self.clock().now())));
+            }
+        }
+        Ok(all)
+    }
+
+    /// Returns the Stages of a project, in the landscapes that the caller may read.
+    pub async fn stages(&self, project: &str) -> Result<Vec<(StageName, std::sync::Arc<Stage>)>, StoreError> {
+        let (read, mut all) = (Reader::cached(self.store()), Vec::new());
+        for landscape in read.list(&Query::<Landscape>::within(project)).await?.items {
+            let target = PolicyTarget::new(landscape.name_any(), Vec::new());
+            let stages = match load::stages_of(&read, project, &target).await {
+                Err(StoreError::Forbidden { .. }) => continue,
+                stages => stages?.unwrap_or_default(),
+            };
+            all.extend(
+                stages.into_iter().map(|stage| (StageName::new(project, &target.landscape, stage.name_any()), stage)),
+            );
+        }
+        Ok(all)
+    }
+}

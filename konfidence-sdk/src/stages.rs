@@ -1,0 +1,76 @@
+//! What several domains read about a Stage: the namespace that it is in, and the vector that it serves.
+
+use jiff::Timestamp;
+use konfidence_types::{Landscape, ServingReason, Stage, condition, condition_type, label};
+use kube::ResourceExt;
+
+use crate::condition::foreign;
+use crate::kernel::Seen;
+use crate::store::Namespace;
+
+/// Returns a Landscape's `status.namespace`, unless it contradicts the immutable `spec.namespace` and so was set by
+/// another writer (P1).
+pub(crate) fn recorded_namespace(landscape: &Landscape) -> Option<&str> {
+    let recorded = landscape.status.as_ref()?.namespace.as_deref().filter(|namespace| !namespace.is_empty())?;
+    let asked_for = landscape.spec.namespace.as_deref().filter(|namespace| !namespace.is_empty());
+    asked_for.is_none_or(|asked_for| asked_for == recorded).then_some(recorded)
+}
+
+/// Returns whether the labels of a namespace name `landscape` and its parent namespace (R62). A Landscape's name is
+/// unique only within its project.
+pub(crate) fn is_labelled_for(namespace: &Seen<Namespace>, parent: &str, landscape: &str) -> bool {
+    namespace.found().is_some_and(|namespace| {
+        let is_label = |name: &str, value: &str| namespace.labels().get(name).is_some_and(|label| label == value);
+        is_label(label::LANDSCAPE, landscape) && is_label(label::PARENT, parent)
+    })
+}
+
+/// The active vector of a Stage that is ready.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Serving {
+    pub(crate) vector: String,
+    /// The start of the soak: the latest of the activation and the last transitions of `Ready` and `Serving`. A time in
+    /// the future is taken as it is, because the earlier time of P55 would shorten the soak.
+    pub(crate) since: Timestamp,
+    /// The value of the annotation `source-active`.
+    pub(crate) stamp: String,
+}
+
+impl Serving {
+    /// Reads the status of `stage`.
+    ///
+    /// # Errors
+    /// What the Stage does instead, as the predicate of a sentence.
+    pub(crate) fn of(stage: &Stage) -> Result<Self, String> {
+        let Some((active, status)) = stage.status.as_ref().and_then(|it| Some((it.active.as_ref()?, it))) else {
+            let ready = stage.status.as_ref().and_then(|it| condition(&it.conditions, condition_type::READY));
+            return Err(match ready.filter(|it| it.status == "False") {
+                Some(down) => format!("has no active vector yet ({}: {})", down.reason, foreign(&down.message)),
+                None => "has no readable record of an active vector; check that the domain delivery runs".to_owned(),
+            });
+        };
+        let vector = active.vector.clone();
+        // A vector that exposes nothing has no route to be served through.
+        let route = condition(&status.conditions, condition_type::SERVING);
+        let route = route.filter(|it| it.reason != ServingReason::NoExposedResults.as_str());
+        if let Some(down) = route.filter(|it| it.status != "True") {
+            return Err(format!(
+                "has vector {vector} but is not serving ({}: {})",
+                down.reason,
+                foreign(&down.message)
+            ));
+        }
+        let routed_since = route.map_or(Timestamp::MIN, |it| it.last_transition_time.0);
+        match condition(&status.conditions, condition_type::READY) {
+            Some(ready) if ready.status == "True" => Ok(Self {
+                vector,
+                since: active.activated_at.0.max(ready.last_transition_time.0).max(routed_since),
+                stamp: format!("{}@{}", stage.metadata.uid.as_deref().unwrap_or_default(), active.stage_version),
+            }),
+            Some(ready) => {
+                Err(format!("serves vector {vector} and is not ready ({}: {})", ready.reason, foreign(&ready.message)))
+            }
+            None => Err(format!("serves vector {vector} and has no readable condition Ready")),
+        }
+    }
+}
