@@ -23,6 +23,9 @@ data:
     end
     local ready = conditions.Ready
 
+    if obj.kind == "GateRecord" then
+      return health("Healthy")
+    end
     if obj.kind == "VectorPromotion" then
       local states = {Succeeded = "Healthy", Superseded = "Healthy", Failed = "Degraded"}
       return health(states[status.state or ""] or "Progressing", conditions.Succeeded or conditions.Approved)
@@ -61,7 +64,9 @@ data:
     end
     -- A superseded run is not stalled, but will never complete.
     return health(ready.reason == "Superseded" and "Degraded" or "Progressing", ready)
+  resource.customizations.health.konfidence.cloud_GateRecord: *health
   resource.customizations.health.konfidence.cloud_Landscape: *health
+  resource.customizations.health.konfidence.cloud_StagePolicy: *health
   resource.customizations.health.konfidence.cloud_Stage: *health
   resource.customizations.health.konfidence.cloud_StageVersion: *health
   resource.customizations.health.konfidence.cloud_VectorActivation: *health

@@ -31,6 +31,16 @@ domains:
     # Lets Flux or Argo CD run vectors: see docs/routing/deployer.md. Needs delivery. The templates are in the release's
     # namespace, unless `namespace` names another.
     enabled: false
+  policy:
+    # Gates and rollouts: see docs/policy/guide.md. The templates of Jobs are in the release's namespace, unless `namespace`
+    # names another.
+    enabled: false
+    # The servers that checks may name, such as `main: http://prometheus.monitoring:9090`.
+    servers: {}
+    # A Secret in the release's namespace with `ca.crt`, and under the name of a server its bearer token or its headers.
+    credentialsSecret: ""
+    # The rule of the NetworkPolicy for those servers, with `to` and `ports`. Empty: all, while there are any servers.
+    egress: {}
   pipeline:
     # Needs Argo CD and an image with Helm: see docs/pipeline/guide.md. Leave it off where Kokumi runs.
     enabled: false

@@ -27,7 +27,7 @@ pub mod server;
 
 #[doc(hidden)]
 pub use client::tls_config;
-pub use client::{HttpRegistry, Settings, is_link_local};
+pub use client::{HttpOutgoing, HttpRegistry, NamedServer, Settings, is_link_local};
 pub use crypto::RustCrypto;
 #[cfg(feature = "docker-login")]
 pub use login::DockerLogin;

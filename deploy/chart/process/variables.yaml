@@ -16,3 +16,10 @@
   expression: >-
     request.operation == 'UPDATE'
     && variables.old.metadata.?ownerReferences != variables.new.metadata.?ownerReferences
+# The one change that the policy domain makes to the Namespace of a project.
+- name: onlyListsPolicies
+  expression: >-
+    request.operation == 'UPDATE' && size(variables.changedAnnotations) > 0
+    && variables.changedAnnotations.all(key, key == 'konfidence.cloud/guarded') && !variables.changesOwners
+    && variables.old.metadata.?labels == variables.new.metadata.?labels
+    && variables.old.metadata.?finalizers == variables.new.metadata.?finalizers

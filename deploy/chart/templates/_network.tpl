@@ -10,10 +10,22 @@ What one process needs because of its domains' `flags`, `usesRegistries`, `usesS
 {{- range $domain := (index . 1).domains }}
   {{- if eq .account (last $) }}
     {{- range $value, $flag := .flags }}
-      {{- with get $domain $value }}{{ $arguments = append $arguments (printf "%s=%s" $flag (include "konfidence.text" .)) }}{{ end }}
+      {{- $given := get $domain $value }}
+      {{- if kindIs "map" $given }}
+        {{- range $name, $text := $given }}{{ $arguments = append $arguments (printf "%s=%s=%s" $flag $name $text) }}{{ end }}
+      {{- else if kindIs "slice" $given }}
+        {{- range $given }}{{ $arguments = append $arguments (printf "%s=%s" $flag .) }}{{ end }}
+      {{- else if $given }}{{ $arguments = append $arguments (printf "%s=%s" $flag (include "konfidence.text" $given)) }}{{ end }}
     {{- end }}
     {{- /* With --reuse-values, a release has none of the newer defaults. */}}
     {{- if .usesRegistries }}{{ $_ := set $network "registries" (merge dict ((first $).Values.registries | default dict) (dict "ports" (list 443))) }}{{ end }}
+    {{- if or .servers .hosts }}{{ $_ := set $network "outgoing" (append ($network.outgoing | default list) (.egress | default dict)) }}{{ end }}
+    {{- if .credentialsSecret }}
+      {{- $name := trimPrefix "--" .credentialsFlag }}
+      {{- $arguments = append $arguments (printf "--%s=/var/run/konfidence/%s" $name $name) }}
+      {{- $_ := set $network "volumes" (append $network.volumes (dict "name" $name "secret" (dict "secretName" .credentialsSecret))) }}
+      {{- $_ := set $network "mounts" (append $network.mounts (dict "name" $name "mountPath" (printf "/var/run/konfidence/%s" $name) "readOnly" true)) }}
+    {{- end }}
     {{- if .usesScratch }}{{ $_ := set $network "scratch" true }}{{ end }}
     {{- if dig "hook" "tokenSecret" "" . }}{{ $_ := set $network "hook" .hook }}{{ end }}
   {{- end }}
@@ -25,8 +37,8 @@ What one process needs because of its domains' `flags`, `usesRegistries`, `usesS
 {{- end }}
 {{- with $network.hook }}
   {{- $arguments = concat $arguments (list "--hook-listen=0.0.0.0:8081" "--hook-token-file=/var/run/konfidence/hook/token") }}
-  {{- $_ := set $network "volumes" (list (dict "name" "hook-token" "secret" (dict "secretName" .tokenSecret))) }}
-  {{- $_ := set $network "mounts" (list (dict "name" "hook-token" "mountPath" "/var/run/konfidence/hook" "readOnly" true)) }}
+  {{- $_ := set $network "volumes" (append $network.volumes (dict "name" "hook-token" "secret" (dict "secretName" .tokenSecret))) }}
+  {{- $_ := set $network "mounts" (append $network.mounts (dict "name" "hook-token" "mountPath" "/var/run/konfidence/hook" "readOnly" true)) }}
 {{- end }}
 {{- with $network.registries }}
   {{- if and (not .loginSecret) (or .pull .push) }}{{ fail "registries.pull and registries.push need registries.loginSecret" }}{{ end }}

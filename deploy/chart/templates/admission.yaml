@@ -11,6 +11,11 @@
 {{- range $domain := $release.domains }}
 {{- $account := printf "system:serviceaccount:%s:%s" $.Release.Namespace .account }}
 {{- range $key, $policy := .policies }}
+{{- if ne (dig (.unlessAccountOf | default "") "account" "" $release.domains) $domain.account }}
+{{- $admitted := list $account }}
+{{- range .admits }}
+  {{- with dig . "account" "" $release.domains }}{{ $admitted = append $admitted (printf "system:serviceaccount:%s:%s" $.Release.Namespace .) }}{{ end }}
+{{- end }}
 {{- $name := printf "%s-%s" $release.prefix $key }}
 {{- include "konfidence.refuseOverlap" (list $ $key $name $installed) }}
 ---
@@ -43,7 +48,7 @@ spec:
   {{- else }}
   - name: by-a-user
     expression: >-
-      !(request.userInfo.username in ['{{ $account }}',
+      !(request.userInfo.username in ['{{ uniq $admitted | join "', '" }}',
       'system:serviceaccount:kube-system:generic-garbage-collector',
       'system:serviceaccount:kube-system:namespace-controller', 'system:kube-controller-manager'])
       && !request.userInfo.?groups.orValue([]).exists(group, group in {{ toJson $groups }})
@@ -85,6 +90,7 @@ kind: ValidatingAdmissionPolicyBinding
 spec:
   policyName: {{ $name }}
   validationActions: [Deny]
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -14,7 +14,7 @@ spec:
   ports:
   - {name: hook, port: 8081, targetPort: hook}
 {{- end }}
-{{- if and $.Values.networkPolicy.enabled $network.registries }}
+{{- if and $.Values.networkPolicy.enabled (or $network.registries $network.outgoing) }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -39,6 +39,10 @@ spec:
     - {protocol: UDP, port: {{ . }}}
     - {protocol: TCP, port: {{ . }}}
     {{- end }}
+  {{- range $network.outgoing }}
+  - {{ toJson . }}
+  {{- end }}
+  {{- if $network.registries }}
   - ports:
     {{- range $network.registries.ports }}
     - {protocol: TCP, port: {{ . }}}
@@ -46,5 +50,6 @@ spec:
     {{- with $network.registries.peers }}
     to: {{ toJson . }}
     {{- end }}
+  {{- end }}
 {{- end }}
 {{- end }}

@@ -1,6 +1,6 @@
 {{- $release := include "konfidence.release" . | fromJson }}
 {{- $label := $release.prefix | trunc 63 | trimAll "-." | quote }}
-{{- $includes := dict "viewer" list "editor" (list "viewer") "approver" (list "viewer") "admin" (list "viewer" "editor" "approver") }}
+{{- $includes := dict "viewer" list "editor" (list "viewer") "approver" (list "viewer") "gatekeeper" (list "viewer") "admin" (list "viewer" "editor" "approver" "gatekeeper") }}
 {{- range $role, $others := $includes }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -23,6 +23,7 @@ mod entry;
 mod landscape;
 mod parts;
 mod pipeline;
+mod policy;
 mod promotion;
 mod registries;
 mod upgrade;
@@ -40,6 +41,7 @@ pub const ALL: &[Entry] = &[
     deployer::ENTRY,
     assembly::ENTRY,
     pipeline::ENTRY,
+    policy::ENTRY,
 ];
 
 /// Returns the domains that `konfidence-controllers` runs without `--domains`.

@@ -16,6 +16,7 @@ mod connect;
 mod exchange;
 mod helper;
 mod outage;
+mod outgoing;
 mod pages;
 mod trust;
 mod turns;
@@ -29,6 +30,7 @@ use std::time::Duration;
 
 pub use connect::is_link_local;
 use konfidence_sdk::registry::{Credential, Digest, Location};
+pub use outgoing::{HttpOutgoing, NamedServer};
 use tokio::time::Instant;
 pub use trust::tls_config;
 

@@ -59,14 +59,14 @@ policies:
           variables.after[?label].orValue('') == variables.before[?label].orValue(''))
     rules:
     - expression: >-
-        !(variables.name in ['default', variables.ownNamespace]) && !variables.name.startsWith('kube-')
+        variables.onlyListsPolicies || !(variables.name in ['default', variables.ownNamespace]) && !variables.name.startsWith('kube-')
       message: no landscape may own this namespace, so the Konfidence controllers may not write or delete it
     - expression: request.operation != 'CREATE' || variables.isOurs
       message: the Konfidence controllers may create only namespaces of landscapes, labelled as such
     - expression: request.operation != 'DELETE' || variables.wasOurs
       message: the Konfidence controllers may delete only namespaces of landscapes, labelled as such
     - expression: >-
-        request.operation != 'UPDATE' || variables.isOurs && (variables.isAdopted || variables.wasOurs
+        request.operation != 'UPDATE' || variables.onlyListsPolicies || variables.isOurs && (variables.isAdopted || variables.wasOurs
         && ['konfidence.cloud/landscape', 'konfidence.cloud/parent'].all(label,
           variables.after[label] == variables.before[label]))
       message: the Konfidence controllers may change only namespaces of landscapes, and not whose they are

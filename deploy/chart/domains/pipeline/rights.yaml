@@ -33,6 +33,7 @@ policies:
     - products/status
     - registries/status
     - servings/status
+    admits: [policy]
     operations: [UPDATE]
     rules:
     - reserved: the status of an object of a pipeline

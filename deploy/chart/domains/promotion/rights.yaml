@@ -58,6 +58,11 @@ policies:
       message: the annotation konfidence.cloud/overrules has at most 8192 bytes; use `konfidence promote`
     - reserved: counting attempts, failures and corrections
       when: "['attempt', 'failures', 'corrections'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"
+    - reserved: giving a promotion a clearance, or calling it automatic,
+      when: "['clearance', 'automatic'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"
+    - expression: >-
+        object.metadata.?annotations[?'konfidence.cloud/requested-by'].orValue(request.userInfo.username) == request.userInfo.username
+      messageExpression: "'the requester of a promotion must be your own user name, ' + request.userInfo.username"
     # `promote` and `retry` copy require-source-active, which can only make a promotion wait.
     - reserved: opening the source gate of a promotion (its annotation source-active)
       when: "'konfidence.cloud/source-active' in variables.changedAnnotations"
@@ -70,6 +75,7 @@ policies:
   promotions:
     resources: [vectorpromotions]
     operations: [UPDATE, DELETE]
+    admits: [policy]
     rules:
     # Drift brings back the vector of a deleted rejection, and a hold that has not run ends with its promotion.
     - action: deleting a promotion, or changing its ttlAfterFinished,
@@ -105,11 +111,12 @@ policies:
       expression: >-
         variables.rejects ? 'Failed' : !variables.approves ? variables.before.?state.orValue('')
         : size(variables.outcome) == 0 ? 'Ready' : variables.outcome[0].status == 'Unknown' ? 'Failed' : 'Blocked'
-    # An approved promotion goes on waiting while its source gate is closed.
+    # An approved promotion goes on waiting while its source gate is closed, or it has no clearance.
     - name: stillWaits
       expression: >-
         variables.approves && !variables.rejects && variables.after.?state.orValue('') == 'Waiting'
-        && variables.old.?metadata.?annotations[?'konfidence.cloud/require-source-active'].hasValue()
+        && ['require-source-active', 'require-source-rollout', 'gated']
+        .exists(key, variables.old.?metadata.?annotations[?('konfidence.cloud/' + key)].hasValue())
     rules:
     - {action: approving a promotion, needs: approve, when: variables.approves}
     - {action: rejecting a promotion, needs: reject, when: variables.rejects}
@@ -211,3 +218,43 @@ policies:
     operations: [UPDATE]
     rules:
     - {action: changing the owners of a template, needs: deleteTemplate, when: variables.changesOwners}
+
+  stage-marks:
+    resources: [stages]
+    operations: [CREATE, UPDATE]
+    admits: [policy]
+    variables:
+    - {name: abort, expression: "variables.new.metadata.?annotations[?'konfidence.cloud/aborted'].orValue('')"}
+    - {name: changesAbort, expression: "'konfidence.cloud/aborted' in variables.changedAnnotations"}
+    rules:
+    - reserved: what the policies of a Stage record on it
+      when: >-
+        ['mark', 'cleared', 'allowance', 'rollout', 'served', 'verified', 'rolled-back']
+        .exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)
+    - action: retrying an aborted rollout
+      needs: approve
+      when: variables.changesAbort && variables.old.?metadata.?annotations[?'konfidence.cloud/aborted'].hasValue()
+    - expression: >-
+        !variables.changesAbort || variables.abort == ''
+        || size(variables.abort) <= 16384 && variables.abort.endsWith(',"who":' + strings.quote(request.userInfo.username) + '}')
+      message: an abort has to name you as its author; use `konfidence abort`
+
+  # A promotion controller from before policies does not know the mark.
+  cleared-stages:
+    resources: [stages]
+    operations: [UPDATE]
+    limitsControllers: true
+    rules:
+    - expression: >-
+        !oldObject.metadata.?annotations[?'konfidence.cloud/mark'].hasValue()
+        || variables.new.?spec.?vector == variables.old.?spec.?vector || 'konfidence.cloud/cleared' in variables.changedAnnotations
+      message: this Stage has policies, and its vector changes only with a clearance; upgrade the promotion controller
+
+  guarded-projects:
+    group: ""
+    resources: [namespaces, namespaces/*]
+    operations: [UPDATE]
+    admits: [policy]
+    rules:
+    - reserved: the list of a project's policies (its annotation guarded)
+      when: "'konfidence.cloud/guarded' in variables.changedAnnotations"

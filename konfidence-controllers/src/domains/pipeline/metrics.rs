@@ -21,13 +21,14 @@ use crate::metrics::WAIT;
 type Labels<const N: usize> = [(&'static str, &'static str); N];
 
 /// Each reason of `Queued`, with the label of its gate, the condition that explains it, and a usual reason of that.
-const GATES: [(QueuedReason, &str, &str, &str); 7] = [
+const GATES: [(QueuedReason, &str, &str, &str); 8] = [
     (QueuedReason::WaitingForPreparation, "preparation", QUEUED, "WaitingForPreparation"),
     (QueuedReason::WaitingForUpstream, "upstream", UPSTREAM_DEPLOYED, "SignatureInvalid"),
     (QueuedReason::WaitingForChecks, "checks", CHECKS_PASSED, "ScanMissing"),
     (QueuedReason::WaitingForApprovals, "approvals", APPROVED, "AwaitingApprovals"),
     (QueuedReason::WaitingForEvidence, "evidence", VERIFIED, "SigningKeyNotReady"),
     (QueuedReason::WaitingForBackend, "backend", READY, "ProjectNotPermitted"),
+    (QueuedReason::WaitingForWindow, "window", QUEUED, "WaitingForWindow"),
     (QueuedReason::Recording, "recording", RECORDED, "Recording"),
 ];
 

@@ -1,0 +1,132 @@
+//! The port for checks and notifications over HTTP (G64). It connects as the client of registries does.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::str::FromStr;
+
+use async_trait::async_trait;
+use konfidence_sdk::outgoing::{Destination, MAX_BODY, Outgoing, Request, Response, TIMEOUT};
+use konfidence_sdk::registry::{HostPattern, HostPolicy, RegistryError};
+use reqwest::Url;
+
+use super::connect::{Connections, admit, classify};
+
+/// A server that checks may name. Parses from `NAME=URL`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamedServer(String, Url);
+
+impl FromStr for NamedServer {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let is_name =
+            |name: &str| !name.is_empty() && name.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+        let is_plain =
+            |url: &Url| ["http", "https"].contains(&url.scheme()) && url.query().is_none() && url.username().is_empty();
+        let server = text.split_once('=').and_then(|(name, url)| Some(Self(name.into(), url.parse().ok()?)));
+        server
+            .filter(|it| is_name(&it.0) && is_plain(&it.1))
+            .ok_or("expected NAME=URL without a login or a query, such as main=http://prometheus.monitoring:9090")
+    }
+}
+
+/// A client that contacts only what it is given: by default nothing.
+#[derive(Default)]
+pub struct HttpOutgoing {
+    servers: Vec<NamedServer>,
+    hosts: Vec<HostPattern>,
+    credentials: Option<PathBuf>,
+    connections: Connections,
+}
+
+impl HttpOutgoing {
+    /// Lets requests name `servers`, and have URLs on `hosts`. The folder `credentials` may have a `ca.crt`, and for each server
+    /// a file of its name with a bearer token or with lines of headers. They are read for each request, so they can be rotated.
+    pub fn new(servers: Vec<NamedServer>, hosts: Vec<HostPattern>, credentials: Option<PathBuf>) -> Self {
+        Self { servers, hosts, credentials, connections: Connections::default() }
+    }
+
+    fn file(&self, name: &str) -> Option<String> {
+        std::fs::read_to_string(self.credentials.as_ref()?.join(name)).ok()
+    }
+
+    fn url(&self, destination: &Destination) -> Result<Url, String> {
+        match destination {
+            Destination::Server(name, path) => {
+                let server = self.servers.iter().find(|server| server.0 == *name).ok_or_else(|| {
+                    format!("there is no server {name}; the cluster's admin names it in --check-servers (domains.policy.servers in the chart)")
+                })?;
+                let base = server.1.as_str().trim_end_matches('/');
+                let url = Url::parse(&format!("{base}{path}"))
+                    .ok()
+                    .filter(|url| url.as_str().starts_with(&format!("{base}/")));
+                url.ok_or_else(|| format!("the path leaves the URL of server {name}; write one below it"))
+            }
+            Destination::Url(text) => {
+                let url = Url::parse(text.trim())
+                    .ok()
+                    .filter(Url::has_host)
+                    .ok_or("the URL is invalid; write a whole one, with https://")?;
+                let host = host(&url);
+                if !self.hosts.iter().any(|pattern| pattern.matches(&host)) {
+                    return Err(format!(
+                        "{host} is not allowed; the cluster's admin names it in --notify-hosts (domains.notification.hosts in the chart)"
+                    ));
+                }
+                let admitted = HostPolicy::default().admit_host(&host, url.scheme() != "https");
+                admitted
+                    .map(|()| url)
+                    .map_err(|_| format!("{host} is outside the cluster, so its URL has to begin with https://"))
+            }
+            _ => Err("this destination is not supported".into()),
+        }
+    }
+}
+
+fn host(url: &Url) -> String {
+    format!("{}:{}", url.host_str().unwrap_or_default(), url.port_or_known_default().unwrap_or_default())
+}
+
+#[async_trait]
+impl Outgoing for HttpOutgoing {
+    async fn send(&self, request: &Request) -> Result<Response, String> {
+        let url = self.url(&request.destination)?;
+        let host = host(&url);
+        let failed = |error: RegistryError| format!("{host}: {error}");
+        admit(&url, true).map_err(failed)?;
+        let client = self
+            .connections
+            .client(&url, self.file("ca.crt").map(String::into_bytes).as_slice(), TIMEOUT)
+            .map_err(failed)?;
+        let mut builder = match &request.body {
+            Some(body) => client.post(url).body(body.clone()),
+            None => client.get(url),
+        };
+        for (name, value) in &request.headers {
+            builder = builder.header(*name, value);
+        }
+        if let Destination::Server(name, _) = &request.destination {
+            for line in self.file(name).unwrap_or_default().lines().map(str::trim).filter(|line| !line.is_empty()) {
+                builder = match line.split_once(": ") {
+                    Some((name, value)) => builder.header(name, value),
+                    None => builder.bearer_auth(line),
+                };
+            }
+        }
+        let mut answer =
+            builder.query(&request.query).timeout(TIMEOUT).send().await.map_err(|it| failed(classify(&it)))?;
+        let mut response = Response::new(answer.status().as_u16(), []);
+        let headers = answer
+            .headers()
+            .iter()
+            .filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.to_owned())));
+        response.headers = headers.collect::<BTreeMap<_, _>>();
+        while let Some(body) = &mut response.body
+            && let Some(chunk) = answer.chunk().await.map_err(|it| failed(classify(&it)))?
+        {
+            body.extend(chunk);
+            response.body.take_if(|body| body.len() > MAX_BODY);
+        }
+        Ok(response)
+    }
+}
