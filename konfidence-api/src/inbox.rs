@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use konfidence_sdk::pipeline::{OpenPromotion, Pipelines, UserStep, Viewer};
+use konfidence_sdk::policy::StageName;
+use konfidence_sdk::promotion::awaits_clearance;
 use konfidence_sdk::types::pipeline::{self, Preparation};
 use konfidence_sdk::types::upgrade::{UpgradeCondition, UpgradeRun};
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig};
@@ -10,7 +12,7 @@ use konfidence_sdk::{ResourceExt, Timestamp};
 
 use crate::act::{Action, Operation};
 use crate::problem::Answer;
-use crate::read::{Area, Board, Call, Flow, count, encode, pipelines, visible, voter};
+use crate::read::{Area, Board, Call, Flow, Standing, count, encode, gates, pipelines, visible, voter};
 
 pub(crate) enum Decision {
     /// A candidate that waits for approval.
@@ -19,6 +21,8 @@ pub(crate) enum Decision {
     Group(Arc<UpgradeRun>, String),
     /// An open promotion of a pipeline, in which the user has a step.
     Open(Box<OpenPromotion>),
+    /// A step of a rollout that needs an approver, with its number and its start.
+    Step(StageName, i32, Timestamp),
 }
 
 impl Decision {
@@ -26,6 +30,7 @@ impl Decision {
     pub(crate) fn since(&self) -> Timestamp {
         let time = match self {
             Self::Open(open) => return open.since,
+            Self::Step(.., since) => return *since,
             Self::Promotion(_, promotion) => promotion.creation_timestamp(),
             Self::Group(run, _) => run.condition(UpgradeCondition::Approved).map(|it| it.last_transition_time.clone()),
         };
@@ -37,6 +42,7 @@ impl Decision {
         match self {
             Self::Promotion(flow, promotion) => ("VectorPromotion", flow.project(), promotion.name_any()),
             Self::Open(open) => ("Preparation", &open.namespace, open.preparation.clone()),
+            Self::Step(stage, ..) => ("Stage", &stage.project, stage.to_string()),
             Self::Group(run, _) => ("UpgradeRun", "", run.name_any()),
         }
     }
@@ -47,6 +53,7 @@ impl Decision {
                 format!("approval for {} in {}", promotion.spec.target.name, promotion.spec.target.landscape)
             }
             Self::Open(open) => open.waits_for.clone(),
+            Self::Step(_, step, _) => format!("approval of step {step} of its rollout"),
             Self::Group(_, group) => format!("approval of the group {group}"),
         }
     }
@@ -65,6 +72,7 @@ impl Decision {
         let (project, name) = (encode(project), encode(&name));
         match self {
             Self::Promotion(flow, _) => format!("/p/{project}/flows/{}?dialog=approve&of={name}", encode(&flow.name)),
+            Self::Step(stage, ..) => format!("/p/{project}/stages/{stage}?dialog=continue"),
             Self::Open(_) => {
                 let dialog = if self.step() == "Promote" { "promote" } else { "approve" };
                 format!("/p/{project}/preparations/{name}?dialog={dialog}&of={name}")
@@ -93,8 +101,19 @@ pub(crate) async fn decisions(call: &Call, projects: &[String]) -> Answer<Vec<De
         let board = Board::of(&call.service, project).await?;
         if board.counts.keys().any(|(_, waits, _)| *waits) && may(Operation::Approve(String::new()), project).await? {
             for flow in board.flows.iter().filter(|flow| flow.summary.waiting > 0) {
-                decisions.extend(flow.waiting().map(|it| Decision::Promotion(flow.clone(), it.clone())));
+                for promotion in flow.waiting() {
+                    // A user who has voted, or whose vote would not count, has nothing to decide.
+                    let vote = Action::new(Operation::Approve(String::new()), project, &promotion.name_any());
+                    if !awaits_clearance(promotion) || vote.can(call).await?.allowed {
+                        decisions.push(Decision::Promotion(flow.clone(), promotion.clone()));
+                    }
+                }
             }
+        }
+        if board.counts.keys().any(|(.., standing)| *standing >= Standing::Moving)
+            && may(Operation::Approve(String::new()), project).await?
+        {
+            decisions.extend(steps(call, project, &board).await?);
         }
     }
     for project in projects {
@@ -110,6 +129,22 @@ pub(crate) async fn decisions(call: &Call, projects: &[String]) -> Answer<Vec<De
         }
     }
     Ok(decisions)
+}
+
+/// Returns the steps of a project's rollouts that need an approver.
+async fn steps(call: &Call, project: &str, board: &Board) -> Answer<Vec<Decision>> {
+    let moving = board.flows.iter().filter(|flow| flow.standing >= Standing::Moving);
+    let targets: std::collections::BTreeMap<_, _> =
+        moving.filter_map(|flow| Some((&flow.config.spec.target, flow.stage(&flow.ends()[1])?))).collect();
+    let mut steps = Vec::new();
+    for (target, stage) in targets {
+        if let Some(gates) = gates(call, project, &target.landscape, stage).await?
+            && let Some(rollout) = gates.rollout.filter(|it| it.awaits_approval)
+        {
+            steps.push(Decision::Step(gates.stage, rollout.step, rollout.since.unwrap_or_default()));
+        }
+    }
+    Ok(steps)
 }
 
 /// Returns the group that a run reports as waiting for approval, unless that has been given since.

@@ -12,8 +12,10 @@ use konfidence_kube::events::PostedEvents;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::kernel::Reconciler;
+use konfidence_sdk::policy::Policies;
 use konfidence_sdk::promotion::{Promotions, Refusal};
 use konfidence_sdk::store::StoreError;
+use konfidence_types::policy::Author;
 use kube::api::PostParams;
 use kube::config::AuthInfo;
 use kube::core::Status;
@@ -222,19 +224,34 @@ impl Cluster {
         Promotions::over(self.store.clone()).with_clock(self.clock.clone())
     }
 
+    /// Returns the operations on gates and rollouts, without events.
+    pub(crate) fn policies(&self) -> Reconciler<Policies> {
+        Policies::over(self.store.clone()).with_clock(self.clock.clone())
+    }
+
     /// Performs `operation` for the caller, and waits until its events are posted, because the process ends after that.
     /// Returns the result and the caller.
     pub(crate) async fn operate<T>(
         &self,
         operation: impl AsyncFnOnce(&str, &Reconciler<Promotions>) -> Result<T, Refusal>,
     ) -> Result<(T, String), Failure> {
-        let caller = self.caller().await?;
+        self.act(async |caller, promotions, _| Ok(operation(&caller.name, promotions).await?)).await
+    }
+
+    /// Like [`operate`](Self::operate), with the caller's groups and the operations of policies.
+    pub(crate) async fn act<T>(
+        &self,
+        operation: impl AsyncFnOnce(&Author, &Reconciler<Promotions>, &Reconciler<Policies>) -> Result<T, Failure>,
+    ) -> Result<(T, String), Failure> {
+        let (caller, groups) = self.caller_with_groups().await?;
         let controller = "konfidence.cloud/cli";
         let (events, posting) = PostedEvents::start(self.client.clone(), self.clock.clone(), controller, "konfidence");
-        let promotions = self.promotions().with_events(events);
-        let done = operation(&caller, &promotions).await;
+        let events = Arc::new(events);
+        let (promotions, policies) =
+            (self.promotions().with_events(events.clone()), self.policies().with_events(events));
+        let done = Box::pin(operation(&Author::new(&caller, groups), &promotions, &policies)).await;
         // Posting ends when the sink is dropped.
-        drop(promotions);
+        drop((promotions, policies));
         // The operation is complete, also if its events are not posted in time.
         let _ = tokio::time::timeout(LAST_EVENTS, posting).await;
         Ok((done?, caller))

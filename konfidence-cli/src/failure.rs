@@ -81,6 +81,18 @@ impl From<Refusal> for Failure {
     }
 }
 
+impl From<konfidence_sdk::policy::Refusal> for Failure {
+    fn from(refusal: konfidence_sdk::policy::Refusal) -> Self {
+        Self::of(&refusal)
+    }
+}
+
+impl From<Box<dyn Classified>> for Failure {
+    fn from(refusal: Box<dyn Classified>) -> Self {
+        Self::of(&*refusal)
+    }
+}
+
 impl From<UpgradeRefusal> for Failure {
     fn from(refusal: UpgradeRefusal) -> Self {
         Self::of(&refusal)

@@ -25,6 +25,9 @@ impl Kind {
     pub(crate) const Runs: Self = Self("UpgradeRun");
     pub(crate) const Products: Self = Self("Product");
     pub(crate) const Preparations: Self = Self("Preparation");
+    pub(crate) const Landscapes: Self = Self("Landscape");
+    pub(crate) const Environments: Self = Self("Environment");
+    pub(crate) const Policies: Self = Self("StagePolicy");
     pub(crate) const Orders: Self = Self("Order");
 }
 

@@ -25,6 +25,7 @@ mod manifest;
 mod name;
 mod outcome;
 mod pipeline;
+mod policy;
 mod promotions;
 mod publish;
 mod retry;
@@ -70,7 +71,7 @@ Exit codes:
   3    refused: by the rules, by the server, or by a check of signatures
   4    the object does not exist
   5    timed out waiting
-  6    the promotion, deployment or upgrade run that was waited for ended without success
+  6    the promotion, rollout, deployment or upgrade run that was waited for ended without success
   141  the output was closed
 
 The options that choose the cluster, the namespace and the user, such as -n and --context, may also come before the command.
@@ -97,6 +98,14 @@ enum Command {
     Reject(promotions::Reject),
     Retry(promotions::Retry),
     Promote(promotions::Promote),
+    Rollback(policy::Rollback),
+    Continue(policy::Continue),
+    Abort(policy::Abort),
+    Freeze(policy::Freeze),
+    Unfreeze(policy::Unfreeze),
+    Override(policy::Override),
+    Report(policy::Report),
+    Lift(policy::Lift),
     /// Let a config follow its source again, after a manual promotion
     Release(configs::ConfigArgs),
     /// Stop the promotions of a config, or the assembly of a template; what is in progress finishes
@@ -130,6 +139,14 @@ impl Command {
             Self::Reject(command) => command.run().await,
             Self::Retry(command) => command.run().await,
             Self::Promote(command) => command.run().await,
+            Self::Rollback(command) => command.run().await,
+            Self::Continue(command) => command.run().await,
+            Self::Abort(command) => command.run().await,
+            Self::Freeze(command) => command.run().await,
+            Self::Unfreeze(command) => command.run().await,
+            Self::Override(command) => command.run().await,
+            Self::Report(command) => command.run().await,
+            Self::Lift(command) => command.run().await,
             Self::Release(command) => command.release().await,
             Self::Suspend(command) => command.run(true).await,
             Self::Resume(command) => command.run(false).await,

@@ -1,13 +1,15 @@
 //! Results of the commands that change or create an object: reported at once, or after the end of the promotion.
 
 use clap::{Args, ValueEnum};
+use konfidence_sdk::policy::{StageName, has_rollout};
+use konfidence_sdk::promotion::awaits_clearance;
 use konfidence_types::VectorPromotion;
 use kube::{Resource, ResourceExt};
 use serde::Serialize;
 
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
-use crate::format::{ObjectFormat, say};
+use crate::format::{ObjectFormat, complain, say};
 use crate::kind::full_name_of;
 use crate::wait::WaitArgs;
 
@@ -79,17 +81,39 @@ impl OutcomeArgs {
         promotion: &VectorPromotion,
         message: String,
     ) -> Result<(), Failure> {
-        let name = promotion.name_any();
+        self.report_with(cluster, promotion, message, &[]).await
+    }
+
+    /// Like [`report`](Self::report), with `remarks` below the message.
+    pub(crate) async fn report_with(
+        &self,
+        cluster: &Cluster,
+        promotion: &VectorPromotion,
+        message: String,
+        remarks: &[String],
+    ) -> Result<(), Failure> {
+        let (name, stage) = (promotion.name_any(), StageName::target_of(promotion));
         if let Some(format) = self.result.output {
+            remarks.iter().for_each(complain);
             let Some(waited) = self.wait.run(cluster, &name).await else { return format.print(promotion) };
             // Also after a wait without success: the reason is in the promotion.
             format.print(waited.promotion.as_ref().unwrap_or(promotion))?;
-            return waited.end.map(drop);
+            waited.end?;
+        } else {
+            [message].iter().chain(remarks).try_for_each(say)?;
+            let Some(waited) = self.wait.run(cluster, &name).await else { return Ok(()) };
+            say(format!("promotion {}/{name} succeeded: {}", cluster.namespace, waited.end?))?;
         }
-        say(message)?;
-        match self.wait.run(cluster, &name).await {
-            Some(waited) => say(format!("promotion {}/{name} succeeded: {}", cluster.namespace, waited.end?)),
-            None => Ok(()),
+        if awaits_clearance(promotion) && has_rollout(&*cluster.policies().stage(&stage).await?) {
+            self.follow(cluster, &stage, &promotion.spec.vector).await?;
         }
+        Ok(())
+    }
+
+    /// Follows the rollout of `vector` to its end, if a wait was requested.
+    pub(crate) async fn follow(&self, cluster: &Cluster, stage: &StageName, vector: &str) -> Result<(), Failure> {
+        let Some(limit) = self.wait.limit() else { return Ok(()) };
+        Box::pin(crate::policy::follow(cluster, stage, vector, limit)).await?;
+        if self.result.prints_object() { Ok(()) } else { say(format!("{stage} serves {vector}")) }
     }
 }

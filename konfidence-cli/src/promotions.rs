@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use clap::Args;
 use futures::TryFutureExt;
-use konfidence_sdk::promotion::{is_version, split_vector};
+use konfidence_sdk::project::{Endorsed, Releases};
+use konfidence_sdk::promotion::{awaits_clearance, is_version, split_vector};
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
@@ -12,10 +13,14 @@ use kube::ResourceExt;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
+use crate::kind::Kind;
 use crate::outcome::{OutcomeArgs, ResultArgs};
+use crate::policy::{self, Subject};
 use crate::{hints, name};
 
 /// Approve a promotion, as the user that the server takes you for
+///
+/// Where a policy counts votes, this casts yours and says how many are missing.
 ///
 /// With run/NAME this is `konfidence upgrade approve`, and with preparation/NAME `konfidence pipeline approve`.
 #[derive(Args)]
@@ -28,6 +33,10 @@ pub(crate) struct Approve {
     #[arg(long, value_parser = name::vector_or_version)]
     vector: Option<String>,
 
+    /// A text that is stored with it
+    #[arg(short = 'm', long, visible_alias = "reason", value_name = "TEXT", value_parser = name::text)]
+    comment: Option<String>,
+
     #[command(flatten)]
     outcome: OutcomeArgs,
 }
@@ -36,9 +45,11 @@ impl Approve {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.outcome.result.cluster.connect().await?;
-        let (approved, caller) = approve(&cluster, &self.name, self.vector.as_deref()).await?;
-        let message = format!("promotion {}/{} approved by {caller}", cluster.namespace, self.name);
-        self.outcome.report(&cluster, &approved, message).await
+        let (approved, caller) =
+            approve(&cluster, &self.name, self.vector.as_deref(), self.comment.as_deref().unwrap_or_default()).await?;
+        let again = if approved.changed { "" } else { " already, and a vote counts once" };
+        let message = format!("promotion {}/{} approved by {caller}{again}", cluster.namespace, self.name);
+        self.outcome.report_with(&cluster, &approved.promotion, message, &policy::remarks(&approved)).await
     }
 }
 
@@ -47,13 +58,16 @@ pub(crate) async fn approve(
     cluster: &Cluster,
     name: &str,
     vector: Option<&str>,
-) -> Result<(Arc<VectorPromotion>, String), Failure> {
+    comment: &str,
+) -> Result<(Endorsed, String), Failure> {
     let key = Key::<VectorPromotion>::new(&cluster.namespace, name);
     // A version alone stands for the promotion's vector if that has it. The write still compares the whole.
     let stored = if vector.is_some_and(is_version) { cluster.store.get(&key).await? } else { None };
     let whole = stored.as_ref().map(|it| &*it.spec.vector).filter(|it| split_vector(it).map(|it| it.1) == vector);
     let vector = whole.or(vector);
-    let approving = cluster.operate(async |caller, promotions| promotions.approve_vector(&key, vector, caller).await);
+    let approving = cluster.act(async |caller, promotions, policies| {
+        Ok(Releases::new(promotions, policies).approve(&key, vector, caller, comment).await?)
+    });
     approving.or_else(async |failure| Err(hints::config_for_promotion(cluster, name, failure).await)).await
 }
 
@@ -98,9 +112,9 @@ pub(crate) async fn reject(
 /// Create the next promotion of the same vector, after one that failed, was rejected or was superseded
 #[derive(Args)]
 pub(crate) struct Retry {
-    /// The promotion that has ended
-    #[arg(value_parser = name::promotion)]
-    name: String,
+    /// The promotion that has ended, or stage/NAME to begin an aborted rollout again
+    #[arg(value_parser = Subject::of(&[Kind::Promotions, Kind::Stages]))]
+    name: Subject,
 
     #[command(flatten)]
     outcome: OutcomeArgs,
@@ -110,9 +124,12 @@ impl Retry {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.outcome.result.cluster.connect().await?;
-        let key = Key::new(&cluster.namespace, &self.name);
+        if self.name.kind == Kind::Stages {
+            return policy::retry(&cluster, &self.name, &self.outcome).await;
+        }
+        let key = Key::new(&cluster.namespace, &self.name.name);
         let retrying = cluster.operate(async |caller, promotions| promotions.retry(&key, caller).await);
-        let hinted = async |failure| Err(hints::config_for_retry(&cluster, &self.name, failure).await);
+        let hinted = async |failure| Err(hints::config_for_retry(&cluster, &self.name.name, failure).await);
         let (created, _) = retrying.or_else(hinted).await?;
         self.outcome.report(&cluster, &created, creation(&created)).await
     }
@@ -167,7 +184,13 @@ impl Promote {
 
 /// Describes a promotion that was created.
 fn creation(promotion: &VectorPromotion) -> String {
-    let hint = if promotion.spec.require_approval { ", which has to be approved" } else { "" };
+    let hint = if promotion.spec.require_approval {
+        ", which has to be approved"
+    } else if awaits_clearance(promotion) {
+        ", which has to pass the gates of its stage"
+    } else {
+        ""
+    };
     let namespace = promotion.namespace().unwrap_or_default();
     format!("promotion {namespace}/{} created for vector {}{hint}", promotion.name_any(), promotion.spec.vector)
 }

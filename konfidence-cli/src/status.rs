@@ -1,9 +1,11 @@
 //! `konfidence status`: the overview of a project, as a table of its stages and a line for each thing that waits.
 
 use clap::Args;
+use konfidence_sdk::policy::StageGates;
 use konfidence_sdk::promotion::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, split_vector,
 };
+use konfidence_sdk::store::StoreError;
 use konfidence_types::delivery::condition_type::GATEWAY_PENDING;
 use konfidence_types::{Condition, ServingReason, SourceRef, StageReason, condition, condition_type};
 
@@ -30,6 +32,14 @@ pub(crate) struct Status {
     cluster: ClusterArgs,
 }
 
+#[derive(serde::Serialize)]
+struct Printed {
+    #[serde(flatten)]
+    overview: Overview,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    policies: Vec<StageGates>,
+}
+
 impl Status {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
@@ -41,8 +51,13 @@ impl Status {
             return self.output.map_or(Ok(()), |format| format.print(&overview));
         }
         hints::no_controller(&cluster).await.into_iter().for_each(complain);
+        let policies = match cluster.policies().overview(&cluster.namespace).await {
+            // Roles from before policies cannot read them.
+            Err(StoreError::Forbidden { .. }) => Vec::new(),
+            policies => policies.map_err(|error| cluster.read_failure(error))?,
+        };
         if let Some(format) = self.output {
-            return format.print(&overview);
+            return format.print(&Printed { overview, policies });
         }
         for stage in overview.chains.iter_mut().flat_map(|chain| &mut chain.stages) {
             stage.serving.take_if(|serving| is_unused(serving));
@@ -60,7 +75,11 @@ impl Status {
         if !notes.is_empty() {
             say("")?;
         }
-        notes.iter().try_for_each(say)
+        notes.iter().try_for_each(say)?;
+        for gates in &policies {
+            gates.facts().iter().try_for_each(|fact| say_lines(&format!("\n{}: {fact}", gates.stage)))?;
+        }
+        Ok(())
     }
 }
 
@@ -130,10 +149,14 @@ fn waiting(flow: &FlowOverview, usual: Option<&str>) -> String {
     }
 }
 
-/// Returns the newest promotions, and any other that does not wait for approval, since that one runs or starts next.
+/// Returns the newest promotions, and any other that waits for neither approval nor gates, since that one runs or starts next.
 fn shown(flow: &FlowOverview) -> impl Iterator<Item = &PromotionOverview> {
     let promotions = flow.promotions.iter().enumerate();
-    promotions.filter(|(place, promotion)| *place < MAX_SHOWN || !needs_approval(promotion)).map(|(_, it)| it)
+    promotions
+        .filter(|(place, promotion)| {
+            *place < MAX_SHOWN || !promotion.waits.iter().any(|wait| ["Approval", "Policy"].contains(&wait.reason))
+        })
+        .map(|(_, it)| it)
 }
 
 fn needs_approval(promotion: &PromotionOverview) -> bool {

@@ -6,6 +6,7 @@
 mod operation;
 mod orders;
 mod perform;
+mod stages;
 mod store;
 
 use std::sync::Arc;
@@ -30,6 +31,7 @@ use serde_json::Value;
 pub(crate) use self::operation::Operation;
 pub(crate) use self::orders::Stage;
 use self::perform::Performer;
+pub(crate) use self::stages::StageOperation;
 use self::store::Acting;
 use crate::auth::User;
 use crate::http::BASE;
@@ -103,6 +105,7 @@ impl Action {
             self.operation.route().replace("{project}", &encode(&self.project)).replace("{name}", &encode(&self.name));
         match &self.operation {
             Operation::ApproveGroup { group, .. } => format!("{BASE}{}", path.replace("{group}", &encode(group))),
+            Operation::Stage(landscape, _) => format!("{BASE}{}", path.replace("{landscape}", &encode(landscape))),
             _ => format!("{BASE}{path}"),
         }
     }

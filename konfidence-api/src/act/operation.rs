@@ -1,12 +1,14 @@
 //! What users can do: for each operation its route, and the rights that the chart's roles and policies ask for.
 
-use konfidence_sdk::types::pipeline::{Approval, Decision, Mode, Order, Preparation, Serving};
+use konfidence_sdk::policy::CheckReport;
+use konfidence_sdk::types::pipeline::{Approval, Decision, Environment, Mode, Order, Preparation, Serving};
+use konfidence_sdk::types::policy::{GateRecord, StagePolicy};
 use konfidence_sdk::types::upgrade::{ResourceRef, UpgradePlan, UpgradeRun};
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorTemplate};
 use serde_json::Value;
 
 use super::store::Expected;
-use super::{Action, Stage};
+use super::{Action, Stage, StageOperation};
 use crate::auth::{Resource, Right};
 
 pub(crate) enum Operation {
@@ -17,6 +19,12 @@ pub(crate) enum Operation {
     Retry,
     /// With a vector, or a version alone.
     Promote(String),
+    /// With the landscape.
+    Stage(String, StageOperation),
+    Lift,
+    ReportOrder(CheckReport),
+    /// With a reason; `None` unfreezes.
+    FreezeEnvironment(Option<String>),
     Release,
     /// `false` resumes, here and below.
     SuspendFlow(bool),
@@ -79,6 +87,11 @@ impl Operation {
             Self::Reject(_) => "/projects/{project}/promotions/{name}/reject",
             Self::Retry => "/projects/{project}/promotions/{name}/retry",
             Self::Promote(_) => "/projects/{project}/flows/{name}/promote",
+            Self::Stage(_, operation) => operation.route(),
+            Self::Lift => "/projects/{project}/policies/{name}/lift",
+            Self::ReportOrder(_) => "/projects/{project}/orders/{name}/report",
+            Self::FreezeEnvironment(Some(_)) => "/projects/{project}/environments/{name}/freeze",
+            Self::FreezeEnvironment(None) => "/projects/{project}/environments/{name}/unfreeze",
             Self::Release => "/projects/{project}/flows/{name}/release",
             Self::SuspendFlow(true) => "/projects/{project}/flows/{name}/suspend",
             Self::SuspendFlow(false) => "/projects/{project}/flows/{name}/resume",
@@ -107,9 +120,14 @@ impl Operation {
             Self::Approve(_) | Self::Reject(_) | Self::Retry => Resource::of::<VectorPromotion>(),
             Self::Promote(_) | Self::Release | Self::SuspendFlow(_) => Resource::of::<VectorPromotionConfig>(),
             Self::Refresh | Self::SuspendTemplate(_) => Resource::of::<VectorTemplate>(),
-            Self::CreateOrder(..) | Self::EditOrder(_) | Self::PromoteOrder(_) | Self::Withdraw => {
-                Resource::of::<Order>()
-            }
+            Self::Stage(..) => Resource::of::<konfidence_sdk::types::Stage>(),
+            Self::Lift => Resource::of::<StagePolicy>(),
+            Self::FreezeEnvironment(_) => Resource::of::<Environment>(),
+            Self::ReportOrder(_)
+            | Self::CreateOrder(..)
+            | Self::EditOrder(_)
+            | Self::PromoteOrder(_)
+            | Self::Withdraw => Resource::of::<Order>(),
             Self::Vote(..) => Resource::of::<Preparation>(),
             Self::StartRun { .. } | Self::SuspendPlan(_) => Resource::of::<UpgradePlan>(),
             Self::SuspendRun(_) | Self::Cancel | Self::Skip { .. } | Self::ApproveGroup { .. } => {
@@ -129,7 +147,11 @@ impl Operation {
             Self::Promote(_) => vec![promote, promotions.right("create")],
             Self::Release => vec![approve, promote, patch],
             Self::SuspendFlow(false) => vec![approve, patch],
-            Self::SuspendFlow(true)
+            Self::Stage(_, operation) => operation.rights(),
+            Self::ReportOrder(_) => vec![Resource::of::<GateRecord>().right("create")],
+            Self::Lift
+            | Self::FreezeEnvironment(_)
+            | Self::SuspendFlow(true)
             | Self::Refresh
             | Self::SuspendTemplate(_)
             | Self::EditOrder(_)
@@ -148,7 +170,10 @@ impl Operation {
 
     /// Returns the further right that it needs in order to write `object`.
     pub(super) fn rights_for(&self, object: &Value) -> Option<Right> {
-        let is_ungated = matches!(self, Self::Promote(_) | Self::Retry) && object["spec"]["requireApproval"] != true;
+        if object["spec"]["asGatekeeper"] == true && matches!(self, Self::Stage(_, StageOperation::Override { .. })) {
+            return Some(Resource::of::<StagePolicy>().right("update"));
+        }
+        let is_ungated = object["kind"] == "VectorPromotion" && object["spec"]["requireApproval"] != true;
         is_ungated.then(|| Resource::of::<VectorPromotion>().right("approve"))
     }
 
@@ -158,6 +183,9 @@ impl Operation {
             self,
             Self::CreateOrder(..)
                 | Self::SuspendTemplate(true)
+                | Self::Stage(..)
+                | Self::ReportOrder(_)
+                | Self::FreezeEnvironment(_)
                 | Self::SuspendFlow(true)
                 | Self::SuspendPlan(true)
                 | Self::SuspendRun(true)
@@ -177,6 +205,7 @@ impl Operation {
                 | Self::CreateOrder(..)
                 | Self::EditOrder(_)
                 | Self::PromoteOrder(_)
+                | Self::Stage(..)
                 | Self::Withdraw,
                 _,
             )
@@ -191,7 +220,8 @@ impl Operation {
             Self::Approve(comment) | Self::Vote(_, comment) | Self::ApproveGroup { comment: Some(comment), .. } => {
                 Some(("comment", comment))
             }
-            Self::Reject(reason) => Some(("reason", reason)),
+            Self::Reject(reason) | Self::FreezeEnvironment(Some(reason)) => Some(("reason", reason)),
+            Self::Stage(_, operation) => operation.comment(),
             _ => None,
         }
     }

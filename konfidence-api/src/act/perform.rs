@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use konfidence_sdk::event::RecordedEvents;
 use konfidence_sdk::kernel::{Classified, Edited, Reconciler, RefusalClass};
-use konfidence_sdk::promotion::{Inbox, Promotions, Refusal, Snapshot, is_version, load};
+use konfidence_sdk::policy::{Verifications, freeze_environment};
+use konfidence_sdk::promotion::{Inbox, Promotions, Snapshot, is_version, load};
 use konfidence_sdk::store::{Key, Object, ObjectRef, ObjectStore, StoreError};
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorPromotionStatus};
 use konfidence_sdk::upgrade::Upgrades;
@@ -29,9 +30,9 @@ pub(super) struct Performer<'a> {
 /// A refusal of a request that the SDK's operation takes for a repetition.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
-struct Refused {
-    code: &'static str,
-    message: String,
+pub(super) struct Refused {
+    pub(super) code: &'static str,
+    pub(super) message: String,
 }
 
 impl Classified for Refused {
@@ -52,7 +53,7 @@ pub(super) fn done<K: Object>(object: &Arc<K>) -> Done<Value> {
     Done { object: json!(**object), repeated: false }
 }
 
-fn edited<K: Object>(edited: &Edited<K>) -> Done<Value> {
+pub(super) fn edited<K: Object>(edited: &Edited<K>) -> Done<Value> {
     Done { repeated: !edited.changed, ..done(&edited.object) }
 }
 
@@ -61,13 +62,25 @@ impl Performer<'_> {
         Box::pin(async move {
             let (user, is_unchanged) = (&*self.call.user.name, |flow: &Snapshot| self.is_unchanged(flow));
             Ok(match &self.action.operation {
-                Operation::Approve(comment) => {
-                    let approved = self.promotions().approve_with_comment(&self.key(), None, user, comment).await;
-                    self.once(approved, |status| Some(&status.approval.as_ref()?.approved_by)).await?
+                Operation::Approve(comment) => self.approve(comment).await?,
+                Operation::Stage(landscape, operation) => Box::pin(self.on_stage(landscape, operation)).await?,
+                Operation::Lift => done(&self.policies().lift(&self.key()).await?),
+                Operation::ReportOrder(report) => {
+                    let checks = Reconciler::over(
+                        Verifications::default(),
+                        self.store.clone(),
+                        self.call.service.clock.clone(),
+                        self.events.clone(),
+                    );
+                    done(&checks.report(&self.key(), report, &self.author()).await?)
                 }
+                Operation::FreezeEnvironment(reason) => done(
+                    &freeze_environment(&self.store, &self.key(), reason.as_deref().map(|it| (user, it, None))).await?,
+                ),
                 Operation::Reject(reason) => {
                     let rejected = self.promotions().reject(&self.key(), user, reason).await;
-                    self.once(rejected, |status| Some(&status.rejection.as_ref()?.rejected_by)).await?
+                    self.once(rejected.map_err(Into::into), |status| Some(&status.rejection.as_ref()?.rejected_by))
+                        .await?
                 }
                 Operation::Retry => done(&self.promotions().retry_if(&self.key(), user, &is_unchanged).await?),
                 Operation::Promote(text) => {
@@ -114,7 +127,7 @@ impl Performer<'_> {
         Key::new(&*self.action.project, &*self.action.name)
     }
 
-    fn promotions(&self) -> Reconciler<Promotions> {
+    pub(super) fn promotions(&self) -> Reconciler<Promotions> {
         Promotions::over(self.store.clone())
             .with_clock(self.call.service.clock.clone())
             .with_events(self.events.clone())
@@ -130,9 +143,9 @@ impl Performer<'_> {
     }
 
     /// Turns the refusal of a decision into a success if this user has made that decision before (W24).
-    async fn once(
+    pub(super) async fn once(
         &self,
-        decided: Result<Arc<VectorPromotion>, Refusal>,
+        decided: Result<Arc<VectorPromotion>, Box<dyn Classified>>,
         author: fn(&VectorPromotionStatus) -> Option<&String>,
     ) -> Performed {
         let refusal = match decided {
@@ -146,7 +159,7 @@ impl Performer<'_> {
         {
             return Ok(Done { repeated: true, ..done(&promotion) });
         }
-        Err(refusal.into())
+        Err(refusal)
     }
 
     async fn suspend_flow(&self, wanted: bool) -> Performed {

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use konfidence_sdk::kernel::{Fact, FactState};
-use konfidence_sdk::promotion::{FlowState, Overrule, Phase, conditions_of, needs_approval, requires_approval};
+use konfidence_sdk::policy::StageGates;
+use konfidence_sdk::promotion::{
+    FlowState, Overrule, Phase, awaits_clearance, conditions_of, needs_approval, requires_approval,
+};
 use konfidence_sdk::types::{SourceRef, VectorPromotion, condition, condition_type};
 use konfidence_sdk::{ResourceExt, Timestamp};
 use maud::{Markup, html};
@@ -15,7 +18,7 @@ use super::parts::{
     ACTIVE, BLOCKED, DONE, FAILED, Look, Opener, SKIPPED, WAITING, card, nothing, person, table, title,
 };
 use super::text::{Marks, at, plural, quoted, sentence, since};
-use super::{Page, flow_dialogs};
+use super::{Page, flow_dialogs, policies, rollout};
 use crate::act::{Action, Can, Operation};
 use crate::problem::Answer;
 use crate::read::{Call, Flow, Standing};
@@ -32,6 +35,7 @@ struct Live<'a> {
     approve: Option<Can>,
     reject: Option<Can>,
     changes: Markup,
+    gates: Markup,
 }
 
 pub(super) async fn page(call: &Call) -> Answer<Page> {
@@ -41,6 +45,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let (ended, unended): (Vec<_>, Vec<_>) =
         promotions.into_iter().partition(|it| Phase::of_promotion(it).is_terminal());
     let (mut live, differences) = (Vec::new(), Differences::of(call).await?);
+    let gates = target_gates(call, &flow).await?;
     for promotion in unended {
         let (name, is) = (promotion.name_any(), |other: &Arc<VectorPromotion>| Arc::ptr_eq(other, promotion));
         let (waits, is_candidate) = (flow.waiting().any(is), flow.summary.candidates.iter().any(is));
@@ -52,7 +57,9 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         } else {
             html! {}
         };
-        live.push(Live { promotion, approve, reject, changes });
+        let gates =
+            gates.as_ref().map(|it| policies::list(it.of_promotion(&name), Some((&it.stage, &name)), call.now()));
+        live.push(Live { promotion, approve, reject, changes, gates: gates.unwrap_or_default() });
     }
     let mut history = Vec::new();
     for promotion in ended.into_iter().take(MAX_HISTORY) {
@@ -85,7 +92,9 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         (title(&flow.name, Some(state(&flow)), &lead, &actions))
         div.split.wide {
             div.stack {
+                @if let Some(gates) = &gates { (policies::banner(gates)) }
                 (summary(&flow, &explanation, now))
+                @if let Some(gates) = &gates { (rollout::show(gates, &marks, now)) }
                 @if !live.is_empty() {
                     (card("Candidates", &format!("newest first, compared with what {} runs", target.name), &html! {
                         ol.items { @for live in &live { (candidate(call, &flow, live, &explanation, &marks)) } }
@@ -93,10 +102,19 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                 }
                 (card("History", &kept, &ended_promotions(call, &history, shows_authors, &marks)))
             }
-            div.stack { (end(call, &flow, "Source", &source, &marks)) (end(call, &flow, "Target", &target, &marks)) }
+            div.stack {
+                (end(call, &flow, "Source", &source, &marks))
+                (end(call, &flow, "Target", &target, &marks))
+                @if let Some(gates) = &gates { (policies::cards(gates, now)) }
+            }
         }
     };
     Ok(Page::object(call, "Flows", &explanation, main).with(dialog))
+}
+
+pub(super) async fn target_gates(call: &Call, flow: &Flow) -> Answer<Option<StageGates>> {
+    let Some(stage) = flow.stage(&flow.ends()[1]) else { return Ok(None) };
+    crate::read::gates(call, flow.project(), &flow.config.spec.target.landscape, stage).await
 }
 
 /// Returns the marks of a flow, which its page and its dialogs share.
@@ -111,6 +129,9 @@ fn summary(flow: &Flow, explanation: &Fact, now: Timestamp) -> Markup {
     let headline = match flow.summary.state {
         FlowState::Waiting if waiting == 1 => "1 promotion waits for approval.".to_owned(),
         FlowState::Waiting if waiting > 1 => format!("{} wait for approval.", plural(waiting, "promotion")),
+        FlowState::Waiting if flow.summary.candidates.iter().any(|it| awaits_clearance(it)) => {
+            format!("A promotion waits for the gates of {}.", target.name)
+        }
         FlowState::Waiting => format!("A promotion waits until {} has served its vector.", source.name),
         FlowState::NotReady => "The flow is not ready.".to_owned(),
         FlowState::Blocked => "A promotion cannot reach its target.".to_owned(),
@@ -157,7 +178,9 @@ fn candidate(call: &Call, flow: &Flow, live: &Live<'_>, explanation: &Fact, mark
         _ => (FAILED, "stuck, created"),
     };
     let facts = explanation.about("promotion").filter(|fact| fact.object.as_ref().is_some_and(|it| it.name == name));
-    let waits = facts.flat_map(|fact| fact.about("wait")).filter(|wait| wait.reason != "Approval");
+    let waits = facts
+        .flat_map(|fact| fact.about("wait"))
+        .filter(|wait| wait.reason != "Approval" && (wait.reason != "Policy" || live.gates.0.is_empty()));
     let is_first = flow.waiting().next().is_some_and(|first| Arc::ptr_eq(first, promotion));
     let approver = promotion.status.as_ref().and_then(|status| status.approval.as_ref());
     html! { li.item data-key=(name) aria-current=[is_first.then_some("true")] {
@@ -177,6 +200,7 @@ fn candidate(call: &Call, flow: &Flow, live: &Live<'_>, explanation: &Fact, mark
             }
             (live.changes)
             @for wait in waits { p { (statement(wait, now)) } }
+            (live.gates)
         }
         div.row {
             @if let Some(can) = &live.reject { (Opener::new(call, "Reject", "reject", &name).style("quiet").show(can)) }

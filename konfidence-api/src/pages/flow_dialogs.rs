@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use konfidence_sdk::policy::is_marked;
 use konfidence_sdk::promotion::{Overrule, Phase, awaits_source, conditions_of, is_version};
 use konfidence_sdk::types::{SourceRef, VectorPromotion, annotation, condition, condition_type};
 use konfidence_sdk::{ResourceExt, json};
@@ -93,6 +94,9 @@ fn start(flow: &Flow, awaits_source: bool) -> Effect {
         _ if flow.config.spec.suspend == Some(true) => {
             (PAUSED, html! { "It starts " b { "when the flow is resumed" } "." })
         }
+        _ if flow.stage(&flow.ends()[1]).is_some_and(|stage| is_marked(stage)) => {
+            (WAITING, html! { "It starts " b { "once all its gates are open" } "." })
+        }
         _ if awaits_source => {
             (WAITING, html! { "It starts " b { "once the source has served it" } " for long enough." })
         }
@@ -111,8 +115,11 @@ async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answe
         hold(flow, &name, Overrule::of(promotion).is_some()),
     ];
     let shown = vector(call, flow, &spec.vector, &target).await?;
+    let gates = super::flow::target_gates(call, flow).await?;
+    let gates = gates.as_ref().map_or(&[][..], |gates| gates.of_promotion(&name));
     let body = html! {
         (shown)
+        @if !gates.is_empty() { section { h3 { "Gates" } (super::policies::list(gates, None, call.now())) } }
         (effects(consequences.into_iter().flatten()))
         (note("comment", "Comment", false))
     };

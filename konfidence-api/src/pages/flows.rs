@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk::promotion::{FlowState, Phase, conditions_of, requires_approval};
+use konfidence_sdk::promotion::{FlowState, Phase, awaits_clearance, conditions_of, requires_approval};
 use konfidence_sdk::types::{SourceRef, VectorPromotionConfig, condition, condition_type};
 use konfidence_sdk::{ResourceExt, Timestamp};
 use maud::{Markup, html};
@@ -101,8 +101,17 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let sets: Vec<_> = sets.filter(|set| set.flows.iter().any(|index| fits(&board.flows[*index]))).collect();
     let (shown, pager) = if call.parameter("set").is_empty() { paged(call, &sets) } else { (&*sets, html! {}) };
 
+    let (mut banners, mut targets) = (Vec::new(), BTreeSet::new());
+    for index in shown.iter().flat_map(|set| &set.flows).take(MAX_EDGES).collect::<Vec<_>>() {
+        if targets.insert(&board.flows[*index].config.spec.target) {
+            banners.extend(
+                super::flow::target_gates(call, &board.flows[*index]).await?.as_ref().map(super::policies::banner),
+            );
+        }
+    }
     let main = html! {
         (heading("Flows", "Which vector runs where, and what each promotion waits for."))
+        @for banner in banners.iter().filter(|banner| !banner.0.is_empty()).take(MAX_ROWS) { (banner) }
         @for message in &board.unreadable { div.callout.failed { (FAILED.shape()) div { (sentence(message)) } } }
         @if board.flows.is_empty() {
             section.card aria-label="Flows" { (empty("flow", "This project has no flow yet.", &html! {
@@ -283,6 +292,9 @@ fn attention(call: &Call, flow: &Flow) -> Option<Markup> {
         }
         FlowState::InProgress => {
             open(html! { " is promoting #" (in_phase(|phase| phase == Phase::InProgress)?.spec.sequence) "." })
+        }
+        FlowState::Waiting if summary.candidates.iter().any(|it| awaits_clearance(it)) => {
+            open(html! { " waits for the gates of its target." })
         }
         FlowState::Waiting => open(html! { " waits until its source has served the vector." }),
         FlowState::Held => {

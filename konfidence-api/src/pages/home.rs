@@ -68,6 +68,7 @@ fn item(call: &Call, decision: &Decision) -> Markup {
             (Marks::of_source(flow.summary.source_vector.as_deref()).vector(&promotion.spec.vector))
         },
         Decision::Open(open) => html! { b { (open.order) } code.dim { (super::gates::short(&open.revision)) } },
+        Decision::Step(stage, ..) => html! { b { (stage.name) " in " (stage.landscape) } },
         Decision::Group(run, _) => html! { b { (run.name_any()) } },
     };
     html! { li.item data-key={ (kind) (project) "/" (name) } {

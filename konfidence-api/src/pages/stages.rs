@@ -7,9 +7,9 @@ use maud::{Markup, html};
 
 use super::flows::{end_link, flow_table};
 use super::icons::icon;
-use super::parts::{ACTIVE, DONE, FAILED, Look, NOTE, card, empty, heading, nothing, paged, table, title};
+use super::parts::{ACTIVE, DONE, FAILED, Look, NOTE, Opener, card, empty, heading, nothing, paged, table, title};
 use super::text::{Marks, at, plural, reference, since};
-use super::{Page, facts};
+use super::{Page, facts, policies, rollout, stage_dialogs};
 use crate::problem::{Answer, Problem};
 use crate::read::{self, Area, Board, Call, Flow, Standing};
 
@@ -96,6 +96,15 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let stage = read::stage(call).await?;
     let explanation = call.explain(&*stage).await;
     let flows = flows_at(call, &SourceRef::stage(&*call.part, &*call.name)).await?;
+    let gates = read::gates(call, &call.project, &call.part, &stage).await?;
+    let dialog = Box::pin(stage_dialogs::dialog(call, &stage, gates.as_ref())).await?;
+    let can = async |operation| stage_dialogs::action(call, operation).can(call).await;
+    let freeze = if call.service.serves(Area::Policy) { Some(can(stage_dialogs::any_freeze()).await?) } else { None };
+    let rollback = can(stage_dialogs::any_rollback(&stage)).await?;
+    let actions = html! {
+        @if let Some(can) = &freeze { (Opener::new(call, "Freeze", "freeze", "").picture("pause").show(can)) }
+        (Opener::new(call, "Roll back", "rollback", "").picture("back").show(&rollback))
+    };
     let (status, now, wanted) = (stage.status.clone().unwrap_or_default(), call.now(), &*stage.spec.vector);
     let marks = Marks::new([wanted].into_iter().chain(status.active.iter().map(|active| &*active.vector)));
     let gateway = explanation.about("serving").find_map(|serving| serving.details.get("gateway")?.as_str());
@@ -105,9 +114,10 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
 
     let lead = html! { "A Stage of the Landscape " (call.part) ", in the namespace " (stage.namespace().unwrap_or_default()) "." };
     let main = html! {
-        (title(&call.name, Some(look(&stage)), &lead, &html! {}))
+        (title(&call.name, Some(look(&stage)), &lead, &actions))
         div.split.wide {
             div.stack {
+                @if let Some(gates) = &gates { (policies::banner(gates)) (rollout::show(gates, &marks, now)) }
                 @if said.is_empty() {
                     (NOTE.callout(&html! {
                         div.lead { (if wanted.is_empty() { "No vector has been promoted here yet." } else { "Nothing reports what it serves." }) }
@@ -129,7 +139,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                     (card("Paths", "where requests go", &table("Paths", &["Path", "Component", "Service"], &html! {
                         @for rule in &active.rules {
                             tr {
-                                td { code { b { "/" (rule.name) } } }
+                                td { code { b { (rule.path()) } } }
                                 td { (rule.component) }
                                 td { code { (rule.service) ":" (rule.port) } }
                             }
@@ -139,6 +149,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                 (flows)
             }
             div.stack {
+                @if let Some(gates) = &gates { (policies::cards(gates, now)) }
                 (card("History", "vectors that were active", &html! {
                     @if status.vector_history.is_empty() { (nothing("No vector has been active yet.")) }
                     @else { ol.items { @for vector in &status.vector_history { li { (marks.vector(vector)) } } } }
@@ -147,5 +158,5 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
             }
         }
     };
-    Ok(Page::object(call, "Stages", &explanation, main))
+    Ok(Page::object(call, "Stages", &explanation, main).with(dialog))
 }

@@ -5,8 +5,9 @@ use std::sync::{Arc, Mutex};
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::kernel::Seen;
+use konfidence_sdk::policy::StageName;
 use konfidence_sdk::promotion::{
-    FlowState, FlowSummary, Inbox, Snapshot, conditions_of, gate_is_open, load, needs_approval,
+    FlowState, FlowSummary, Inbox, Snapshot, awaits_clearance, conditions_of, gate_is_open, load, needs_approval,
 };
 use konfidence_sdk::store::{Key, ObjectStore, Query, StoreError};
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion, VectorPromotionConfig};
@@ -29,6 +30,8 @@ pub(crate) struct Flow {
     pub(crate) summary: FlowSummary,
     /// That of its target, unless its source has failed.
     pub(crate) standing: Standing,
+    /// Names of the candidates for which a gate lacks votes.
+    lacking_votes: BTreeSet<String>,
 }
 
 impl Flow {
@@ -45,7 +48,20 @@ impl Flow {
         let Some((config, summary)) = snapshot.config.found().cloned().zip(FlowSummary::of(&snapshot)) else {
             return Ok(None);
         };
-        let flow = Self { name: key.name().to_owned(), config, snapshot, summary, standing: Standing::Well };
+        let mut lacking_votes = BTreeSet::new();
+        if let Some(gated) =
+            summary.candidates.iter().find(|it| awaits_clearance(it)).filter(|_| service.serves(super::Area::Policy))
+            && let Ok(gates) = Box::pin(service.policies().gates(&StageName::target_of(gated))).await
+        {
+            let lacking = gates
+                .promotions
+                .into_iter()
+                .filter(|it| it.gates.iter().any(|gate| gate.votes.is_some() && !gate.passes()));
+            lacking_votes.extend(lacking.map(|promotion| promotion.name));
+        }
+        let mut flow =
+            Self { name: key.name().to_owned(), config, snapshot, summary, standing: Standing::Well, lacking_votes };
+        flow.summary.waiting = flow.waiting().count();
         let [source, target] = flow.ends().map(|end| flow.stage(&end).map_or(Standing::Well, |it| standing(it).0));
         Ok(Some(Self { standing: if source == Standing::Failed { source } else { target }, ..flow }))
     }
@@ -74,7 +90,9 @@ impl Flow {
 
     /// Returns the candidates that wait for approval, highest sequence first.
     pub(crate) fn waiting(&self) -> impl Iterator<Item = &Arc<VectorPromotion>> {
-        self.summary.candidates.iter().filter(|it| !gate_is_open(conditions_of(it), needs_approval(it)))
+        self.summary.candidates.iter().filter(|it| {
+            !gate_is_open(conditions_of(it), needs_approval(it)) || self.lacking_votes.contains(&it.name_any())
+        })
     }
 }
 
@@ -144,6 +162,7 @@ impl Boards {
                 stale.has_configs = true;
             }
             ("Stage" | "VectorTemplate", _) => _ = stale.ends.insert(name.to_owned()),
+            ("VectorActivation", _) => {}
             _ => stale.is_all = true,
         }
     }

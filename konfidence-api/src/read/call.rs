@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use konfidence_sdk::Timestamp;
 use konfidence_sdk::kernel::{Fact, FactState, Reconciler};
+use konfidence_sdk::policy::StageName;
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::store::{Key, Object, ObjectStore, Query};
 use konfidence_sdk::types::catalogue;
@@ -56,6 +57,10 @@ impl Call {
 
     pub(crate) fn key<K>(&self) -> Key<K> {
         Key::new(&*self.project, &*self.name)
+    }
+
+    pub(crate) fn stage_name(&self) -> StageName {
+        StageName::new(&self.project, &self.part, &self.name)
     }
 
     /// Refuses a request for an area that is switched off, or for a namespace that is not served.

@@ -23,6 +23,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use konfidence_kube::store::Change;
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::kernel::{Domain, KindUse, KindVisitor, keys};
+use konfidence_sdk::policy::Policies;
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::store::{Key, Namespace, Object, ObjectStore};
 use konfidence_sdk::types::pipeline::{Approval, Environment, Order, Preparation, Product, Serving};
@@ -38,7 +39,7 @@ pub(crate) use self::pipelines::{named, order_tag, pipelines, voter};
 pub(crate) use self::registries::Registries;
 pub(crate) use self::search::{Hit, search};
 pub(crate) use self::service::{Area, Service, Setup};
-pub(crate) use self::stages::{PlacedStage, Standing, shown_vector, stage, stage_count, stages, standing};
+pub(crate) use self::stages::{PlacedStage, Standing, gates, shown_vector, stage, stage_count, stages, standing};
 use crate::auth::Resource;
 use crate::digest::digest;
 use crate::problem::Answer;
@@ -62,6 +63,9 @@ pub(crate) fn watch(service: &Arc<Service>) {
     }
     if service.serves(Area::Promotion) {
         Promotions::kinds(&mut Watcher { service, domain: &Promotions::default(), area: Area::Promotion });
+    }
+    if service.serves(Area::Policy) {
+        Policies::kinds(&mut Watcher { service, domain: &Policies::default(), area: Area::Policy });
     }
     if service.serves(Area::Upgrade) {
         let domain = &Upgrades { settings: service.upgrades.clone() };
@@ -156,7 +160,7 @@ async fn record(service: &Service, area: Area, touch: Touch) {
     let Touch { resource, namespace, name, added, flow, parents } = touch;
     let projects = match &*resource.kind {
         "Namespace" => parents,
-        "Stage" => {
+        "Stage" | "VectorActivation" => {
             let managed = service.store.get(&Key::<Namespace>::cluster(&*namespace)).await.ok().flatten();
             managed.as_deref().and_then(parent).into_iter().collect()
         }
@@ -177,7 +181,7 @@ async fn record(service: &Service, area: Area, touch: Touch) {
                     service.changes.publish(&project, &project, shown);
                 }
             }
-            Area::Promotion | Area::Templates | Area::Assembly => {
+            Area::Promotion | Area::Templates | Area::Policy | Area::Assembly => {
                 service.boards.touch(&project, &resource.kind, flow.as_deref(), &name);
                 // The view of a flow shows the states and vectors of all these kinds.
                 service.changes.publish(&project, &project, Resource::of::<VectorPromotionConfig>());

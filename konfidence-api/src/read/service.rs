@@ -7,6 +7,8 @@ use konfidence_controllers::domains::{Context, Entry, Flags, Parts};
 use konfidence_kube::health::Health;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::Clock;
+use konfidence_sdk::kernel::Reconciler;
+use konfidence_sdk::policy::Policies;
 use konfidence_sdk::upgrade::UpgradeSettings;
 use kube::Client;
 use tokio_util::sync::CancellationToken;
@@ -63,6 +65,7 @@ pub(crate) enum Area {
     Assembly,
     Pipeline,
     Upgrade,
+    Policy,
 }
 
 impl Area {
@@ -73,6 +76,7 @@ impl Area {
             Self::Templates => &["promotion", "assembly"],
             Self::Assembly => &["assembly"],
             Self::Pipeline => &["pipeline"],
+            Self::Policy => &["policy"],
             Self::Upgrade => &["upgrade"],
         }
     }
@@ -103,6 +107,10 @@ impl Service {
         });
         read::watch(&service);
         service
+    }
+
+    pub(crate) fn policies(&self) -> Reconciler<Policies> {
+        Policies::over(self.store.clone()).with_clock(self.clock.clone())
     }
 
     pub(crate) fn serves(&self, area: Area) -> bool {

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use konfidence_sdk::ResourceExt;
+use konfidence_sdk::policy::{StageGates, StageName, is_marked};
 use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk::types::policy::StagePolicy;
 use konfidence_sdk::types::{Landscape, Stage, condition, condition_type};
 
 use super::{count, visible};
@@ -60,6 +63,15 @@ pub(crate) async fn stage(call: &Call) -> Answer<Arc<Stage>> {
     found.ok_or_else(|| Problem::not_found(format!("Stage {}/{} of project {}", call.part, call.name, call.project)))
 }
 
+/// Returns the gates and the rollout of a Stage, if it has any and the user may read policies.
+pub(crate) async fn gates(call: &Call, project: &str, landscape: &str, stage: &Stage) -> Answer<Option<StageGates>> {
+    if !is_marked(stage) || !call.service.serves(super::Area::Policy) || !call.may_list::<StagePolicy>(project).await? {
+        return Ok(None);
+    }
+    let gates = Box::pin(call.service.policies().gates(&StageName::new(project, landscape, stage.name_any()))).await;
+    gates.map(Some).map_err(|refusal| Problem::of(&refusal))
+}
+
 /// How a Stage is doing, from the best to the worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Standing {
@@ -88,6 +100,7 @@ pub(crate) fn standing(stage: &Stage) -> (Standing, &'static str) {
         }
         (Some("Active"), Some("RouteProgrammed") | None) => (Standing::Well, "Serving"),
         (Some("Active"), Some("NoExposedResults")) => (Standing::Well, "Active"),
+        (Some("Activating"), _) if is_marked(stage) => (Standing::Moving, "Rolling out"),
         (Some("Active"), Some("RouteUpdating")) | (Some("Activating"), _) => (Standing::Moving, "Switching"),
         (Some("Deploying" | "MigrationRequired" | "VectorEmpty"), _) => (Standing::Moving, "Deploying"),
         (Some("Active"), _) => (Standing::Failed, "Not serving"),

@@ -4,6 +4,7 @@ mod events;
 mod general;
 mod openapi;
 mod pipeline;
+mod policy;
 mod promotion;
 mod shapes;
 mod templates;
@@ -35,6 +36,8 @@ static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         (Some(Area::Templates), templates::routes()),
         (Some(Area::Assembly), templates::actions()),
         (Some(Area::Pipeline), pipeline::routes()),
+        (Some(Area::Pipeline), policy::of_environments()),
+        (Some(Area::Policy), policy::routes()),
         (Some(Area::Upgrade), upgrade::routes()),
     ];
     areas.into_iter().flat_map(|(area, routes)| routes.into_iter().map(move |route| Route { area, ..route })).collect()

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Route;
 use super::shapes::{Comment, Explanation, Item, List, Nothing, View, predict};
-use crate::act::{Can, Operation};
+use crate::act::{Can, Operation, StageOperation};
 use crate::problem::{Answer, Problem};
 use crate::read::{self, Board, Call, Flow, flow_tag, tag};
 
@@ -48,6 +48,10 @@ pub(super) fn routes() -> Vec<Route> {
         Route::post::<VectorPromotion, _>("Creates the flow's next promotion", |_, body: Chosen| {
             Operation::Promote(body.vector)
         }),
+        Route::post::<VectorPromotion, _>(
+            "Takes a Stage back to its last good vector",
+            |landscape, RollingBack { from, reason }| StageOperation::RollBack { from, reason }.within(landscape),
+        ),
         Route::post::<Config, _>("Ends the hold of a flow", |_, Nothing {}| Operation::Release),
         Route::post::<Config, _>("Suspends a flow", |_, Nothing {}| Operation::SuspendFlow(true)),
         Route::post::<Config, _>("Resumes a flow", |_, Nothing {}| Operation::SuspendFlow(false)),
@@ -67,6 +71,15 @@ struct Rejection {
 struct Chosen {
     /// The vector, or a version alone of the component that the flow carries.
     vector: String,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct RollingBack {
+    /// The vector that the Stage asks for now, so that a repeated request does not go back twice.
+    from: String,
+    /// Why; everyone sees it.
+    reason: String,
 }
 
 /// A config with the state of its promotions.

@@ -1,0 +1,132 @@
+//! The operations on a Stage: its gates, its rollout, and its rollback. Their bodies name what the user has decided on.
+
+use konfidence_sdk::kernel::Reconciler;
+use konfidence_sdk::policy::{CheckReport, Policies, StageName};
+use konfidence_sdk::project::Releases;
+use konfidence_sdk::promotion::Refusal;
+use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk::types::policy::{Author, GateRecord, PolicyTarget, StagePolicy};
+use konfidence_sdk::types::{GoDuration, Stage, VectorPromotion};
+
+use super::Done;
+use super::perform::{Performed, Performer, Refused, done, edited};
+use crate::auth::{Resource, Right};
+
+pub(crate) enum StageOperation {
+    Freeze { reason: String, whole_landscape: bool },
+    Unfreeze { whole_landscape: bool },
+    Override { promotion: Option<String>, gates: Vec<String>, reason: String, duration: Option<GoDuration> },
+    Report(CheckReport),
+    Continue { attempt: String, comment: String },
+    Abort { vector: Option<String>, reason: String },
+    Retry { vector: String },
+    RollBack { from: String, reason: String },
+}
+
+impl StageOperation {
+    pub(crate) fn within(self, landscape: &str) -> super::Operation {
+        super::Operation::Stage(landscape.into(), self)
+    }
+
+    pub(super) fn route(&self) -> &'static str {
+        match self {
+            Self::Freeze { .. } => "/projects/{project}/stages/{landscape}/{name}/freeze",
+            Self::Unfreeze { .. } => "/projects/{project}/stages/{landscape}/{name}/unfreeze",
+            Self::Override { .. } => "/projects/{project}/stages/{landscape}/{name}/override",
+            Self::Report(_) => "/projects/{project}/stages/{landscape}/{name}/report",
+            Self::Continue { .. } => "/projects/{project}/stages/{landscape}/{name}/continue",
+            Self::Abort { .. } => "/projects/{project}/stages/{landscape}/{name}/abort",
+            Self::Retry { .. } => "/projects/{project}/stages/{landscape}/{name}/retry",
+            Self::RollBack { .. } => "/projects/{project}/stages/{landscape}/{name}/rollback",
+        }
+    }
+
+    pub(super) fn rights(&self) -> Vec<Right> {
+        let (policies, promotions) = (Resource::of::<StagePolicy>(), Resource::of::<VectorPromotion>());
+        let (record, patch) = (Resource::of::<GateRecord>().right("create"), Resource::of::<Stage>().right("patch"));
+        match self {
+            Self::Freeze { .. } | Self::Unfreeze { .. } => vec![policies.right("create"), policies.right("patch")],
+            Self::Override { .. } => vec![policies.right("override"), record],
+            Self::Report(_) => vec![record],
+            Self::Continue { .. } => vec![promotions.right("approve"), record],
+            Self::Abort { .. } => vec![patch],
+            Self::Retry { .. } => vec![promotions.right("approve"), patch],
+            Self::RollBack { .. } => vec![promotions.right("promote"), promotions.right("create")],
+        }
+    }
+
+    pub(super) fn comment(&self) -> Option<(&'static str, &str)> {
+        match self {
+            Self::Freeze { reason, .. }
+            | Self::Override { reason, .. }
+            | Self::Abort { reason, .. }
+            | Self::RollBack { reason, .. } => Some(("reason", reason)),
+            Self::Continue { comment, .. } => Some(("comment", comment)),
+            _ => None,
+        }
+    }
+}
+
+impl Performer<'_> {
+    pub(super) fn policies(&self) -> Reconciler<Policies> {
+        Policies::over(self.store.clone()).with_clock(self.call.service.clock.clone()).with_events(self.events.clone())
+    }
+
+    pub(super) fn author(&self) -> Author {
+        Author::new(&self.call.user.name, self.call.user.groups.clone())
+    }
+
+    pub(super) async fn approve(&self, comment: &str) -> Performed {
+        match Releases::new(&self.promotions(), &self.policies())
+            .approve(&self.key(), None, &self.author(), comment)
+            .await
+        {
+            Ok(endorsed) if !endorsed.changed && self.store.is_dry() => {
+                Err(Refused { code: "AlreadyVoted", message: "you have voted for it already".into() }.into())
+            }
+            Ok(endorsed) => Ok(Done { repeated: !endorsed.changed, ..done(&endorsed.promotion) }),
+            Err(refusal) => self.once(Err(refusal), |status| Some(&status.approval.as_ref()?.approved_by)).await,
+        }
+    }
+
+    pub(super) async fn on_stage(&self, landscape: &str, operation: &StageOperation) -> Performed {
+        let (policies, author, project) = (self.policies(), self.author(), &*self.action.project);
+        let stage = StageName::new(project, landscape, &self.action.name);
+        let target =
+            |is_whole: bool| PolicyTarget::new(landscape, if is_whole { Vec::new() } else { vec![stage.name.clone()] });
+        Ok(match operation {
+            StageOperation::Freeze { reason, whole_landscape } => {
+                done(&policies.freeze(project, &target(*whole_landscape), &author.name, reason, None).await?)
+            }
+            StageOperation::Unfreeze { whole_landscape } => {
+                done(&policies.unfreeze(project, &target(*whole_landscape)).await?)
+            }
+            StageOperation::Override { promotion, gates, reason, duration } => {
+                let promotion = match promotion.as_ref().map(|name| Key::<VectorPromotion>::new(project, name)) {
+                    Some(key) => {
+                        Some(self.store.get(&key).await?.ok_or(Refusal::PromotionNotFound { promotion: key })?)
+                    }
+                    None => None,
+                };
+                let duration = duration.unwrap_or(GoDuration::from_secs(3600));
+                done(&policies.override_gates(&stage, promotion.as_deref(), gates, duration, &author, reason).await?)
+            }
+            StageOperation::Report(report) => done(&policies.report(&stage, report, &author).await?),
+            StageOperation::Continue { attempt, comment } => {
+                done(&policies.continue_rollout(&stage, attempt, &author, comment).await?)
+            }
+            StageOperation::Abort { vector, reason } => {
+                edited(&policies.abort(&stage, vector.as_deref(), &author.name, reason).await?)
+            }
+            StageOperation::Retry { vector } => {
+                done(&policies.retry_rollout(&stage, Some(vector), &author.name).await?)
+            }
+            StageOperation::RollBack { from, reason } => done(
+                &Releases::new(&self.promotions(), &policies)
+                    .roll_back(&stage, Some(from), &author, reason)
+                    .await?
+                    .promotion,
+            ),
+        })
+    }
+}

@@ -1,0 +1,82 @@
+//! A rollout on a page: its steps, the shares, and a plot of each query against its limits.
+
+use konfidence_sdk::Timestamp;
+use konfidence_sdk::policy::{Reading, RolloutState, StageGates};
+use konfidence_sdk::types::policy::{Outcome, PREVIEW_HEADER};
+use maud::{Markup, html};
+
+use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, NOTE, WAITING, card, meter};
+use super::policies::{self, stage_link};
+use super::text::{Marks, at, countdown, sentence};
+
+pub(super) fn show(gates: &StageGates, marks: &Marks, now: Timestamp) -> Markup {
+    let dialog = |name: &str| format!("{}?dialog={name}", stage_link(&gates.stage));
+    html! {
+        @if !gates.holding_traffic.is_empty() {
+            (card("Waits for traffic", "the vector is deployed", &html! { div.body { (policies::list(&gates.holding_traffic, Some((&gates.stage, "")), now)) } }))
+        }
+        @if let Some(rollout) = &gates.rollout { (card("Rollout", &gates.stage.to_string(), &html! {
+            div.body.stack { (state(rollout, marks, now)) }
+            footer {
+                @if rollout.ends.is_some() { span.grow.dim.small { "Preview with " code { (PREVIEW_HEADER) ": " (rollout.id) } } } @else { span.grow {} }
+                @if rollout.is_aborted { a.button href=(dialog("retry")) { "Retry…" } }
+                @if rollout.failure.is_none() { a.button href=(dialog("abort")) { "Abort…" } }
+                @if rollout.awaits_approval { a.button.primary href=(dialog("continue")) { "Continue…" } }
+            }
+        })) }
+    }
+}
+
+pub(super) fn state(rollout: &RolloutState, marks: &Marks, now: Timestamp) -> Markup {
+    let look = if rollout.failure.is_some() {
+        FAILED
+    } else if rollout.awaits_approval {
+        BLOCKED
+    } else {
+        ACTIVE
+    };
+    html! {
+        ol.row.wrap aria-label="Steps" { @for (number, step) in (1..).zip(&rollout.steps) {
+            @let look = match rollout.step - number { 1.. => DONE, 0 => look, _ => NOTE };
+            li aria-current=[(number == rollout.step).then_some("step")] { (look.badge(&if step.traffic == 0 { "Preview".into() } else { format!("{}%", step.traffic) })) }
+        } }
+        div {
+            div.row.wrap.shares {
+                (marks.vector(&rollout.vector)) b { (rollout.traffic) "%" }
+                @if let Some(active) = &rollout.active { span.end.row { (marks.vector(active)) b { (100 - rollout.traffic) "%" } } }
+            }
+            (meter("Share of the new vector", 100, &[("active", rollout.traffic.into())]))
+        }
+        p {
+            @if let Some(text) = rollout.failure.as_ref().or(rollout.waits_for.as_ref()) { (sentence(text)) " " }
+            @if let Some(end) = rollout.ends.filter(|end| *end > now) { "The step lasts another " b { (countdown(end, now)) } ". " }
+            @if rollout.awaits_approval { "It needs an approver. " }
+            @if let Some(deadline) = rollout.deadline { span.dim { "It times out at " (at(deadline)) "." } }
+        }
+        @if !rollout.checks.is_empty() { ul.effects aria-label="Checks" { @for check in &rollout.checks {
+            @let look = match check.outcome { Outcome::Passed => DONE, Outcome::Failed => FAILED, _ => WAITING };
+            (look.item(&html! { b { (check.name) } p { (sentence(&check.message)) } (plot(check)) }))
+        } } }
+    }
+}
+
+fn plot(check: &Reading) -> Markup {
+    let (Some(first), Some(last)) = (check.points.first(), check.points.last()) else { return html! {} };
+    let values = check.points.iter().map(|point| point.1).chain(check.min).chain(check.max);
+    let (low, high) = values.fold((0.0_f64, f64::MIN_POSITIVE), |(low, high), value| (low.min(value), high.max(value)));
+    let y = |value: f64| format!("{:.1}", 90.0 - 80.0 * (value - low) / (high - low));
+    let x = |time: i64| 990 - (last.0 - time) * 980 / (last.0 - first.0).max(1);
+    let points: Vec<_> = check.points.iter().map(|(time, value)| format!("{},{}", x(*time), y(*value))).collect();
+    let limits = [("at least", check.min), ("at most", check.max)]
+        .into_iter()
+        .filter_map(|(word, limit)| Some(format!("{word} {}", limit?)));
+    let caption = format!("Last value {}; it has to be {}", last.1, limits.collect::<Vec<_>>().join(" and "));
+    html! {
+        svg.plot viewBox="0 0 1000 100" preserveAspectRatio="none" role="img" aria-label=(caption) {
+            @for limit in check.min.into_iter().chain(check.max) { path.limit d={ "M0," (y(limit)) "H1000" } {} }
+            path d={ "M" (points.join("L")) } {}
+            path.dots d={ "M" (points.join("h0M")) "h0" } {}
+        }
+        p.dim.small aria-hidden="true" { (caption) "." }
+    }
+}

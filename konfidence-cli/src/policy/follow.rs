@@ -1,0 +1,81 @@
+//! `--wait` for a rollout: a line of progress on stderr for each change, until the vector is active or has failed.
+
+use std::time::Duration;
+
+use konfidence_sdk::policy::{RolloutState, StageName};
+use konfidence_types::GoDuration;
+
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use crate::format::complain;
+use crate::wait::within;
+
+/// Time between two looks. The state comes from several kinds and from the clock, so no single watch shows it.
+const PACE: Duration = Duration::from_secs(1);
+const BAR: usize = 20;
+
+pub(crate) async fn follow(
+    cluster: &Cluster,
+    stage: &StageName,
+    vector: &str,
+    limit: GoDuration,
+) -> Result<(), Failure> {
+    let following = async {
+        let mut shown = String::new();
+        loop {
+            let line = match look(cluster, stage, vector).await {
+                Ok(None) => return Ok(()),
+                Ok(Some(line)) => line,
+                Err(Failure::Other(outage)) => format!("still trying: {outage}"),
+                Err(failure) => return Err(failure),
+            };
+            if line != shown && !line.is_empty() {
+                complain(&line);
+            }
+            shown = line;
+            tokio::time::sleep(PACE).await;
+        }
+    };
+    within(cluster, Some(limit), following).await.unwrap_or_else(|limit| {
+        Err(Failure::TimedOut(format!("the rollout in {stage} has not ended after {limit}, and goes on: `konfidence explain stage/{stage} -n {}` shows it", stage.project)))
+    })
+}
+
+/// Returns the line of progress, or `None` once the vector has been active.
+async fn look(cluster: &Cluster, name: &StageName, vector: &str) -> Result<Option<String>, Failure> {
+    let stage = cluster.policies().stage(name).await?;
+    let active =
+        stage.status.as_ref().and_then(|status| status.active.as_ref()).filter(|active| active.vector == vector);
+    if active
+        .is_some_and(|active| stage.spec.vector != vector || Some(active.stage_generation) == stage.metadata.generation)
+    {
+        return Ok(None);
+    }
+    if stage.spec.vector != vector {
+        return Err(Failure::Unsuccessful(format!(
+            "{name} has gone on to {} before {vector} became active",
+            stage.spec.vector
+        )));
+    }
+    let gates = cluster.policies().gates(name).await?;
+    Ok(Some(match (gates.rollout.filter(|rollout| rollout.vector == vector), gates.holding_traffic.first()) {
+        (Some(rollout), _) if rollout.failure.is_some() => {
+            return Err(Failure::Unsuccessful(format!("{vector} {}", rollout.position())));
+        }
+        (_, Some(gate)) => gate.fact().to_string(),
+        (rollout, None) => rollout.as_ref().map(progress).unwrap_or_default(),
+    }))
+}
+
+fn progress(rollout: &RolloutState) -> String {
+    let filled = "#".repeat((usize::try_from(rollout.traffic).unwrap_or(0) * BAR).div_ceil(100));
+    let mut parts = vec![format!("[{filled:.<BAR$}] the vector {}", rollout.position())];
+    parts.extend(rollout.checks.iter().filter(|check| check.measured.is_some()).map(
+        |check| match check.points.last() {
+            Some((_, value)) => format!("{} is {value}", check.name),
+            None => check.to_string(),
+        },
+    ));
+    parts.extend(rollout.awaits_approval.then(|| "it waits for `konfidence continue`".into()));
+    parts.join("; ")
+}

@@ -1,0 +1,142 @@
+//! `konfidence freeze`, `unfreeze` and `lift`. Each returns when the controller has acted.
+
+use clap::Args;
+use konfidence_sdk::clock::after;
+use konfidence_sdk::policy::freeze_environment;
+use konfidence_sdk::store::Key;
+use konfidence_types::policy::{ENFORCED, PolicyTarget, StagePolicy};
+use konfidence_types::{Conditions, GoDuration};
+use kube::ResourceExt;
+
+use super::Subject;
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use crate::kind::Kind;
+use crate::name;
+use crate::outcome::ResultArgs;
+use crate::wait::Watch;
+
+/// Timeout for the controller.
+const PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
+const PLACES: &[Kind] = &[Kind::Stages, Kind::Landscapes, Kind::Environments];
+
+/// Stop all promotions to a stage, a landscape or an Environment
+#[derive(Args)]
+pub(crate) struct Freeze {
+    /// stage/NAME, stage/LANDSCAPE/NAME, landscape/NAME or environment/NAME
+    #[arg(value_parser = Subject::of(PLACES))]
+    place: Subject,
+
+    /// Why, readable by everyone
+    #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
+    reason: String,
+
+    /// End it by itself after this time, such as 2h [default: it lasts until `konfidence unfreeze`]
+    #[arg(long = "for", value_name = "DURATION")]
+    duration: Option<GoDuration>,
+
+    #[command(flatten)]
+    result: ResultArgs,
+}
+
+impl Freeze {
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        if self.duration == Some(GoDuration::ZERO) {
+            return Err(Failure::Usage("--for 0s would freeze nothing: give a longer time, or leave it out".into()));
+        }
+        let cluster = self.result.cluster.connect().await?;
+        let by = cluster.caller().await?;
+        let until = self.duration.map(|it| after(cluster.clock.now(), it.as_signed_duration()));
+        let message = format!(
+            "{} is frozen until {}",
+            describe(&self.place),
+            until.map_or("further notice".into(), |it| format!("{it:.0}"))
+        );
+        if let Some(target) = target(&cluster, &self.place).await? {
+            let policy = cluster.policies().freeze(&cluster.namespace, &target, &by, &self.reason, until).await?;
+            return self.result.report(&settled(&cluster, &policy).await?, message);
+        }
+        let key = Key::new(&cluster.namespace, &self.place.name);
+        self.result.report(&*freeze_environment(&cluster.store, &key, Some((&by, &self.reason, until))).await?, message)
+    }
+}
+
+/// End the stop of `konfidence freeze`
+#[derive(Args)]
+pub(crate) struct Unfreeze {
+    /// What was frozen
+    #[arg(value_parser = Subject::of(PLACES))]
+    place: Subject,
+
+    #[command(flatten)]
+    result: ResultArgs,
+}
+
+impl Unfreeze {
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let (cluster, message) = (
+            self.result.cluster.connect().await?,
+            format!("the emergency stop of {} has ended", describe(&self.place)),
+        );
+        match target(&cluster, &self.place).await? {
+            Some(target) => {
+                let policy = cluster.policies().unfreeze(&cluster.namespace, &target).await?;
+                self.result.report(&settled(&cluster, &policy).await?, message)
+            }
+            None => self.result.report(
+                &*freeze_environment(&cluster.store, &Key::new(&cluster.namespace, &self.place.name), None).await?,
+                message,
+            ),
+        }
+    }
+}
+
+/// Remove a policy and open its stages, which stay closed if it is only deleted
+#[derive(Args)]
+pub(crate) struct Lift {
+    /// The policy
+    #[arg(value_parser = Subject::of(&[Kind::Policies]))]
+    policy: Subject,
+
+    #[command(flatten)]
+    result: ResultArgs,
+}
+
+impl Lift {
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let cluster = self.result.cluster.connect().await?;
+        let key = Key::new(&cluster.namespace, &self.policy.name);
+        let policy = cluster.policies().lift(&key).await?;
+        self.result.report(&settled(&cluster, &policy).await?, format!("policy {key} is lifted and deleted"))
+    }
+}
+
+fn describe(place: &Subject) -> String {
+    format!("{} {}", place.kind.entry().noun, place.name)
+}
+
+/// Returns `None` for an Environment.
+async fn target(cluster: &Cluster, place: &Subject) -> Result<Option<PolicyTarget>, Failure> {
+    Ok(match place.kind {
+        Kind::Environments => None,
+        Kind::Landscapes => Some(PolicyTarget::new(&place.name, Vec::new())),
+        _ => Some(place.stage(cluster).await.map(|stage| PolicyTarget::new(stage.landscape, vec![stage.name]))?),
+    })
+}
+
+/// Waits until `written` is enforced or, if it is lifted, gone. Returns its last state.
+async fn settled(cluster: &Cluster, written: &StagePolicy) -> Result<StagePolicy, Failure> {
+    let (mut watch, mut last, name) = (Watch::default(), written.clone(), written.name_any());
+    let watched = watch.until(cluster, cluster.api(), &name, |seen| {
+        let Some(seen) = seen else { return Ok(written.spec.lifted) };
+        last = seen;
+        let enforced = last.condition(ENFORCED).filter(|it| it.observed_generation >= written.metadata.generation);
+        Ok(!written.spec.lifted && enforced.is_some_and(|it| it.status == "True"))
+    });
+    tokio::time::timeout(PATIENCE, watched).await.map_err(|_| {
+        Failure::TimedOut(format!(
+            "policy {name} is stored, but has no effect yet: check that the controllers run the domain policy"
+        ))
+    })??;
+    Ok(last)
+}

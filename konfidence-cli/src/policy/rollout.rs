@@ -1,0 +1,122 @@
+//! `konfidence continue`, `abort`, `retry stage/NAME` and `rollback`.
+
+use clap::Args;
+use konfidence_sdk::project::Releases;
+use konfidence_sdk::store::Key;
+
+use super::{Subject, remarks};
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use crate::kind::Kind;
+use crate::name;
+use crate::outcome::{OutcomeArgs, ResultArgs};
+
+/// Approve the step at which the rollout of a stage waits
+#[derive(Args)]
+pub(crate) struct Continue {
+    /// stage/NAME or stage/LANDSCAPE/NAME
+    #[arg(value_parser = Subject::of(&[Kind::Stages]))]
+    stage: Subject,
+
+    /// Continue only if the rollout is at this step
+    #[arg(long, value_name = "NUMBER")]
+    step: Option<i32>,
+
+    /// A text that is stored with it
+    #[arg(short = 'm', long, visible_alias = "reason", value_name = "TEXT", value_parser = name::text)]
+    comment: Option<String>,
+
+    #[command(flatten)]
+    outcome: OutcomeArgs,
+}
+
+impl Continue {
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let cluster = self.outcome.result.cluster.connect().await?;
+        let stage = self.stage.stage(&cluster).await?;
+        let rollout =
+            cluster.policies().gates(&stage).await?.rollout.filter(|it| self.step.is_none_or(|step| step == it.step));
+        let (attempt, step) = rollout.map(|it| (it.attempt, it.step)).unwrap_or_default();
+        let comment = self.comment.as_deref().unwrap_or_default();
+        let (record, by) = cluster
+            .act(async |author, _, policies| Ok(policies.continue_rollout(&stage, &attempt, author, comment).await?))
+            .await?;
+        self.outcome
+            .result
+            .report(&*record, format!("{by} approves step {step} of {} in {stage}", record.spec.vector))?;
+        self.outcome.follow(&cluster, &stage, &record.spec.vector).await
+    }
+}
+
+/// Take all traffic from the vector that is being rolled out in a stage
+#[derive(Args)]
+pub(crate) struct Abort {
+    /// stage/NAME or stage/LANDSCAPE/NAME
+    #[arg(value_parser = Subject::of(&[Kind::Stages]))]
+    stage: Subject,
+
+    /// Why, readable by everyone
+    #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text, default_value = "no reason was given")]
+    reason: String,
+
+    #[command(flatten)]
+    result: ResultArgs,
+}
+
+impl Abort {
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let cluster = self.result.cluster.connect().await?;
+        let stage = self.stage.stage(&cluster).await?;
+        let (done, _) = cluster
+            .act(async |author, _, policies| Ok(policies.abort(&stage, None, &author.name, &self.reason).await?))
+            .await?;
+        let change = if done.changed { "is aborted" } else { "was aborted already" };
+        self.result.report(&*done.object, format!("the rollout of {} in {stage} {change}", done.object.spec.vector))
+    }
+}
+
+pub(crate) async fn retry(cluster: &Cluster, stage: &Subject, outcome: &OutcomeArgs) -> Result<(), Failure> {
+    let stage = stage.stage(cluster).await?;
+    let (retried, _) =
+        cluster.act(async |author, _, policies| Ok(policies.retry_rollout(&stage, None, &author.name).await?)).await?;
+    outcome.result.report(&*retried, format!("the rollout of {} in {stage} begins again", retried.spec.vector))?;
+    outcome.follow(cluster, &stage, &retried.spec.vector).await
+}
+
+/// Take a stage back to its last good vector, and hold its flow
+///
+/// It also approves and overrides what you may, and names what is still missing.
+#[derive(Args)]
+pub(crate) struct Rollback {
+    /// stage/NAME or stage/LANDSCAPE/NAME
+    #[arg(value_parser = Subject::of(&[Kind::Stages]))]
+    stage: Subject,
+
+    /// Why, readable by everyone
+    #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
+    reason: String,
+
+    /// Roll back only if the stage still asks for this vector
+    #[arg(long, value_name = "VECTOR", value_parser = name::vector)]
+    from: Option<String>,
+
+    #[command(flatten)]
+    outcome: OutcomeArgs,
+}
+
+impl Rollback {
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let cluster = self.outcome.result.cluster.connect().await?;
+        let stage = self.stage.stage(&cluster).await?;
+        let rolling = cluster.act(async |author, promotions, policies| {
+            Ok(Releases::new(promotions, policies)
+                .roll_back(&stage, self.from.as_deref(), author, &self.reason)
+                .await?)
+        });
+        let (endorsed, _) = rolling.await?;
+        let promotion = &*endorsed.promotion;
+        let message =
+            format!("promotion {} takes {stage} back to vector {}", Key::of(promotion), promotion.spec.vector);
+        self.outcome.report_with(&cluster, promotion, message, &remarks(&endorsed)).await
+    }
+}
