@@ -23,7 +23,7 @@ data:
     end
     local ready = conditions.Ready
 
-    if obj.kind == "GateRecord" then
+    if obj.kind == "GateRecord" or obj.kind == "StageHistory" then
       return health("Healthy")
     end
     if obj.kind == "VectorPromotion" then
@@ -66,6 +66,8 @@ data:
     return health(ready.reason == "Superseded" and "Degraded" or "Progressing", ready)
   resource.customizations.health.konfidence.cloud_GateRecord: *health
   resource.customizations.health.konfidence.cloud_Landscape: *health
+  resource.customizations.health.konfidence.cloud_Notifier: *health
+  resource.customizations.health.konfidence.cloud_StageHistory: *health
   resource.customizations.health.konfidence.cloud_StagePolicy: *health
   resource.customizations.health.konfidence.cloud_Stage: *health
   resource.customizations.health.konfidence.cloud_StageVersion: *health

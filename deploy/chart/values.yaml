@@ -41,6 +41,20 @@ domains:
     credentialsSecret: ""
     # The rule of the NetworkPolicy for those servers, with `to` and `ports`. Empty: all, while there are any servers.
     egress: {}
+  history:
+    # Records who released what to each stage: see docs/history/guide.md.
+    enabled: false
+  notification:
+    # Needs history, and lets the controllers get Secrets: see docs/notification/guide.md.
+    enabled: false
+    # The hosts that Notifiers may send to, such as hooks.slack.com. Empty: none.
+    hosts: []
+    # The URL of the console, for the links in messages.
+    consoleUrl: ""
+    # A Secret in the release's namespace with `ca.crt`, for receivers with an authority of their own.
+    credentialsSecret: ""
+    # The rule of the NetworkPolicy for those hosts, with `to` and `ports`. Empty: all, while there are any hosts.
+    egress: {}
   pipeline:
     # Needs Argo CD and an image with Helm: see docs/pipeline/guide.md. Leave it off where Kokumi runs.
     enabled: false

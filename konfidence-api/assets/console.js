@@ -177,6 +177,8 @@ function dismiss(dialog) {
   dialog.close();
   dialog.remove();
   history.replaceState(null, "", dialog.dataset.back);
+  // A dialog that a link from another page has opened has no opener to return to.
+  if (document.activeElement === document.body) part("content").focus({ preventScroll: true });
   refresh();
 }
 
@@ -312,7 +314,7 @@ let outdatedSince;
 let isSignedOut = false;
 let isFetching = false;
 let isDueAgain = false;
-const timers = { outdated: 0, retry: 0, until: 0, silence: 0 };
+const timers = { outdated: 0, retry: 0, until: 0, silence: 0, typing: 0 };
 
 /** Notes a failure. The page is declared out of date unless a refresh succeeds soon. */
 function lost() {
@@ -386,8 +388,10 @@ function show(page) {
   formatTimes(page);
   document.title = page.title;
   morph(part("app"), part("app", page));
-  // An element that had to move has lost the focus.
-  if (focused instanceof HTMLElement && document.activeElement === document.body) focused.focus({ preventScroll: true });
+  // An element that had to move has lost the focus. One that is gone, like the button of a finished action, leaves it to the content.
+  if (focused instanceof HTMLElement && document.activeElement === document.body) {
+    (focused.isConnected ? focused : part("content")).focus({ preventScroll: true });
+  }
   updateDialog(page);
   awaitUntil();
   if (stream?.readyState === EventSource.OPEN) {
@@ -427,6 +431,21 @@ function connect() {
 
 // Input
 
+/**
+ * Shows the results of a search or a filter after a pause in the typing. The field stays, and so does its focus.
+ * @param {Event} event
+ */
+function onInput(event) {
+  const field = event.target;
+  if (!(field instanceof HTMLInputElement) || !field.form?.hasAttribute("data-instant")) return;
+  const path = field.form.getAttribute("action");
+  clearTimeout(timers.typing);
+  timers.typing = setTimeout(() => {
+    history[location.pathname === path ? "replaceState" : "pushState"](null, "", `${path}?${new URLSearchParams({ [field.name]: field.value })}`);
+    refresh();
+  }, 200);
+}
+
 /** @param {string} url */
 function open(url) {
   if (outdatedSince !== undefined) return;
@@ -448,6 +467,7 @@ function onClick(event) {
 function onSubmit(event) {
   const form = event.target;
   if (!(form instanceof HTMLFormElement)) return;
+  clearTimeout(timers.typing);
   const fields = [...new FormData(form, event.submitter)].map(([name, value]) => [name, String(value)]);
   if (form.dataset.post) {
     send(form, form.dataset.post);
@@ -488,6 +508,7 @@ function start() {
   }, 1000);
   document.addEventListener("click", onClick);
   document.addEventListener("submit", onSubmit);
+  document.addEventListener("input", onInput);
   document.addEventListener("keydown", onKey);
   document.addEventListener("visibilitychange", connect);
   addEventListener("popstate", refresh);

@@ -28,6 +28,7 @@ impl Kind {
     pub(crate) const Landscapes: Self = Self("Landscape");
     pub(crate) const Environments: Self = Self("Environment");
     pub(crate) const Policies: Self = Self("StagePolicy");
+    pub(crate) const Notifiers: Self = Self("Notifier");
     pub(crate) const Orders: Self = Self("Order");
 }
 

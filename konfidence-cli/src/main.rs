@@ -18,11 +18,13 @@ mod failure;
 mod format;
 mod get;
 mod hints;
+mod history;
 mod kind;
 mod kubeconfig;
 mod logins;
 mod manifest;
 mod name;
+mod notify;
 mod outcome;
 mod pipeline;
 mod policy;
@@ -93,6 +95,7 @@ enum Command {
     Status(status::Status),
     Get(get::Get),
     Explain(explain::Explain),
+    History(history::History),
     Publish(publish::Publish),
     Approve(promotions::Approve),
     Reject(promotions::Reject),
@@ -119,6 +122,7 @@ enum Command {
     Vector(vector::Vector),
     Upgrade(upgrade::Upgrade),
     Pipeline(pipeline::Pipeline),
+    Notify(notify::Notify),
     Crds(crds::Crds),
     Version(version::Version),
     Completion(completion::Completion),
@@ -147,6 +151,8 @@ impl Command {
             Self::Override(command) => command.run().await,
             Self::Report(command) => command.run().await,
             Self::Lift(command) => command.run().await,
+            Self::History(command) => command.run().await,
+            Self::Notify(command) => command.run().await,
             Self::Release(command) => command.release().await,
             Self::Suspend(command) => command.run(true).await,
             Self::Resume(command) => command.run(false).await,

@@ -13,6 +13,11 @@ pub(crate) fn text(text: &str) -> Result<String, String> {
     if text.trim().is_empty() { Err("it is empty or blank".into()) } else { Ok(text.to_owned()) }
 }
 
+/// Accepts a text that fits into a history.
+pub(crate) fn reason(reason: &str) -> Result<String, String> {
+    if reason.len() > 1024 { Err("it has more than 1,024 bytes".into()) } else { text(reason) }
+}
+
 /// Accepts a path that is not blank.
 pub(crate) fn path(text: &str) -> Result<PathBuf, String> {
     self::text(text).map(PathBuf::from)

@@ -128,7 +128,8 @@ impl Retry {
             return policy::retry(&cluster, &self.name, &self.outcome).await;
         }
         let key = Key::new(&cluster.namespace, &self.name.name);
-        let retrying = cluster.operate(async |caller, promotions| promotions.retry(&key, caller).await);
+        let retrying =
+            cluster.operate(async |caller, promotions| promotions.retry_as(&key, caller, Some(""), &|_| true).await);
         let hinted = async |failure| Err(hints::config_for_retry(&cluster, &self.name.name, failure).await);
         let (created, _) = retrying.or_else(hinted).await?;
         self.outcome.report(&cluster, &created, creation(&created)).await
@@ -152,6 +153,10 @@ pub(crate) struct Promote {
     #[arg(value_parser = name::vector_or_version)]
     vector: String,
 
+    /// Why, for the history of the stage
+    #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::reason)]
+    reason: Option<String>,
+
     #[command(flatten)]
     outcome: OutcomeArgs,
 }
@@ -169,7 +174,12 @@ impl Promote {
                     Err(_) if !is_version(&self.vector) => (self.vector.clone(), true),
                     Err(refusal) => return Err(refusal),
                 };
-                Ok((promotions.promote(&key, &vector, caller).await?, is_known))
+                Ok((
+                    promotions
+                        .promote_as(&key, &vector, caller, self.reason.as_deref().or(Some("")), &|_| true)
+                        .await?,
+                    is_known,
+                ))
             })
             .await?;
         if !is_known {

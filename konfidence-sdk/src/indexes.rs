@@ -1,5 +1,6 @@
 //! The indexes of the kinds, beside no domain: two of them look Landscapes up.
 
+use konfidence_types::policy::GateRecord;
 use konfidence_types::{Landscape, SourceKind, SourceRef, TargetRef, VectorPromotion, VectorPromotionConfig};
 use serde_json::Value;
 
@@ -74,6 +75,12 @@ pub const LANDSCAPES_BY_WANTED_NAMESPACE: Index<Landscape> = Index::new("wanted-
         .into_iter()
         .collect()
 });
+
+/// Records by their stage, as `landscape/name` or `Order/name`.
+pub const RECORDS_BY_STAGE: Index<GateRecord> =
+    Index::<GateRecord>::new("stage", |object| text(object, "/spec/stage").into_iter().collect())
+        .typed(|record| vec![record.spec.stage.clone()])
+        .selectable("spec.stage");
 
 /// As [`Value::pointer`], less its escapes and the copies that they take: indexes are read at every write.
 fn at<'a>(object: &'a Value, path: &str) -> Option<&'a Value> {

@@ -33,11 +33,15 @@ pub mod delivery;
 pub mod deployer;
 mod deprecated;
 pub mod event;
+#[cfg(feature = "history")]
+pub mod history;
 pub mod indexes;
 pub mod kernel;
 pub mod landscape;
 mod marks;
 pub mod naming;
+#[cfg(feature = "notification")]
+pub mod notification;
 pub mod outgoing;
 #[cfg(feature = "pipeline")]
 pub mod pipeline;
@@ -53,6 +57,7 @@ mod stages;
 pub mod store;
 pub mod text;
 pub mod upgrade;
+mod vector_version;
 
 // The foreign types of public signatures, so that a user needs no dependency of the same version.
 pub use async_trait::async_trait;

@@ -8,6 +8,7 @@
 //!
 //! One that does not parse never opens anything: a mark and an abort count by their presence, and a clearance and an allowance by
 //! their content.
+#![cfg_attr(not(feature = "policy"), allow(dead_code))]
 
 use std::collections::BTreeMap;
 
@@ -23,7 +24,6 @@ use serde::{Deserialize, Serialize};
 pub(crate) const GUARDED: Extension<BTreeMap<String, PolicyTarget>> = Extension::new("konfidence.cloud/guarded");
 pub(crate) const MARK: Extension<Mark> = Extension::new("konfidence.cloud/mark");
 pub(crate) const CLEARED: Extension<Cleared> = Extension::new("konfidence.cloud/cleared");
-#[cfg(any(feature = "delivery", feature = "policy"))]
 pub(crate) const ALLOWANCE: Extension<Allowance> = Extension::new("konfidence.cloud/allowance");
 pub(crate) const ABORTED: Extension<Abort> = Extension::new("konfidence.cloud/aborted");
 /// Stage: the vectors that were rolled back, newest first.
@@ -32,7 +32,9 @@ pub(crate) const ROLLED_BACK: Extension<Vec<String>> = Extension::new("konfidenc
 /// Promotion: it waits for a clearance.
 pub(crate) const GATED: Extension<bool> = Extension::new("konfidence.cloud/gated");
 pub(crate) const CLEARANCE: Extension<Clearance> = Extension::new("konfidence.cloud/clearance");
-/// Gated promotion: the user who asked for it.
+/// Promotion: why a user has asked for it.
+pub(crate) const REASON: Extension<String> = Extension::new("konfidence.cloud/reason");
+/// Promotion: the user who asked for it.
 pub(crate) const REQUESTED_BY: Extension<String> = Extension::new("konfidence.cloud/requested-by");
 /// Gated promotion: the controller has created it.
 pub(crate) const AUTOMATIC: Extension<bool> = Extension::new("konfidence.cloud/automatic");
@@ -121,7 +123,6 @@ pub(crate) struct Cleared {
 }
 
 /// The traffic that one activation may take.
-#[cfg(any(feature = "delivery", feature = "policy"))]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Allowance {
@@ -135,6 +136,9 @@ pub(crate) struct Allowance {
     /// Whether any step shares the traffic between two vectors.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) splits: bool,
+    /// Since when the step needs an approver. Only notifications read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) approval_since: Option<Timestamp>,
     /// The mark under which users' traffic may begin, and until when. Neither matters once it has begun (G24).
     pub(crate) digest: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -5,8 +5,8 @@ use konfidence_types::{Landscape, ServingReason, Stage, condition, condition_typ
 use kube::ResourceExt;
 
 use crate::condition::foreign;
-use crate::kernel::Seen;
-use crate::store::Namespace;
+use crate::kernel::{Reader, Seen};
+use crate::store::{Key, Namespace, ObjectStore, StoreError};
 
 /// Returns a Landscape's `status.namespace`, unless it contradicts the immutable `spec.namespace` and so was set by
 /// another writer (P1).
@@ -73,4 +73,16 @@ impl Serving {
             None => Err(format!("serves vector {vector} and has no readable condition Ready")),
         }
     }
+}
+
+/// Returns the namespace of a landscape, if its labels confirm that (P1).
+#[allow(dead_code, reason = "all domains that use it are features")]
+pub(crate) async fn namespace_of<S: ObjectStore<Landscape> + ObjectStore<Namespace> + ?Sized>(
+    read: &Reader<'_, S>,
+    project: &str,
+    landscape: &str,
+) -> Result<Option<String>, StoreError> {
+    let found = read.not_live().get(&Key::<Landscape>::new(project, landscape)).await?;
+    let Some(name) = found.present().and_then(|it| recorded_namespace(it)) else { return Ok(None) };
+    Ok(is_labelled_for(&read.not_live().get(&Key::cluster(name)).await?, project, landscape).then(|| name.to_owned()))
 }

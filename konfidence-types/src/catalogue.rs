@@ -31,6 +31,8 @@ const DOMAINS: &[fn() -> Vec<Kind>] = &[
     crate::pipeline::kinds,
     crate::deployer::kinds,
     crate::policy::kinds,
+    crate::history::kinds,
+    crate::notification::kinds,
 ];
 
 fn promotion() -> Vec<Kind> {

@@ -60,8 +60,10 @@ pub mod deployer;
 pub mod extension;
 #[doc(hidden)]
 pub mod gateway;
+pub mod history;
 pub mod kratix;
 pub mod label;
+pub mod notification;
 pub mod pipeline;
 pub mod policy;
 pub mod upgrade;

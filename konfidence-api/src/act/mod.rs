@@ -127,7 +127,7 @@ impl Action {
     /// Returns the form that is expected, if it promotes a text that is no vector. One that the project has had is
     /// accepted in any form: a publisher may have named it, and a rollback to it has to be possible.
     async fn malformed(&self, call: &Call) -> Answer<Option<String>> {
-        let Operation::Promote(text) = &self.operation else { return Ok(None) };
+        let Operation::Promote(text, _) = &self.operation else { return Ok(None) };
         let Some(expected) = check_name(text).err().filter(|_| !is_version(text)) else { return Ok(None) };
         // The answer must not tell a user what a project has had that they may not read.
         let is_known = call.may_list::<VectorPromotion>(&self.project).await? && {

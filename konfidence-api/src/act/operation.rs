@@ -17,8 +17,8 @@ pub(crate) enum Operation {
     /// With a reason.
     Reject(String),
     Retry,
-    /// With a vector, or a version alone.
-    Promote(String),
+    /// With a vector or a version alone, and a reason, which may be empty.
+    Promote(String, String),
     /// With the landscape.
     Stage(String, StageOperation),
     Lift,
@@ -58,7 +58,7 @@ pub(crate) enum Operation {
 impl Operation {
     /// Returns a promotion to predict with, before the user has chosen a vector.
     pub(crate) fn any_promotion() -> Self {
-        Self::Promote("any//vector:0".to_owned())
+        Self::Promote("any//vector:0".to_owned(), String::new())
     }
 
     /// Returns the start of a run to predict with, before the user has chosen a name.
@@ -86,7 +86,7 @@ impl Operation {
             Self::Approve(_) => "/projects/{project}/promotions/{name}/approve",
             Self::Reject(_) => "/projects/{project}/promotions/{name}/reject",
             Self::Retry => "/projects/{project}/promotions/{name}/retry",
-            Self::Promote(_) => "/projects/{project}/flows/{name}/promote",
+            Self::Promote(..) => "/projects/{project}/flows/{name}/promote",
             Self::Stage(_, operation) => operation.route(),
             Self::Lift => "/projects/{project}/policies/{name}/lift",
             Self::ReportOrder(_) => "/projects/{project}/orders/{name}/report",
@@ -118,7 +118,7 @@ impl Operation {
     pub(super) fn resource(&self) -> Resource {
         match self {
             Self::Approve(_) | Self::Reject(_) | Self::Retry => Resource::of::<VectorPromotion>(),
-            Self::Promote(_) | Self::Release | Self::SuspendFlow(_) => Resource::of::<VectorPromotionConfig>(),
+            Self::Promote(..) | Self::Release | Self::SuspendFlow(_) => Resource::of::<VectorPromotionConfig>(),
             Self::Refresh | Self::SuspendTemplate(_) => Resource::of::<VectorTemplate>(),
             Self::Stage(..) => Resource::of::<konfidence_sdk::types::Stage>(),
             Self::Lift => Resource::of::<StagePolicy>(),
@@ -144,7 +144,7 @@ impl Operation {
             Self::Approve(_) => vec![approve, patch.on("status")],
             Self::Reject(_) => vec![promotions.right("reject"), patch.on("status")],
             Self::Retry => vec![promotions.right("retry"), promote, promotions.right("create")],
-            Self::Promote(_) => vec![promote, promotions.right("create")],
+            Self::Promote(..) => vec![promote, promotions.right("create")],
             Self::Release => vec![approve, promote, patch],
             Self::SuspendFlow(false) => vec![approve, patch],
             Self::Stage(_, operation) => operation.rights(),
@@ -199,7 +199,7 @@ impl Operation {
         match (self, tag) {
             (
                 Self::Retry
-                | Self::Promote(_)
+                | Self::Promote(..)
                 | Self::Release
                 | Self::SuspendFlow(_)
                 | Self::CreateOrder(..)
@@ -220,7 +220,9 @@ impl Operation {
             Self::Approve(comment) | Self::Vote(_, comment) | Self::ApproveGroup { comment: Some(comment), .. } => {
                 Some(("comment", comment))
             }
-            Self::Reject(reason) | Self::FreezeEnvironment(Some(reason)) => Some(("reason", reason)),
+            Self::Reject(reason) | Self::Promote(_, reason) | Self::FreezeEnvironment(Some(reason)) => {
+                Some(("reason", reason))
+            }
             Self::Stage(_, operation) => operation.comment(),
             _ => None,
         }

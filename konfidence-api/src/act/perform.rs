@@ -82,15 +82,17 @@ impl Performer<'_> {
                     self.once(rejected.map_err(Into::into), |status| Some(&status.rejection.as_ref()?.rejected_by))
                         .await?
                 }
-                Operation::Retry => done(&self.promotions().retry_if(&self.key(), user, &is_unchanged).await?),
-                Operation::Promote(text) => {
+                Operation::Retry => {
+                    done(&self.promotions().retry_as(&self.key(), user, Some(""), &is_unchanged).await?)
+                }
+                Operation::Promote(text, reason) => {
                     let (promotions, key) = (self.promotions(), self.key());
                     let vector = if is_version(text) {
                         promotions.resolve_vector(&key, text).await?.vector
                     } else {
                         text.clone()
                     };
-                    done(&promotions.promote_if(&key, &vector, user, &is_unchanged).await?)
+                    done(&promotions.promote_as(&key, &vector, user, Some(reason), &is_unchanged).await?)
                 }
                 Operation::Release => done(&self.promotions().release_if(&self.key(), user, &is_unchanged).await?),
                 Operation::SuspendFlow(wanted) => self.suspend_flow(*wanted).await?,

@@ -287,7 +287,7 @@ fn end(call: &Call, flow: &Flow, role: &str, end: &SourceRef, marks: &Marks) -> 
             }
         }
         dl.body.pairs {
-            dt { "Vector" } dd { (marks.vector(vector)) }
+            dt { "Vector" } dd { (super::vectors::link(call, marks, vector)) }
             dt { "State" } dd { (look.line(&text)) }
         }
     } }

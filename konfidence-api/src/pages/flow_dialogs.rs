@@ -188,7 +188,7 @@ async fn promote(call: &Call, flow: &Flow, text: &str) -> Answer<Dialog> {
     // A version that does not resolve stays as it is, and the prediction says why.
     let vector = resolved.map_or_else(|| text.to_owned(), |resolved| resolved.vector);
     let ([_, target], action) =
-        (flow.ends(), Action::new(Operation::Promote(vector.clone()), &call.project, &flow.name));
+        (flow.ends(), Action::new(Operation::Promote(vector.clone(), String::new()), &call.project, &flow.name));
     let title = format!("Promote to {}", end_name(&target));
     Ok(create(call, flow, (&title, "Promote"), &action, &vector, &target).await?.fixed(json!({"vector": vector})))
 }
@@ -216,7 +216,9 @@ async fn create(
         )
     });
     let shown = vector(call, flow, chosen, target).await?;
-    let body = html! { (unconfirmed(call, chosen)) (shown) (consequences.unwrap_or_default()) };
+    let reason = (call.parameter("dialog") == "promote").then(|| note("reason", "Reason", false));
+    let body =
+        html! { (unconfirmed(call, chosen)) (shown) (consequences.unwrap_or_default()) (reason.unwrap_or_default()) };
     let gated = can.creates.as_ref().filter(|created| created["spec"]["requireApproval"] == true).map(|created| {
         let name = created["metadata"]["name"].as_str().unwrap_or_default();
         let done = format!("#{} waits for approval.", created["spec"]["sequence"]);

@@ -192,7 +192,7 @@ fn drawn(call: &Call, name: &str, flows: &[&Flow]) -> Markup {
         (placed(place.x, place.y, NODE_WIDTH, place.height, &html! { a.node href=(end_link(&call.project, end)) {
             span.row {
                 span.row.dim { (icon(if end.landscape.is_some() { "stage" } else { "template" })) }
-                b title=(end.name) { (end.name) }
+                b title=(end.name) { (super::text::ends(&end.name)) }
                 span.small.end { (end.landscape.as_deref().unwrap_or("template")) }
             }
             (marks.vector(vector))

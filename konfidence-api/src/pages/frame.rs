@@ -16,6 +16,8 @@ use crate::problem::{Answer, Problem};
 use crate::read::{self, Area, Call, Service, count, encode};
 
 const THEME: &str = "konfidence-theme";
+/// Maximum number of projects in their menu.
+const MAX_PROJECTS: usize = 15;
 
 /// An entry of the navigation: its name, its icon, its page, and the number of objects if the user may read them.
 type Entry = (&'static str, &'static str, String, Option<usize>);
@@ -40,6 +42,7 @@ impl Navigation {
                 |name: &'static str, picture, number| (name, picture, link(project, &name.to_lowercase(), ""), number);
             if call.service.serves(Area::Promotion) {
                 let flows = count::<VectorPromotionConfig>(call, project).await?;
+                promotion.push(entry("Versions", "product", flows));
                 promotion.push(("Flows", "flow", format!("/p/{}", encode(project)), flows));
                 promotion.push(entry("Stages", "stage", read::stage_count(call, project).await?));
             }
@@ -51,11 +54,18 @@ impl Navigation {
                 pipelines.push(entry("Servings", "serving", count::<Serving>(call, project).await?));
             }
             groups.extend([("Promotion", promotion), ("Pipelines", pipelines)]);
+            // A project without any object keeps all, whose pages say how to begin.
+            if groups.iter().any(|(_, entries)| is_used(call, entries)) {
+                groups.retain(|(_, entries)| is_used(call, entries));
+            }
         }
         if call.service.serves(Area::Upgrade) {
             let plans = ("Plans", "plan", link("", "plans", ""), count::<UpgradePlan>(call, "").await?);
             let runs = ("Runs", "run", link("", "runs", ""), count::<UpgradeRun>(call, "").await?);
-            groups.push(("Upgrades", vec![plans, runs]));
+            groups.extend(
+                Some(("Upgrades", vec![plans, runs]))
+                    .filter(|(_, entries)| project.is_none() || is_used(call, entries)),
+            );
         }
         groups.retain_mut(|(_, entries)| {
             entries.retain(|entry| entry.3.is_some());
@@ -72,28 +82,35 @@ impl Navigation {
             (brand())
             @if let Some(project) = &self.project {
                 button.button.project type="button" popovertarget="projects" aria-label={ "Project " (project) } {
-                    (icon("folder")) span { (project) } span.end.row { (icon("select")) }
+                    (icon("folder")) span { (super::text::ends(project)) } span.end.row { (icon("select")) }
                 }
                 div #projects .menu popover {
                     p.dim.small { "Projects" }
-                    @for other in &self.projects {
-                        a.link href=(read::home(call, other)) aria-current=[(other == project).then_some("true")] { (other) }
+                    @for other in self.projects.iter().take(MAX_PROJECTS) {
+                        a.link href=(read::home(call, other)) aria-current=[(other == project).then_some("true")] { (super::text::ends(other)) }
                     }
+                    @if self.projects.len() > MAX_PROJECTS { a.link href="/projects" { "All " (self.projects.len()) "…" } }
                 }
             }
             a.link href="/" aria-current=[current("Needs you")] {
                 (icon("inbox")) "Needs you"
                 @if self.decisions > 0 { span.end.count { (self.decisions) } }
             }
+            a.link href="/projects" aria-current=[current("Projects")] { (icon("folder")) "Projects" span.end { (self.projects.len()) } }
             @for (group, entries) in &self.groups {
                 p.group { (group) }
                 @for (name, picture, href, number) in entries {
-                    a.link href=(href) aria-current=[current(name)] { (icon(picture)) (name) span.end { (number.unwrap_or(0)) } }
+                    a.link href=(href) aria-current=[current(name)] { (icon(picture)) (name) @if *name != "Versions" { span.end { (number.unwrap_or(0)) } } }
                 }
             }
             (user_menu(call))
         } }
     }
+}
+
+/// Returns whether a group of the navigation has objects, or has the present page.
+fn is_used(call: &Call, entries: &[Entry]) -> bool {
+    entries.iter().any(|(_, _, page, number)| *number > Some(0) || *page == call.path)
 }
 
 fn brand() -> Markup {
@@ -140,9 +157,8 @@ pub(super) async fn inside(call: &Call, head: &Parts, page: Page) -> Markup {
     let navigation = Navigation::load(call, cookie(&head.headers, PROJECT)).await.unwrap_or_default();
     let list = navigation.groups.iter().flat_map(|(_, entries)| entries).find(|entry| entry.0 == page.section);
     let scope = if call.path.starts_with("/upgrade/") { "Upgrades" } else { &call.project };
-    let events = if call.project.is_empty() { String::new() } else { format!("&project={}", encode(&call.project)) };
     let body = html! {
-        div #app .app data-events={ "/konfidence/v1/events?alive=true" (events) } data-now=(format!("{:.3}", call.now()))
+        div #app .app data-events="/konfidence/v1/events?alive=true" data-now=(format!("{:.3}", call.now()))
             data-speed=(call.service.clock.speed()) data-until=[page.until.map(|until| format!("{until:.3}"))] {
             a.skip.button href="#content" { "Skip to content" }
             (navigation.show(call, page.section))
@@ -157,14 +173,14 @@ pub(super) async fn inside(call: &Call, head: &Parts, page: Page) -> Markup {
                         @if !page.name.is_empty() { li { (page.name) } }
                     }
                     span #live .live.row.end role="status" data-own {}
-                    form.search.row role="search" action="/search" {
+                    form.search.row role="search" action="/search" data-instant {
                         (icon("search"))
                         input name="q" aria-label="Search" placeholder="Search names and vectors" value=(call.parameter("q"));
                         kbd { "Ctrl K" }
                     }
                 }
                 div #outdated .outdated role="alert" data-own {}
-                main #content .stack { (page.main) }
+                main #content .stack tabindex="-1" { (page.main) }
             }
         }
         div #toast .toast role="status" {}

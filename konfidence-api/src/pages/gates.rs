@@ -33,10 +33,15 @@ pub(super) fn short(digest: &str) -> &str {
     digits.get(..7).unwrap_or(digits)
 }
 
-/// Returns the marks of a Product's revisions, in which the current one has the first colour.
+/// Returns the marks of a Product's revisions, which show the version of each.
 pub(super) fn marks(all: &Pipelines, product: &str) -> Marks {
-    let current = named(&all.products, product).and_then(|product| product.status.as_ref()?.revision.as_deref());
-    Marks::new([current.map_or("none", short)])
+    let own = all.preparations.iter().filter(|it| {
+        named(&all.orders, &it.spec.order_name).is_some_and(|order| order.spec.product_ref.name == product)
+    });
+    let mut marks = Marks::new([]);
+    marks.versions =
+        own.filter_map(|it| Some((short(&it.spec.product_revision).into(), it.version()?.into()))).collect();
+    marks
 }
 
 pub(super) fn preparation_link(project: &str, name: &str) -> Markup {

@@ -65,7 +65,7 @@ fn item(call: &Call, decision: &Decision) -> Markup {
     let what = match decision {
         Decision::Promotion(flow, promotion) => html! {
             b { (flow.name) " #" (promotion.spec.sequence) }
-            (Marks::of_source(flow.summary.source_vector.as_deref()).vector(&promotion.spec.vector))
+            (Marks::new(flow.summary.source_vector.as_deref()).vector(&promotion.spec.vector))
         },
         Decision::Open(open) => html! { b { (open.order) } code.dim { (super::gates::short(&open.revision)) } },
         Decision::Step(stage, ..) => html! { b { (stage.name) " in " (stage.landscape) } },
@@ -110,6 +110,7 @@ fn found(hit: &Hit) -> Markup {
         "UpgradePlan" => ("plan", "Plan"),
         "UpgradeRun" => ("run", "Run"),
         kind @ ("Stage" | "Order") => ("stage", kind),
+        kind @ "Project" => ("folder", kind),
         kind @ "Serving" => ("serving", kind),
         kind => ("product", kind),
     };

@@ -21,6 +21,7 @@ mod parts;
 mod plans;
 mod policies;
 mod products;
+mod projects;
 mod rollout;
 mod run;
 mod run_dialogs;
@@ -29,6 +30,9 @@ mod stage_dialogs;
 mod stages;
 mod templates;
 mod text;
+mod timeline;
+mod vectors;
+mod versions;
 
 use http::header::SET_COOKIE;
 use http::request::Parts;
@@ -59,7 +63,10 @@ const UPGRADE: Option<Area> = Some(Area::Upgrade);
 const PAGES: &[(&str, Option<Area>, Render)] = &[
     page!("/", None, home::inbox),
     page!("/search", None, home::search),
+    page!("/projects", None, projects::page),
     page!("/p/{project}", PROMOTION, flows::page),
+    page!("/p/{project}/versions", PROMOTION, versions::page),
+    page!("/p/{project}/vector", PROMOTION, vectors::page),
     page!("/p/{project}/flows/{name}", PROMOTION, flow::page),
     page!("/p/{project}/stages", PROMOTION, stages::list),
     page!("/p/{project}/stages/{landscape}/{name}", PROMOTION, stages::page),
@@ -125,6 +132,8 @@ pub(crate) async fn answer(call: &Call, head: &Parts) -> Response {
                 Ok(()) => render(&call).await,
                 Err(problem) => Err(problem),
             };
+            // Asked only now, so that a user without rights cannot tell a project that exists from one that does not.
+            let page = if page.is_ok() { crate::read::require_project(&call).await.and(page) } else { page };
             (call, page)
         }
     };

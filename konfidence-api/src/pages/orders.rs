@@ -137,6 +137,7 @@ pub(super) async fn preparation(call: &Call) -> Answer<Page> {
 
     let (look, word) = state(&all, &preparation);
     let lead = html! {
+        @if let Some(version) = &spec.source.version { "Version " code { (version) } ". " }
         "Revision " code { (short(&spec.product_revision)) } ", rendered for "
         a.text href=(link(&call.project, "orders", &spec.order_name)) { (spec.order_name) }
         @if let Some(created) = preparation.creation_timestamp() { " at " (at(created.0)) } "."

@@ -66,7 +66,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         "Deploys the Order " a.text href=(link(&call.project, "orders", &call.name)) { (call.name) }
         @if let Some(order) = order { " to the clusters of " (order.environment_ref.name) } "."
     };
-    let entries = serving.history();
+    let (entries, lasting) = (serving.history(), crate::read::history(call, None, &call.name).await?);
     let main = html! {
         (title(&call.name, Some(state(&serving)), &lead, &html! {}))
         (tabs(call, "Views of the Serving", "tab", &[
@@ -76,6 +76,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         @if call.parameter("tab") == "history" {
             @let marks = marks(&all, order.map_or("", |order| &order.product_ref.name));
             (card("Deployments", "newest first", &history(&call.project, entries, &marks)))
+            @if let Some(lasting) = &lasting { (super::timeline::show(call, lasting)) }
         } @else {
             (facts::callout(&facts::about(&explanation, &["order", "deployed"]), call.now()))
             (next)

@@ -1,15 +1,15 @@
 //! The list of Stages, and the page of one: what it asks for, what it serves, and where (W122).
 
 use konfidence_sdk::kernel::FactState;
-use konfidence_sdk::types::{SourceRef, Stage, VectorPromotionConfig};
+use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion, VectorPromotionConfig};
 use konfidence_sdk::{ResourceExt, Timestamp};
 use maud::{Markup, html};
 
 use super::flows::{end_link, flow_table};
 use super::icons::icon;
 use super::parts::{ACTIVE, DONE, FAILED, Look, NOTE, Opener, card, empty, heading, nothing, paged, table, title};
-use super::text::{Marks, at, plural, reference, since};
-use super::{Page, facts, policies, rollout, stage_dialogs};
+use super::text::{Marks, at, ends, plural, reference, since};
+use super::{Page, facts, policies, rollout, stage_dialogs, timeline, vectors};
 use crate::problem::{Answer, Problem};
 use crate::read::{self, Area, Board, Call, Flow, Standing};
 
@@ -63,7 +63,7 @@ pub(super) async fn list(call: &Call) -> Answer<Page> {
 fn tile(call: &Call, landscape: &str, stage: &Stage) -> Markup {
     let ((look, text), vector) = (state(stage, call.now()), read::shown_vector(stage));
     html! { a.node data-key=(stage.name_any()) href=(end_link(&call.project, &SourceRef::stage(landscape, stage.name_any()))) {
-        span.row { span.row.dim { (icon("stage")) } b { (stage.name_any()) } }
+        span.row { span.row.dim { (icon("stage")) } b { (ends(&stage.name_any())) } }
         (version_of(vector))
         span.small { (look.line(&text)) }
     } }
@@ -72,7 +72,7 @@ fn tile(call: &Call, landscape: &str, stage: &Stage) -> Markup {
 /// Shows a vector in a list of several applications: its version, and below it the rest.
 pub(super) fn version_of(vector: &str) -> Markup {
     html! { @match konfidence_sdk::promotion::split_vector(vector) {
-        Some((component, version)) => { code.strong { (version) } code.small title=(component) { (component) } },
+        Some((component, version)) => { code.strong { (version) } code.small title=(component) { (ends(component)) } },
         None if vector.is_empty() => span.dim { "No vector" },
         None => code.strong { (vector) },
     } }
@@ -97,6 +97,9 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let explanation = call.explain(&*stage).await;
     let flows = flows_at(call, &SourceRef::stage(&*call.part, &*call.name)).await?;
     let gates = read::gates(call, &call.project, &call.part, &stage).await?;
+    let history = read::history(call, Some(&call.part), &call.name).await?;
+    let may_read = call.may_list::<VectorPromotion>(&call.project).await?;
+    let serving = Some(read::serving_vector(&stage)).filter(|vector| may_read && !vector.is_empty());
     let dialog = Box::pin(stage_dialogs::dialog(call, &stage, gates.as_ref())).await?;
     let can = async |operation| stage_dialogs::action(call, operation).can(call).await;
     let freeze = if call.service.serves(Area::Policy) { Some(can(stage_dialogs::any_freeze()).await?) } else { None };
@@ -127,14 +130,16 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                 (card("Vector", "", &html! { div.body {
                     @if !wanted.is_empty() { (reference(wanted)) }
                     dl.pairs {
-                        dt { "Wanted" } dd { (marks.vector(wanted)) }
+                        dt { "Wanted" } dd { (vectors::link(call, &marks, wanted)) }
                         @if let Some(active) = &status.active {
                             dt { "Serving" }
-                            dd.row.wrap { (marks.vector(&active.vector)) span.dim { "since " (at(active.activated_at.0)) } }
+                            dd.row.wrap { (vectors::link(call, &marks, &active.vector)) span.dim { "since " (at(active.activated_at.0)) } }
                         }
                         @if let Some(gateway) = gateway { dt { "Gateway" } dd { code { (gateway) } } }
                     }
                 } }))
+                @if let Some(vector) = serving { (vectors::components(call, vector)) }
+                @if let Some(history) = &history { (timeline::show(call, history)) }
                 @if let Some(active) = status.active.as_ref().filter(|active| !active.rules.is_empty()) {
                     (card("Paths", "where requests go", &table("Paths", &["Path", "Component", "Service"], &html! {
                         @for rule in &active.rules {
@@ -152,7 +157,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                 @if let Some(gates) = &gates { (policies::cards(gates, now)) }
                 (card("History", "vectors that were active", &html! {
                     @if status.vector_history.is_empty() { (nothing("No vector has been active yet.")) }
-                    @else { ol.items { @for vector in &status.vector_history { li { (marks.vector(vector)) } } } }
+                    @else { ol.items { @for vector in &status.vector_history { li { (vectors::link(call, &marks, vector)) } } } }
                 }))
                 (facts::waits("Kept versions", &explanation.about("kept").collect::<Vec<_>>(), now))
             }

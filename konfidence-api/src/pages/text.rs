@@ -1,6 +1,6 @@
 //! Text on a page: invisible characters, sentences, times and vectors (W56, W63).
 
-use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use konfidence_sdk::Timestamp;
@@ -11,7 +11,7 @@ use maud::{Markup, html};
 use super::gates::short;
 
 /// Number of colours that mark vectors. Further vectors share a grey.
-const COLOURS: usize = 3;
+const COLOURS: usize = 8;
 
 /// Shows the control and invisible characters of a whole document as the command line does. No template has any of its
 /// own, and so none can forget this.
@@ -114,36 +114,35 @@ pub(super) fn span(seconds: i64) -> String {
     }
 }
 
-/// The vectors of one page or graph. Equal ones get the same colour, in the order in which they appear.
+/// How the vectors or revisions of one application are shown.
 pub(super) struct Marks {
     /// Repository and component of the source's vector.
     component: Option<String>,
-    seen: RefCell<Vec<String>>,
-    /// Number of vectors that get a colour.
-    colours: usize,
+    /// The version of each revision of a Product.
+    pub(super) versions: BTreeMap<String, String>,
+}
+
+/// Returns the colour of a vector, which is the same on every page. Versions that follow each other get different ones.
+fn colour(vector: &str) -> usize {
+    vector.bytes().fold(0, |colour, byte| (colour * 3 + usize::from(byte)) % COLOURS)
+}
+
+/// Shows a name that loses its middle where it does not fit, because long names differ at their ends.
+pub(super) fn ends(name: &str) -> Markup {
+    match name.char_indices().nth_back(9).filter(|(at, _)| *at > 8).map(|(at, _)| name.split_at(at)) {
+        Some((head, tail)) => html! { span.ends title=(name) { span { (head) } span { (tail) } } },
+        None => html! { (name) },
+    }
 }
 
 impl Marks {
-    /// Begins with `vectors`, of which the first is the source's.
+    /// Takes the first of `vectors` for the source's.
     pub(super) fn new<'a>(vectors: impl IntoIterator<Item = &'a str>) -> Self {
-        let mut vectors = vectors.into_iter().filter(|vector| !vector.is_empty()).peekable();
-        let component = vectors.peek().and_then(|first| split_vector(first)).map(|(component, _)| component.to_owned());
-        let marks = Self { component, seen: RefCell::default(), colours: COLOURS };
-        vectors.for_each(|vector| _ = marks.colour(vector));
-        marks
-    }
-
-    /// Colours the source's vector alone, for a line that shares its list with those of other flows.
-    pub(super) fn of_source(vector: Option<&str>) -> Self {
-        Self { colours: 0, ..Self::new(vector) }
-    }
-
-    fn colour(&self, vector: &str) -> usize {
-        let mut seen = self.seen.borrow_mut();
-        if seen.len() < self.colours && seen.iter().all(|known| known != vector) {
-            seen.push(vector.to_owned());
+        let first = vectors.into_iter().find(|vector| !vector.is_empty());
+        Self {
+            component: first.and_then(split_vector).map(|(component, _)| component.to_owned()),
+            versions: BTreeMap::new(),
         }
-        seen.iter().position(|known| known == vector).unwrap_or(COLOURS)
     }
 
     /// Shows a vector. Its version stands for it only if the rest is that of the source's vector: the same version of
@@ -157,8 +156,12 @@ impl Marks {
         // The milliseconds of an assembled version are the part that people do not read.
         let milliseconds = shown.len().checked_sub(4).filter(|at| *at >= 14 && shown.ends_with('Z'));
         let (read, rest) = milliseconds.and_then(|at| shown.split_at_checked(at)).unwrap_or((shown, ""));
-        html! { span class={ "version v" (self.colour(vector)) } title=(vector) {
-            code { (read) @if !rest.is_empty() { span.dim { (rest) } } }
+        html! { span class={ "version v" (colour(vector)) } title=(vector) {
+            @match self.versions.get(vector) {
+                Some(version) => code { (version) " " span.dim { (vector) } },
+                None if rest.is_empty() => code { (ends(read)) },
+                None => code { (read) span.dim { (rest) } },
+            }
         } }
     }
 }

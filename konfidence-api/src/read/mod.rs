@@ -9,7 +9,9 @@ mod board;
 mod call;
 mod changes;
 mod failures;
+mod manifests;
 mod pipelines;
+mod provenance;
 mod registries;
 mod search;
 mod service;
@@ -26,6 +28,7 @@ use konfidence_sdk::kernel::{Domain, KindUse, KindVisitor, keys};
 use konfidence_sdk::policy::Policies;
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::store::{Key, Namespace, Object, ObjectStore};
+use konfidence_sdk::types::history::StageHistory;
 use konfidence_sdk::types::pipeline::{Approval, Environment, Order, Preparation, Product, Serving};
 use konfidence_sdk::types::upgrade::UpgradeRun;
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorTemplate, label};
@@ -39,7 +42,9 @@ pub(crate) use self::pipelines::{named, order_tag, pipelines, voter};
 pub(crate) use self::registries::Registries;
 pub(crate) use self::search::{Hit, search};
 pub(crate) use self::service::{Area, Service, Setup};
-pub(crate) use self::stages::{PlacedStage, Standing, gates, shown_vector, stage, stage_count, stages, standing};
+pub(crate) use self::stages::{
+    PlacedStage, Standing, gates, history, serving_vector, shown_vector, stage, stage_count, stages, standing,
+};
 use crate::auth::Resource;
 use crate::digest::digest;
 use crate::problem::Answer;
@@ -63,6 +68,9 @@ pub(crate) fn watch(service: &Arc<Service>) {
     }
     if service.serves(Area::Promotion) {
         Promotions::kinds(&mut Watcher { service, domain: &Promotions::default(), area: Area::Promotion });
+    }
+    if service.serves(Area::History) {
+        follow_whole::<StageHistory>(service, Area::History);
     }
     if service.serves(Area::Policy) {
         Policies::kinds(&mut Watcher { service, domain: &Policies::default(), area: Area::Policy });
@@ -187,6 +195,7 @@ async fn record(service: &Service, area: Area, touch: Touch) {
                 service.changes.publish(&project, &project, Resource::of::<VectorPromotionConfig>());
                 service.changes.publish(&project, &namespace, resource.clone());
             }
+            Area::History => service.changes.publish(&project, &namespace, resource.clone()),
             // That of a snapshot comes before the run that refers to it.
             Area::Upgrade if resource.kind == "ConfigMap" => {}
             Area::Upgrade => service.changes.publish("", "", resource.clone()),
@@ -211,16 +220,25 @@ pub(crate) async fn projects(call: &Call) -> Answer<Vec<String>> {
     Ok(readable.buffered(REVIEWS).try_collect::<Vec<_>>().await?.into_iter().flatten().collect())
 }
 
-/// Returns the page at which a project begins: its flows, unless it has only Products or templates.
+/// Returns the page at which a project begins: its versions, unless it has only Products or templates.
 pub(crate) fn home(call: &Call, project: &str) -> String {
     let has = |resource| call.service.changes.number(project, &resource) > 0;
     let folder = match call.service.serves(Area::Promotion) {
-        true if has(Resource::of::<VectorPromotionConfig>()) => "",
+        true if has(Resource::of::<VectorPromotionConfig>()) => "/versions",
         _ if has(Resource::of::<Product>()) => "/products",
         true => "",
         false => "/templates",
     };
     format!("/p/{}{folder}", encode(project))
+}
+
+/// Refuses a project whose namespace does not exist. Only promotion's cache has the namespaces.
+pub(crate) async fn require_project(call: &Call) -> Answer<()> {
+    let is_known = !call.project.is_empty() && call.service.serves(Area::Promotion);
+    if is_known && matches!(call.service.store.get(&Key::<Namespace>::cluster(&call.project)).await, Ok(None)) {
+        return Err(crate::problem::Problem::not_found(format!("project {}", call.project)));
+    }
+    Ok(())
 }
 
 /// Returns the number of objects of `K` in `namespace`; `None` if the user may not list them.

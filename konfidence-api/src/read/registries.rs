@@ -2,7 +2,7 @@
 //!
 //! A reading runs in the background, and publishes a change when it ends. So a page shows what is known, and never waits.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -12,13 +12,15 @@ use konfidence_controllers::domains::Context;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::pipeline::{self, History, KITCHEN, Verifier, kitchen_keys};
 use konfidence_sdk::registry::vector::{self, Content, Difference};
-use konfidence_sdk::registry::{Access, Keyring, Location, Logins, Reference, Repository};
+use konfidence_sdk::registry::{Access, Keyring, Location, Logins, Reference, RegistryExt, Repository};
 use konfidence_sdk::store::{Key, ObjectStore, Query};
 use konfidence_sdk::types::VectorPromotion;
 use konfidence_sdk::types::pipeline::{Kitchen, Registry, Scheme, Serving};
 use konfidence_sdk::{BoxFuture, json};
 use tokio::time::{Instant, timeout};
 
+use super::provenance::Commit;
+use super::{manifests, provenance};
 use crate::auth::Resource;
 use crate::digest::digest;
 use crate::lock::lock;
@@ -65,6 +67,12 @@ struct Memo<T>(Mutex<Readings<T>>);
 
 type Readings<T> = HashMap<(String, String), (Instant, Reading<T>)>;
 
+impl<T> Default for Memo<T> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
 impl<T: Send + Sync + 'static> Memo<T> {
     /// Returns the reading of `subject`, and starts `read` if that is due. Its end wakes those who may list `resource`.
     fn get(
@@ -107,6 +115,9 @@ pub(crate) struct Registries {
     pipeline_namespace: String,
     vectors: Arc<Memo<Content>>,
     histories: Arc<Memo<History>>,
+    commits: Arc<Memo<Option<Commit>>>,
+    signatures: Arc<Memo<Vec<String>>>,
+    manifests: Arc<Memo<Vec<String>>>,
 }
 
 /// Credentials that are given only to the repositories of one project: an OCM vector leads to further ones.
@@ -134,8 +145,8 @@ fn admit(context: &Context, repository: &Repository, project: &str) -> Result<()
 
 impl Registries {
     pub(crate) fn new(context: Context, pipeline_namespace: String) -> Self {
-        let (vectors, histories) = (Arc::new(Memo(Mutex::default())), Arc::new(Memo(Mutex::default())));
-        Self { context, pipeline_namespace, vectors, histories }
+        let (vectors, histories, commits, signatures, manifests) = Default::default();
+        Self { context, pipeline_namespace, vectors, histories, commits, signatures, manifests }
     }
 
     fn logins(&self, project: &str) -> impl FnOnce() -> Result<ProjectLogins, String> + use<> {
@@ -152,7 +163,85 @@ impl Registries {
         Ok(reference)
     }
 
-    fn vector(&self, call: &Call, vector: &str) -> Reading<Content> {
+    /// Returns the commit that a plain component names, once that is known. Images outside of `--registry` are not read.
+    pub(crate) fn commit(
+        &self,
+        call: &Call,
+        vector: &str,
+        component: &vector::Component,
+    ) -> Option<Arc<Option<Commit>>> {
+        let repository = component.repository.as_ref()?;
+        admit(&self.context, repository, &call.project).ok()?;
+        let (subject, logins, context) =
+            (format!("{repository}@{}", component.digest), self.logins(&call.project), self.context.clone());
+        let (vector, component) = (vector.to_owned(), component.clone());
+        let reading =
+            self.commits.get(call, (subject, Resource::of::<VectorPromotion>(), VECTOR_LIFETIME), async move {
+                let image = vector
+                    .parse()
+                    .ok()
+                    .and_then(|vector| component.reference(&vector))
+                    .filter(|it| context.hosts().admit(it).is_ok());
+                provenance::commit(&*context.registry(), &logins()?, &image.ok_or("it may not be read")?)
+                    .await
+                    .map_err(|it| it.to_string())
+            });
+        reading.known?.ok()
+    }
+
+    /// Returns the names of the signatures of a vector; `None` while they are read.
+    pub(crate) fn signatures(&self, call: &Call, vector: &str) -> Option<Outcome<Vec<String>>> {
+        let (reference, registry, logins) =
+            (self.reference(call, vector).map_err(|it| it.detail), self.context.registry(), self.logins(&call.project));
+        let read = async move {
+            provenance::signatures(&*registry, &logins()?, &reference?).await.map_err(|it| it.with_flag_remedy())
+        };
+        self.signatures.get(call, (vector.into(), Resource::of::<VectorPromotion>(), SHORT_LIFETIME), read).known
+    }
+
+    /// Returns the lines that differ between the artifacts of two Preparations; `None` while they are read. `from` may be empty.
+    pub(crate) fn manifests(&self, call: &Call, from: &str, to: &str) -> Option<Outcome<Vec<String>>> {
+        let [before, after] =
+            [from, to].map(|it| (!it.is_empty()).then(|| self.reference(call, it).map_err(|it| it.detail)));
+        let (context, logins, plain) = (self.context.clone(), self.logins(&call.project), self.plain_hosts(call));
+        let read = async move {
+            let (registry, logins, plain, mut objects) =
+                (context.registry(), logins()?, plain.await?, [BTreeMap::new(), BTreeMap::new()]);
+            for (side, reference) in [(0, before), (1, after)] {
+                let Some(reference) = reference.transpose()? else { continue };
+                let (repository, target) =
+                    (reference.repository(), reference.target().ok_or("its artifact has no digest")?);
+                let at =
+                    Location::new(repository.clone(), logins.access(&repository, plain.contains(repository.host())));
+                let (_, manifest) = registry.read_manifest(&at, &target).await.map_err(|it| it.with_flag_remedy())?;
+                let layer = registry.read_blob(&at, manifest.layers.first().ok_or("its artifact has no layer")?).await;
+                objects[side] = pipeline::rendered_objects(&layer.map_err(|it| it.with_flag_remedy())?)?;
+            }
+            Ok(manifests::difference(&objects[0], &objects[1]))
+        };
+        self.manifests.get(call, (format!("{from} {to}"), Resource::of::<Serving>(), VECTOR_LIFETIME), read).known
+    }
+
+    /// Returns the hosts that a Registry of the project or of the Kitchen reaches without TLS, where that is allowed.
+    fn plain_hosts(&self, call: &Call) -> impl Future<Output = Result<BTreeSet<String>, String>> + use<> {
+        let (store, hosts) = (KubeStore::direct(call.service.store.client().clone()), self.context.hosts());
+        let namespaces = [self.pipeline_namespace.clone(), call.project.clone()];
+        async move {
+            let mut plain = BTreeSet::new();
+            for namespace in namespaces {
+                let listed =
+                    store.list(&Query::<Registry>::within(namespace)).await.map_err(|it| it.to_string())?.items;
+                let named = listed
+                    .iter()
+                    .filter(|it| it.spec.scheme == Scheme::Http)
+                    .filter_map(|it| it.spec.url.trim_start_matches("oci://").split('/').next());
+                plain.extend(named.filter(|host| hosts.admit_host(host, true).is_ok()).map(str::to_owned));
+            }
+            Ok(plain)
+        }
+    }
+
+    pub(crate) fn vector(&self, call: &Call, vector: &str) -> Reading<Content> {
         let reference = match self.reference(call, vector) {
             Ok(reference) => reference,
             Err(problem) => return Reading::refused(problem.detail),
@@ -210,26 +299,15 @@ impl Registries {
         let (context, logins) = (self.context.clone(), self.logins(&call.project));
         // The Kitchen may be outside of `--namespaces`.
         let store = KubeStore::direct(call.service.store.client().clone());
-        let namespaces = [self.pipeline_namespace.clone(), call.project.clone()];
+        let (namespace, plain) = (self.pipeline_namespace.clone(), self.plain_hosts(call));
         Ok(self.histories.get(call, (subject, wakes, SHORT_LIFETIME), async move {
             let (registry, cryptography, logins) = (context.registry(), context.cryptography(), logins()?);
-            let kitchen =
-                store.get(&Key::<Kitchen>::new(&*namespaces[0], KITCHEN)).await.map_err(|it| it.to_string())?;
-            let kitchen = kitchen.ok_or_else(|| format!("the Kitchen does not exist in {}", namespaces[0]))?;
+            let kitchen = store.get(&Key::<Kitchen>::new(&*namespace, KITCHEN)).await.map_err(|it| it.to_string())?;
+            let kitchen = kitchen.ok_or_else(|| format!("the Kitchen does not exist in {namespace}"))?;
             let keys = kitchen_keys(&*cryptography, &kitchen).map_err(|error| error.to_string())?;
-            let mut plain = Vec::new();
-            for namespace in &namespaces {
-                let listed =
-                    store.list(&Query::<Registry>::within(namespace)).await.map_err(|it| it.to_string())?.items;
-                plain.extend(listed.into_iter().filter(|registry| registry.spec.scheme == Scheme::Http));
-            }
-            let hosts = context.hosts();
+            let plain = plain.await?;
             let locate = |repository: &Repository| {
-                let host = repository.host();
-                let is_named =
-                    plain.iter().any(|it| it.spec.url.trim_start_matches("oci://").split('/').next() == Some(host));
-                let is_http = is_named && hosts.admit_host(host, true).is_ok();
-                Location::new(repository.clone(), logins.access(repository, is_http))
+                Location::new(repository.clone(), logins.access(repository, plain.contains(repository.host())))
             };
             let verified = Verifier::new(&*registry, &*cryptography, &keys, &locate).verify(&mut history).await;
             verified.map(|()| history).map_err(|refusal| match refusal {

@@ -43,6 +43,8 @@ struct Finder {
     /// In lower case.
     text: String,
     hits: Vec<Hit>,
+    /// Whether it also finds projects and components, which are no objects.
+    is_for_console: bool,
 }
 
 impl Finder {
@@ -79,10 +81,29 @@ impl Finder {
             let page = || format!("{base}/templates/{}", encode(&template.name_any()));
             self.consider::<VectorTemplate>(project, template.name_any(), vector, page);
         }
+        let (may_read, within) =
+            (call.may_list::<VectorPromotion>(project).await?, Call { project: project.into(), ..call.clone() });
         for placed in stages(call, project).await?.unwrap_or_default() {
             let (landscape, name, vector) = (&placed.landscape, placed.stage.name_any(), &*placed.stage.spec.vector);
             let page = || format!("{base}/stages/{}/{}", encode(landscape), encode(&name));
             self.consider::<konfidence_sdk::types::Stage>(project, format!("{landscape}/{name}"), Some(vector), page);
+            let serving = Some(super::serving_vector(&placed.stage))
+                .filter(|it| self.is_for_console && may_read && !it.is_empty());
+            let content = serving.and_then(|it| call.service.registries.vector(&within, it).known?.ok());
+            for component in content.iter().flat_map(|content| &content.components) {
+                let found = format!("{} {}", component.name, component.version);
+                if found.to_lowercase().contains(&self.text.replace(':', " ")) {
+                    let name = format!("{found} in {landscape}/{name}");
+                    self.hits.push(Hit {
+                        kind: "Component".into(),
+                        project: project.into(),
+                        name,
+                        vector: None,
+                        page: page(),
+                        rank: (false, 2),
+                    });
+                }
+            }
         }
         for promotion in visible::<VectorPromotion>(call, project).await? {
             let page = || format!("{base}/flows/{}", encode(&promotion.spec.vector_promotion_config_name));
@@ -94,7 +115,11 @@ impl Finder {
 
 /// Returns what the user may read and the parameter `q` finds, in no order.
 pub(crate) async fn search(call: &Call) -> Answer<Vec<Hit>> {
-    let mut finder = Finder { text: call.parameter("q").trim().to_lowercase(), hits: Vec::new() };
+    let mut finder = Finder {
+        text: call.parameter("q").trim().to_lowercase(),
+        hits: Vec::new(),
+        is_for_console: call.path == "/search",
+    };
     if finder.text.len() > MAX_TEXT {
         return Err(Problem::bad_request("q has at most 1,024 bytes"));
     }
@@ -103,6 +128,17 @@ pub(crate) async fn search(call: &Call) -> Answer<Vec<Hit>> {
     }
     for project in projects(call).await? {
         let base = format!("/p/{}", encode(&project));
+        if finder.is_for_console && project.contains(&finder.text) {
+            let (name, page) = (project.clone(), super::home(call, &project));
+            finder.hits.push(Hit {
+                kind: "Project".into(),
+                project: String::new(),
+                name,
+                vector: None,
+                page,
+                rank: (false, 0),
+            });
+        }
         finder.promotion(call, &project, &base).await?;
         finder.by_name::<Product>(call, &project, &format!("{base}/products")).await?;
         finder.by_name::<Order>(call, &project, &format!("{base}/orders")).await?;

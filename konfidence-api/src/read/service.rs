@@ -66,6 +66,7 @@ pub(crate) enum Area {
     Pipeline,
     Upgrade,
     Policy,
+    History,
 }
 
 impl Area {
@@ -77,6 +78,7 @@ impl Area {
             Self::Assembly => &["assembly"],
             Self::Pipeline => &["pipeline"],
             Self::Policy => &["policy"],
+            Self::History => &["history"],
             Self::Upgrade => &["upgrade"],
         }
     }

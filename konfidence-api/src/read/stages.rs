@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
+use konfidence_sdk::history::Unit;
 use konfidence_sdk::policy::{StageGates, StageName, is_marked};
 use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk::types::history::StageHistory;
 use konfidence_sdk::types::policy::StagePolicy;
 use konfidence_sdk::types::{Landscape, Stage, condition, condition_type};
 
@@ -70,6 +72,24 @@ pub(crate) async fn gates(call: &Call, project: &str, landscape: &str, stage: &S
     }
     let gates = Box::pin(call.service.policies().gates(&StageName::new(project, landscape, stage.name_any()))).await;
     gates.map(Some).map_err(|refusal| Problem::of(&refusal))
+}
+
+/// Returns the history of a Stage, or without a landscape of an Order, if the user may read it.
+pub(crate) async fn history(call: &Call, landscape: Option<&str>, name: &str) -> Answer<Option<Arc<StageHistory>>> {
+    if call.service.changes.number(&call.project, &Resource::of::<StageHistory>()) == 0
+        || !call.may_list::<StageHistory>(&call.project).await?
+    {
+        return Ok(None);
+    }
+    let unit = landscape
+        .map_or_else(|| Unit::order(&call.project, name), |landscape| Unit::stage(&call.project, landscape, name));
+    Ok(call.service.store.get(&unit.key()).await?)
+}
+
+/// Like [`shown_vector`], but empty while the first vector is on its way or has failed.
+pub(crate) fn serving_vector(stage: &Stage) -> &str {
+    let has_active = stage.status.as_ref().is_some_and(|status| status.active.is_some());
+    if has_active || standing(stage).0 == Standing::Well { shown_vector(stage) } else { "" }
 }
 
 /// How a Stage is doing, from the best to the worst.

@@ -46,7 +46,7 @@ pub(super) fn routes() -> Vec<Route> {
             Operation::Retry
         }),
         Route::post::<VectorPromotion, _>("Creates the flow's next promotion", |_, body: Chosen| {
-            Operation::Promote(body.vector)
+            Operation::Promote(body.vector, body.reason.unwrap_or_default())
         }),
         Route::post::<VectorPromotion, _>(
             "Takes a Stage back to its last good vector",
@@ -71,6 +71,8 @@ struct Rejection {
 struct Chosen {
     /// The vector, or a version alone of the component that the flow carries.
     vector: String,
+    /// Why, for the history of the Stage.
+    reason: Option<String>,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]

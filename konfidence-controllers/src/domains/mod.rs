@@ -20,7 +20,9 @@ mod assembly;
 mod delivery;
 mod deployer;
 mod entry;
+mod history;
 mod landscape;
+mod notification;
 mod parts;
 mod pipeline;
 mod policy;
@@ -42,6 +44,8 @@ pub const ALL: &[Entry] = &[
     assembly::ENTRY,
     pipeline::ENTRY,
     policy::ENTRY,
+    history::ENTRY,
+    notification::ENTRY,
 ];
 
 /// Returns the domains that `konfidence-controllers` runs without `--domains`.

@@ -37,7 +37,7 @@ impl<D: Domain> KindVisitor<D> for Collector {
         let mut built_in = self.built_in.iter();
         let built_in = built_in.find(|crd| crd.spec.group == K::group(&()) && crd.spec.names.kind == K::kind(&()));
         let crd = usage.definition.map(|definition| definition()).or_else(|| built_in.cloned());
-        self.wanted.extend(crd.map(|crd| Wanted::new(&crd, usage.optional)));
+        self.wanted.extend(crd.filter(|_| !usage.accepts_any_definition).map(|crd| Wanted::new(&crd, usage.optional)));
     }
 }
 

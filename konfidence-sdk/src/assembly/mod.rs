@@ -42,7 +42,6 @@ mod record;
 mod steps;
 #[cfg(test)]
 mod tests;
-mod version;
 mod wanted;
 
 pub use domain::AssemblyStore;

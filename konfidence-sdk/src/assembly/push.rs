@@ -10,13 +10,13 @@ use super::checks::Held;
 use super::fault::{Failing, Fault};
 use super::keys::Keys;
 use super::record::Reservation;
-use super::version::Version;
 use super::{Ports, Template, TemplateKey};
 use crate::kernel::retried::Interrupted;
 use crate::registry::cosign::{self, Statement};
 use crate::registry::ocm::{self, CopyError, Progress};
 use crate::registry::vector::{self, Content, Format, Vector};
 use crate::registry::{Descriptor, Digest, Location, Logins, Reference, RegistryError, RegistryExt, SigningKey};
+use crate::vector_version::Version;
 
 /// Number of components that are copied at a time.
 const COPIES: usize = 4;

@@ -4,9 +4,9 @@ use konfidence_types::{VectorTemplate, annotation};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::version::Version;
 use super::{annotated, latest_vector};
 use crate::registry::{Digest, Reference, canonical_json};
+use crate::vector_version::Version;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {

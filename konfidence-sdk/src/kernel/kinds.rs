@@ -123,6 +123,8 @@ pub struct KindUse<K: Object, D: Domain> {
     pub skips_noise: bool,
     /// Whether the domain also runs where the kind is not served.
     pub optional: bool,
+    /// Whether the installed definition may lack fields of `K`. See [`of_any_product`](Self::of_any_product).
+    pub accepts_any_definition: bool,
     /// The definition whose fields the server has to know (P57).
     pub definition: Option<fn() -> CustomResourceDefinition>,
     /// Indexes that are built while the cache fills.
@@ -153,6 +155,7 @@ impl<K: Object, D: Domain> KindUse<K, D> {
             is_packed: false,
             skips_noise: false,
             optional: false,
+            accepts_any_definition: false,
             definition: None,
             indexes: Vec::new(),
             pace: Duration::ZERO,
@@ -193,6 +196,13 @@ impl<K: Object, D: Domain> KindUse<K, D> {
     #[must_use]
     pub fn optional(self) -> Self {
         Self { optional: true, ..self }
+    }
+
+    /// Like [`optional`](Self::optional), and the domain also runs where another product has defined the kind with other fields.
+    /// Only for a kind of which an absent field permits nothing (P57).
+    #[must_use]
+    pub fn of_any_product(self) -> Self {
+        Self { accepts_any_definition: true, ..self.optional() }
     }
 
     /// Stops the domain while the installed definition lacks a field of `K` (P57). Konfidence's own kinds are always

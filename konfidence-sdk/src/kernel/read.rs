@@ -90,7 +90,6 @@ impl<'a, S: ?Sized> Reader<'a, S> {
     }
 
     /// Returns a reader that uses the caches again.
-    #[cfg(any(feature = "pipeline", feature = "policy"))]
     #[must_use]
     pub(crate) fn not_live(&self) -> Self {
         Self { live: false, ..*self }

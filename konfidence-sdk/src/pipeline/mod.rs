@@ -56,6 +56,7 @@ pub use orders::Orders;
 pub use platform::{ClusterProbe, Platform, ProbeError};
 pub use ports::Ports;
 pub use records::{APPROVAL_RECORD, DEPLOYMENT_RECORD, PROMOTION_RECORD};
+pub use render::objects::rendered_objects;
 pub use render::{Helm, MAX_BYTES, RENDERED, Release, product_revision};
 #[doc(inline)]
 pub use serving::{ServingAction, ServingUnit, Servings, Transition, application_name};

@@ -12,6 +12,7 @@ use super::snapshot::Policy;
 use super::{Policies, StageName, Unit};
 use crate::indexes::{
     CONFIGS_BY_SOURCE_STAGE, CONFIGS_BY_SOURCE_TEMPLATE, LANDSCAPES_BY_NAMESPACE, PROMOTIONS_BY_TARGET,
+    RECORDS_BY_STAGE,
 };
 use crate::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use crate::kernel::{self, Changed, KindUse, KindVisitor, keys};
@@ -40,11 +41,6 @@ pub(super) const POLICIES_BY_UPSTREAM: Index<StagePolicy> = Index::new("upstream
     let names = stages.filter_map(|it| Some(format!("{}/{}", it["landscape"].as_str()?, it["name"].as_str()?)));
     names.collect::<std::collections::BTreeSet<_>>().into_iter().collect()
 });
-
-pub(super) const RECORDS_BY_STAGE: Index<GateRecord> =
-    Index::<GateRecord>::new("stage", |record| text(&record["spec"]["stage"]))
-        .typed(|record| vec![record.spec.stage.clone()])
-        .selectable("spec.stage");
 
 pub(super) fn kinds(kinds: &mut impl KindVisitor<Policies>) {
     let policy = Row::<StagePolicy>::watched(|read, it| Box::pin(by_policy(read, it)));

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use konfidence_types::policy::{PolicyTarget, StagePolicy};
-use konfidence_types::{Landscape, Stage, VectorPromotionConfig, VectorTemplate};
+use konfidence_types::{Stage, VectorPromotionConfig, VectorTemplate};
 use kube::ResourceExt;
 
 use super::affected::{POLICIES_BY_LANDSCAPE, POLICIES_BY_UPSTREAM};
@@ -16,7 +16,7 @@ use super::{PolicyStore, StageName, Unit, mistakes};
 use crate::indexes::PROMOTIONS_BY_TARGET;
 use crate::kernel::{Reader, Seen};
 use crate::marks::{GUARDED, MARK, Marked};
-use crate::stages::{is_labelled_for, recorded_namespace};
+use crate::stages::namespace_of;
 use crate::store::{Key, Namespace, Query, StoreError};
 
 pub(super) type Read<'a> = Reader<'a, dyn PolicyStore>;
@@ -68,13 +68,6 @@ pub(super) async fn load(read: &Read<'_>, unit: &Unit) -> Result<Snapshot, Store
             None => Subject::Nothing,
         },
     }))
-}
-
-/// Returns the namespace of a landscape, if its labels confirm that (P1).
-async fn namespace_of(read: &Read<'_>, project: &str, landscape: &str) -> Result<Option<String>, StoreError> {
-    let found = read.not_live().get(&Key::<Landscape>::new(project, landscape)).await?;
-    let Some(name) = found.present().and_then(|it| recorded_namespace(it)) else { return Ok(None) };
-    Ok(is_labelled_for(&read.not_live().get(&Key::cluster(name)).await?, project, landscape).then(|| name.to_owned()))
 }
 
 pub(super) async fn stage(read: &Read<'_>, name: &StageName) -> Result<Option<Arc<Stage>>, StoreError> {

@@ -6,9 +6,9 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_types::policy::{GateRecord, RecordType, Subjects};
 use kube::ResourceExt;
 
-use super::affected::RECORDS_BY_STAGE;
 use super::{Action, MAX_OVERRIDE, Overridden, Policies};
 use crate::clock::after;
+use crate::indexes::RECORDS_BY_STAGE;
 use crate::kernel::{Plan, Reader, Step, Write};
 use crate::store::{Key, ObjectStore, Query, StoreError, Version};
 

@@ -9,13 +9,13 @@ use konfidence_types::pipeline::{EndReason, Environment, HistoryEntry, Order, Se
 use konfidence_types::policy::{GateRecord, Job, Outcome, Verification, VerificationState};
 use kube::ResourceExt;
 
-use super::affected::RECORDS_BY_STAGE;
 use super::checks::{Evidence, Run, timeout};
 use super::records::Records;
 use super::steps::STYLE;
 use super::{Action, Checks, Memory, Probe};
 use crate::clock::after;
 use crate::event::Severity;
+use crate::indexes::RECORDS_BY_STAGE;
 use crate::kernel::ApiVerb::{Create, Get};
 use crate::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, KindUse, KindVisitor, NoCheck, Plan, Reader, Step,
@@ -206,15 +206,17 @@ impl Domain for Verifications {
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
         type Row<K> = KindUse<K, Verifications>;
-        kinds.kind(Row::<Serving>::watched(|_, it| keys([it.key.clone()])).optional().verbs([Get]).writing_status());
-        kinds.kind(Row::<Order>::live().optional());
+        kinds.kind(
+            Row::<Serving>::watched(|_, it| keys([it.key.clone()])).of_any_product().verbs([Get]).writing_status(),
+        );
+        kinds.kind(Row::<Order>::live().of_any_product());
         let environment = Row::<Environment>::watched(|read, it| {
             Box::pin(async move {
                 let servings = read.optional().list(&Query::<Serving>::within(it.key.namespace())).await?;
                 Ok(servings.items.iter().map(|serving| Key::of(&**serving)).collect())
             })
         });
-        kinds.kind(environment.optional().verbs([Get]));
+        kinds.kind(environment.of_any_product().verbs([Get]));
         let record = Row::<GateRecord>::watched(|_, it| {
             keys(
                 it.readable()

@@ -76,6 +76,11 @@ pub struct PreparationSpec {
 }
 
 impl Preparation {
+    /// Returns the version of the Product that it was rendered from. Those of earlier releases do not say.
+    pub fn version(&self) -> Option<&str> {
+        self.spec.source.version.as_deref()
+    }
+
     /// Returns the count of its votes, if it has an approval policy and they were counted.
     pub fn approval(&self) -> Option<&ApprovalState> {
         self.status.as_ref()?.approval.as_ref()
@@ -93,6 +98,10 @@ pub struct PreparedSource {
     /// Digest of its manifest.
     #[schemars(length(max = 71), regex(pattern = DIGEST))]
     pub base_digest: String,
+    /// Its version, for display.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 256), with = "String")]
+    pub version: Option<String>,
 }
 
 /// Rendered manifests in a registry.

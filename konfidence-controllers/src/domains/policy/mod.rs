@@ -26,6 +26,7 @@ pub(super) const ENTRY: Entry =
     Entry::new::<Flags>("policy", "Holds Stages to their gates, and verifies rollouts").on_in_dev();
 
 #[derive(clap::Args, Debug, Default)]
+#[allow(clippy::struct_field_names, reason = "they are the names of the flags")]
 struct Flags {
     /// Policy: the servers that checks may name, separated by commas
     #[arg(long, env = "KONFIDENCE_CHECK_SERVERS", value_name = "NAME=URL", value_delimiter = ',')]
@@ -38,10 +39,6 @@ struct Flags {
     /// Policy: namespace of the templates of Jobs [default: that of the controllers, else konfidence-system]
     #[arg(long, env = "KONFIDENCE_CHECK_NAMESPACE", value_name = "NAME", value_parser = namespace_name)]
     check_namespace: Option<String>,
-
-    /// Policy: run no checks for Environments, as on a cluster where Kokumi defines those
-    #[arg(long, env = "KONFIDENCE_SKIP_PIPELINE_CHECKS")]
-    skip_pipeline_checks: bool,
 }
 
 pub(super) fn folder(text: &str) -> Result<PathBuf, &'static str> {
@@ -56,9 +53,8 @@ impl Assemble for Flags {
             Checks::new(Arc::new(outgoing), namespace),
             Arc::new(context.metrics.registry.add(PolicyMetrics::register)),
         );
-        if !self.skip_pipeline_checks {
-            parts.run(Controller::new(Verifications::new(checks.clone())).observed_by(metrics.clone()));
-        }
+
+        parts.run(Controller::new(Verifications::new(checks.clone())).observed_by(metrics.clone()));
         parts.run(
             Controller::new(Policies::new(checks))
                 .observed_by(metrics.clone())

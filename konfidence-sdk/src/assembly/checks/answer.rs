@@ -9,11 +9,11 @@ use konfidence_types::VectorTemplateReason as Reason;
 use super::question::{Answer, Held, Inner, Question, Subject};
 use crate::assembly::fault::Fault;
 use crate::assembly::keys::Policy;
-use crate::assembly::version::Version;
 use crate::assembly::{Ports, push};
 use crate::registry::cosign::{self, VerifyError};
 use crate::registry::vector::{self, Component};
 use crate::registry::{Digest, Failure, Location, Reference, RegistryError, RegistryExt, ocm};
+use crate::vector_version::Version;
 
 /// Maximum length of a version that is taken from an annotation, that of a tag.
 const MAX_VERSION: usize = 128;

@@ -8,10 +8,10 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::assembly::Hint;
 use crate::assembly::keys::Policy;
-use crate::assembly::version::Version;
 use crate::registry::ocm::ComponentDescriptor;
 use crate::registry::vector::{Component, Content, StoredVector};
 use crate::registry::{Descriptor, Digest, Keyring, Location, Logins, Reference, Repository, SigningKey};
+use crate::vector_version::Version;
 
 /// Time between two checks of a vector's tag (A90).
 const VECTOR: SignedDuration = SignedDuration::from_mins(10);

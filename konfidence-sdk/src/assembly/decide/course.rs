@@ -14,13 +14,13 @@ use crate::assembly::memory::{Drifting, Push};
 use crate::assembly::push::{Desired, Order, Pushed};
 use crate::assembly::record::{Record, Reservation};
 use crate::assembly::steps::{STYLE, Work};
-use crate::assembly::version::Version;
 use crate::assembly::{Action, Effect, Template};
 use crate::clock::{after, trusted};
 use crate::event::Severity;
 use crate::kernel::retried::Attempt;
 use crate::kernel::{Step, Write};
 use crate::store::ObjectRef;
+use crate::vector_version::Version;
 
 /// Number of consecutive collisions that is reported (A26).
 const MAX_COLLISIONS: u32 = 3;

@@ -7,8 +7,8 @@ use crate::assembly::checks::{Answer, Held, Question};
 use crate::assembly::keys::Keys;
 use crate::assembly::push::Desired;
 use crate::assembly::record::{Published, Record};
-use crate::assembly::version::Version;
 use crate::assembly::{annotated, latest_vector, wanted};
+use crate::vector_version::Version;
 
 /// The result of comparing the desired content with the published one.
 pub(super) enum Compared<'a> {

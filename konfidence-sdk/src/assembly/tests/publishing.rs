@@ -5,8 +5,8 @@ use konfidence_types::annotation::{ASSEMBLE, ASSEMBLY, MODE};
 
 use super::world::*;
 use crate::assembly::Settings;
-use crate::assembly::version::Version;
 use crate::clock::Clock;
+use crate::vector_version::Version;
 
 fn is_put(request: &Request) -> bool {
     request.verb == Verb::PutManifest

@@ -340,6 +340,7 @@ fn create(loaded: &Loaded, wanted: &Wanted, rendered: &Rendered, notes: &Notes) 
     (spec.order_name, spec.sequence, spec.commit_message) = (order.name_any(), loaded.sequence, commit_message(order));
     (spec.product_revision, spec.config_hash) = (intent.product_revision.clone(), wanted.hash.clone());
     (spec.source.url, spec.source.base_digest) = (wanted.source.url.clone(), wanted.source.digest.clone());
+    spec.source.version = Some(cut(&wanted.source.version, 256).into());
     spec.artifact.oci_ref = format!("{}@{}", intent.destination, rendered.digest);
     spec.artifact.digest = rendered.digest.to_string();
     spec.artifact.registry_ref = rendered.registry_ref.as_ref().map(NameRef::new);

@@ -12,6 +12,7 @@ mod hooks;
 mod images;
 mod intent;
 mod manifests;
+pub(super) mod objects;
 pub(super) mod overrides;
 mod path;
 mod source;

@@ -204,6 +204,7 @@ impl Rules<'_> {
             step: step.and(progress).map(|progress| progress.step),
             traffic: step.map_or(100, |step| step.traffic),
             splits: progress.is_some_and(|it| it.rollout.steps.iter().any(|step| (1..100).contains(&step.traffic))),
+            approval_since: step.filter(|step| step.approval).and(progress).and_then(|progress| progress.entered),
             until: digest.as_ref().and(until),
             digest: digest.unwrap_or_default(),
         };

@@ -13,7 +13,7 @@ use serde_json::json;
 use super::Unchanged;
 use super::refusal::{Refusal, user_name};
 use crate::kernel::{Reconciler, not_stored, operate};
-use crate::marks::{Marked, ROLLBACK};
+use crate::marks::{Marked, REASON, REQUESTED_BY, ROLLBACK};
 use crate::naming::promotion_name;
 use crate::promotion::Promotions;
 use crate::promotion::decide::exhausted::exhausted;
@@ -34,6 +34,8 @@ pub(super) struct Request<'a> {
     pub(super) retries: Option<&'a VectorPromotion>,
     /// The reason, if it is a rollback.
     pub(super) rollback: Option<String>,
+    /// With a reason, even an empty one, `by` is recorded too.
+    pub(super) reason: Option<&'a str>,
     pub(super) is_unchanged: Unchanged<'a>,
 }
 
@@ -73,6 +75,23 @@ impl Reconciler<Promotions> {
         by: &str,
         is_unchanged: &(dyn Fn(&Snapshot) -> bool + Sync),
     ) -> Result<Arc<VectorPromotion>, Refusal> {
+        self.promote_as(config, vector, by, None, is_unchanged).await
+    }
+
+    /// Promotes as [`promote_if`](Self::promote_if) does. With a `reason`, which may be empty and is cut at 1,024 bytes, the promotion
+    /// records that and `by` for the history. On a cluster `by` then has to be the caller.
+    ///
+    /// # Errors
+    ///
+    /// Those of `promote_if`.
+    pub async fn promote_as(
+        &self,
+        config: &Key<VectorPromotionConfig>,
+        vector: &str,
+        by: &str,
+        reason: Option<&str>,
+        is_unchanged: &(dyn Fn(&Snapshot) -> bool + Sync),
+    ) -> Result<Arc<VectorPromotion>, Refusal> {
         let by = user_name(by, config)?;
         if vector.is_empty() {
             return Err(Refusal::NoVector { config: config.clone() });
@@ -80,7 +99,8 @@ impl Reconciler<Promotions> {
         if vector.chars().any(char::is_control) {
             return Err(Refusal::ControlCharacter { config: config.clone() });
         }
-        self.create_promotion(config, &Request { vector, by, retries: None, rollback: None, is_unchanged }).await
+        self.create_promotion(config, &Request { vector, by, retries: None, rollback: None, reason, is_unchanged })
+            .await
     }
 
     /// Creates and returns a new promotion with the vector and target of one that failed, was rejected or was
@@ -106,6 +126,21 @@ impl Reconciler<Promotions> {
         by: &str,
         is_unchanged: &(dyn Fn(&Snapshot) -> bool + Sync),
     ) -> Result<Arc<VectorPromotion>, Refusal> {
+        self.retry_as(key, by, None, is_unchanged).await
+    }
+
+    /// Retries as [`retry_if`](Self::retry_if) does, and records what [`promote_as`](Self::promote_as) does.
+    ///
+    /// # Errors
+    ///
+    /// Those of `retry_if`.
+    pub async fn retry_as(
+        &self,
+        key: &Key<VectorPromotion>,
+        by: &str,
+        reason: Option<&str>,
+        is_unchanged: &(dyn Fn(&Snapshot) -> bool + Sync),
+    ) -> Result<Arc<VectorPromotion>, Refusal> {
         let by = user_name(by, key)?;
         // A terminal promotion never changes (P22), so one read serves all attempts.
         let ended = self.store().get_live(key).await?;
@@ -120,6 +155,7 @@ impl Reconciler<Promotions> {
                     by,
                     retries: Some(&ended),
                     rollback: ended.value(&ROLLBACK),
+                    reason,
                     is_unchanged,
                 };
                 self.create_promotion(&config, &request).await
@@ -231,6 +267,8 @@ fn next_promotion(
     };
     let mut promotion = promotion(config, new);
     promotion.put(&ROLLBACK, request.rollback.as_ref());
+    promotion.put(&REQUESTED_BY, request.reason.map(|_| request.by.into()).as_ref());
+    promotion.put(&REASON, request.reason.filter(|it| !it.is_empty()).map(crate::condition::foreign).as_ref());
     snapshot.stamp(&mut promotion, Some(request.by));
     Ok(promotion)
 }

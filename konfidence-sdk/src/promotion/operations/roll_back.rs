@@ -78,7 +78,14 @@ impl Reconciler<Promotions> {
             )));
         }
         let is_unchanged = |now: &Snapshot| now.target_stage(target).is_ok_and(|stage| stage.spec.vector == *current);
-        let request = Request { vector, by, retries: None, rollback: Some(reason.into()), is_unchanged: &is_unchanged };
+        let request = Request {
+            vector,
+            by,
+            retries: None,
+            rollback: Some(reason.into()),
+            reason: Some(""),
+            is_unchanged: &is_unchanged,
+        };
         self.create_promotion(&Key::of(&**config), &request).await
     }
 }

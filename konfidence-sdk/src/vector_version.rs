@@ -1,4 +1,5 @@
 //! Versions of vectors: a time to the millisecond, as a tag that is also a semantic version (A21).
+#![cfg_attr(not(feature = "assembly"), allow(dead_code))]
 
 use std::fmt;
 
@@ -11,18 +12,18 @@ use crate::clock::after;
 /// `<year>.<month>.<day>-<hhmmss><milliseconds>Z`, in UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
-pub(super) struct Version(Timestamp);
+pub(crate) struct Version(Timestamp);
 
 impl Version {
     /// Returns the version of `now`, or the first after `floor` if that is later (A22).
-    pub(super) fn next(now: Timestamp, floor: Option<Self>) -> Self {
+    pub(crate) fn next(now: Timestamp, floor: Option<Self>) -> Self {
         let now = Self(Timestamp::from_millisecond(now.as_millisecond()).unwrap_or(now));
         ablate!(VersionIsTheClock => return now);
         floor.map_or(now, |floor| now.max(Self(after(floor.0, SignedDuration::from_millis(1)))))
     }
 
     /// Parses a tag. Each version has one spelling; any other text is `None`.
-    pub(super) fn parse(tag: &str) -> Option<Self> {
+    pub(crate) fn parse(tag: &str) -> Option<Self> {
         let (date, time) = tag.strip_suffix('Z')?.split_once('-')?;
         let mut date = date.split('.');
         let (year, month, day) = (date.next()?.parse().ok()?, date.next()?.parse().ok()?, date.next()?.parse().ok()?);
@@ -32,7 +33,7 @@ impl Version {
         Some(Self(Offset::UTC.to_timestamp(time).ok()?)).filter(|version| version.to_string() == tag)
     }
 
-    pub(super) fn time(self) -> Timestamp {
+    pub(crate) fn time(self) -> Timestamp {
         self.0
     }
 }

@@ -1,0 +1,2 @@
+group: konfidence.cloud
+definitions: [stagehistories]

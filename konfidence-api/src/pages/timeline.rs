@@ -1,0 +1,67 @@
+//! The history of a Stage or an Order on a page: its four figures, and its releases (W132).
+
+use konfidence_sdk::SignedDuration;
+use konfidence_sdk::history::{self, totals};
+use konfidence_sdk::types::history::{Release, StageHistory};
+use maud::{Markup, html};
+
+use super::parts::{BLOCKED, DONE, FAILED, Look, NOTE, card, paged};
+use super::text::{Marks, at, listed, quoted, sentence, span};
+use crate::read::Call;
+
+/// The time that the figures cover.
+const MONTH: SignedDuration = SignedDuration::from_hours(30 * 24);
+
+pub(super) fn outcome(releases: &[Release], index: usize) -> (Look, &'static str) {
+    match history::outcome(releases, index) {
+        "Served" => (DONE, "Served"),
+        "RolledBack" => (FAILED, "Rolled back"),
+        word @ ("Aborted" | "Failed") => (FAILED, word),
+        word => (NOTE, word),
+    }
+}
+
+pub(super) fn show(call: &Call, history: &StageHistory) -> Markup {
+    let releases = &history.spec.releases;
+    let (sums, marks) = (
+        totals(releases, call.now().saturating_sub(MONTH).unwrap_or_default()),
+        Marks::new(releases.iter().map(|it| &*it.vector)),
+    );
+    let figures = [
+        ("Deployments", Some(sums.changes.to_string())),
+        ("Lead time", sums.lead_seconds.checked_div(sums.lead_count).map(span)),
+        ("Change failure rate", (100 * sums.failures).checked_div(sums.changes).map(|rate| format!("{rate}%"))),
+        ("Time to restore", sums.restore_seconds.checked_div(sums.restore_count).map(span)),
+    ];
+    let numbered: Vec<_> = releases.iter().enumerate().collect();
+    let ((shown, pager), is_order) = (paged(call, &numbered), history.spec.stage.starts_with("Order/"));
+    card(
+        "Timeline",
+        "with the count and the means of the last 30 days",
+        &html! {
+            dl.figures { @for (name, value) in figures { div { dt.dim.small { (name) } dd { (value.as_deref().unwrap_or("–")) } } } }
+            ol.items { @for (index, release) in shown {
+                @let (look, word) = outcome(releases, *index);
+                (look.item(&html! {
+                    div.row.wrap {
+                        @if is_order { (marks.vector(&release.vector)) } @else { (super::vectors::link(call, &marks, &release.vector)) }
+                        b { (word) }
+                        @if release.rollback { span.tag { "rollback" } }
+                        @if let Some(time) = &release.promoted_at { span.dim { (at(time.0)) } }
+                    }
+                    p {
+                        @if !release.requested_by.is_empty() { "Asked for by " (release.requested_by) ". " }
+                        @else if !release.promotion.is_empty() { "From " (release.promotion) ". " }
+                        @if !release.approved_by.is_empty() { "Approved by " (listed(&release.approved_by)) ". " }
+                        @if let Some(time) = &release.served_at { "Served from " (at(time.0)) "." }
+                    }
+                    @if !release.reason.is_empty() { p.comment { (quoted(&release.reason)) } }
+                    @for it in &release.overrides { p { b { (it.by) " overrode " (it.gates.join(", ")) } ": " (quoted(&it.reason)) } }
+                    @if !release.failure.is_empty() { p { (sentence(&release.failure)) } }
+                    @if !release.gap.is_empty() { p { (BLOCKED.line(&html! { "Gap: " (release.gap) "." })) } }
+                }))
+            } }
+            @if !pager.0.is_empty() { footer { (pager) } }
+        },
+    )
+}

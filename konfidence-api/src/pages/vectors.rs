@@ -1,0 +1,137 @@
+//! The page of a vector: its components, its signatures, its places, and its difference from another (W131).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use konfidence_sdk::ResourceExt;
+use konfidence_sdk::promotion::{is_version, split_vector};
+use konfidence_sdk::registry::vector::{Component, Content};
+use konfidence_sdk::types::{SourceRef, VectorPromotion};
+use maud::{Markup, html};
+
+use super::Page;
+use super::differences::Differences;
+use super::flows::{end_link, end_name};
+use super::parts::{ACTIVE, DONE, FAILED, NOTE, card, here, nothing, table, title};
+use super::text::{Marks, at, ends, reference, sentence};
+use crate::problem::{Answer, Problem};
+use crate::read::{self, Call, PlacedStage, Standing, encode, serving_vector};
+
+/// Maximum number of places and of offered vectors.
+const MAX_LISTED: usize = 50;
+
+pub(super) fn link(call: &Call, marks: &Marks, vector: &str) -> Markup {
+    html! { @if vector.is_empty() { (marks.vector(vector)) } @else {
+        a href={ "/p/" (encode(&call.project)) "/vector?name=" (encode(vector)) } { (marks.vector(vector)) }
+    } }
+}
+
+/// Returns the content of a vector, or a sentence that stands for it.
+pub(super) fn content(call: &Call, vector: &str) -> Result<Arc<Content>, String> {
+    let known =
+        call.service.registries.vector(call, vector).known.ok_or("the components are being read from the registry")?;
+    known.map_err(|why| format!("the components are not available: {why}"))
+}
+
+/// Shows the version of a component, and the commit that it names.
+pub(super) fn component(call: &Call, vector: &str, component: &Component) -> Markup {
+    let commit = call.service.registries.commit(call, vector, component);
+    html! {
+        code { (ends(&component.version)) }
+        @if let Some(commit) = commit.as_deref().and_then(Option::as_ref) {
+            @let short = html! { code.small title={ "Commit " (commit.revision) } { (commit.revision[..7]) } };
+            @match &commit.url { Some(url) => a.text href=(url) rel="noreferrer" { (short) }, None => span.dim { (short) } }
+        }
+    }
+}
+
+pub(super) fn components(call: &Call, vector: &str) -> Markup {
+    card(
+        "Components",
+        "",
+        &match content(call, vector) {
+            Err(why) => html! { p.body.dim { (sentence(&why)) } },
+            Ok(content) => table(
+                "Components",
+                &["Component", "Version", "Digest"],
+                &html! { @for it in &content.components { tr data-key=(it.name) {
+                    td { b { (ends(&it.name)) } }
+                    td { span.row { (component(call, vector, it)) } }
+                    td { code.dim title=(it.digest) { (super::gates::short(&it.digest.to_string())) } }
+                } } },
+            ),
+        },
+    )
+}
+
+async fn place(call: &Call, PlacedStage { landscape, stage }: &PlacedStage, vector: &str) -> Answer<Option<Markup>> {
+    let history = read::history(call, Some(landscape), &stage.name_any()).await?;
+    let releases = history.as_ref().map_or(&[][..], |it| &it.spec.releases);
+    let recorded = releases.iter().position(|release| release.vector == vector);
+    let (look, word) = match recorded {
+        _ if serving_vector(stage) == vector => (DONE, "Is here"),
+        _ if stage.spec.vector == vector && read::standing(stage).0 == Standing::Failed => (FAILED, "Has failed"),
+        _ if stage.spec.vector == vector => (ACTIVE, "Is on its way"),
+        Some(index) => super::timeline::outcome(releases, index),
+        None if stage.status.iter().any(|status| status.vector_history.iter().any(|it| it == vector)) => {
+            (NOTE, "Was here")
+        }
+        None => return Ok(None),
+    };
+    let end = SourceRef::stage(landscape, stage.name_any());
+    Ok(Some(look.item(&html! {
+        a href=(end_link(&call.project, &end)) { b { (end_name(&end)) } }
+        p { (word) @if let Some(time) = recorded.and_then(|index| releases[index].promoted_at.as_ref()) { ", promoted " (at(time.0)) } }
+    })))
+}
+
+pub(super) async fn page(call: &Call) -> Answer<Page> {
+    call.require_list::<VectorPromotion>(&call.project).await?;
+    let vector = Some(call.parameter("name"))
+        .filter(|it| !it.is_empty())
+        .ok_or_else(|| Problem::not_found("a vector without a name"))?;
+    let (application, version) = split_vector(vector).unwrap_or(("", vector));
+    let (stages, mut places) = (read::stages(call, &call.project).await?.unwrap_or_default(), Vec::new());
+    for placed in &stages {
+        places.extend(place(call, placed, vector).await?);
+        if places.len() == MAX_LISTED {
+            break;
+        }
+    }
+    let others: BTreeSet<_> = stages
+        .iter()
+        .map(|it| serving_vector(&it.stage))
+        .filter(|it| *it != vector && split_vector(it).is_some_and(|it| it.0 == application))
+        .collect();
+    let from = call.parameter("from").trim();
+    let from = if is_version(from) { format!("{application}:{from}") } else { from.into() };
+    let (marks, differences) = (Marks::new([vector]), Differences::of(call).await?);
+    let main = html! {
+        (title(version, None, &html! { "A vector: one immutable version of an application." }, &html! {}))
+        (reference(vector))
+        div.split.wide {
+            div.stack {
+                (components(call, vector))
+                (card("Difference", "from another vector to this one", &html! { div.body.stack {
+                    div.row.wrap { @for other in others.iter().take(MAX_LISTED) { a.button href=(here(call, &[("from", other)])) { (marks.vector(other)) } } }
+                    form.row.filter action=(call.path) {
+                        input type="hidden" name="name" value=(vector);
+                        input name="from" aria-label="Other vector" placeholder="A version, or a whole vector" value=(call.parameter("from"));
+                        button.button { "Compare" }
+                    }
+                    @if !from.is_empty() { (differences.section(&from, vector)) }
+                } }))
+            }
+            div.stack {
+                (card("Stages", "where it is and has been", &if places.is_empty() { nothing("No Stage remembers it.") } else { html! { ul.body.effects { @for place in &places { (place) } } } }))
+                (card("Signatures", "stored with it, not verified", &match call.service.registries.signatures(call, vector) {
+                    None => nothing("They are being read from the registry."),
+                    Some(Err(why)) => html! { p.body.dim { (sentence(&why)) } },
+                    Some(Ok(found)) if found.is_empty() => nothing("It is not signed."),
+                    Some(Ok(found)) => html! { ul.body.effects { @for it in &*found { li { (ends(it)) } } li.dim { code { "konfidence vector verify" } " checks them." } } },
+                }))
+            }
+        }
+    };
+    Ok(Page { name: version.into(), ..Page::list("Versions", main) })
+}

@@ -1,0 +1,218 @@
+//! `konfidence history`: who released what to a stage, and what served at a time.
+
+use clap::{Args, ValueEnum};
+use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp, civil, tz::TimeZone};
+use konfidence_sdk::history::{Unit, outcome, serving_at};
+use konfidence_sdk::promotion::split_vector;
+use konfidence_sdk::store::{ObjectStore, StoreError};
+use konfidence_sdk::text::OneLine;
+use konfidence_types::Time;
+use konfidence_types::history::Release;
+use serde::Serialize;
+
+use crate::cluster::ClusterArgs;
+use crate::failure::Failure;
+use crate::format::{ObjectFormat, columns, complain, data, say_lines, version};
+use crate::kind::Kind;
+use crate::policy::Subject;
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Format {
+    /// A list as JSON
+    Json,
+    /// A list as YAML
+    Yaml,
+    /// A row for each release, for a spreadsheet
+    Csv,
+}
+
+#[derive(Clone, Copy)]
+enum When {
+    At(Timestamp),
+    Ago(SignedDuration),
+}
+
+fn when(text: &str) -> Result<When, &'static str> {
+    let in_utc = || text.parse::<civil::DateTime>().ok()?.to_zoned(TimeZone::UTC).ok().map(|it| it.timestamp());
+    let ago = || {
+        text.parse::<Span>().ok()?.to_duration(SpanRelativeTo::days_are_24_hours()).ok().map(|it| When::Ago(it.abs()))
+    };
+    text.parse()
+        .ok()
+        .or_else(in_utc)
+        .map(When::At)
+        .or_else(ago)
+        .ok_or("write a time such as 2027-03-02T14:00+01:00, a date, or an age such as 36h or 7d")
+}
+
+/// Show who released what to a stage and why, newest first
+#[derive(Args)]
+pub(crate) struct History {
+    /// stage/NAME, stage/LANDSCAPE/NAME or order/NAME
+    #[arg(value_parser = Subject::of(&[Kind::Stages, Kind::Orders]))]
+    stage: Subject,
+
+    /// Only what was promoted since a time, a date, or an age such as 7d; without an offset a time is in UTC
+    #[arg(long, value_name = "TIME", value_parser = when)]
+    since: Option<When>,
+
+    /// Only the release that served at this time
+    #[arg(long, value_name = "TIME", value_parser = when, conflicts_with = "since")]
+    at: Option<When>,
+
+    /// Print the releases as data
+    #[arg(short, long, value_enum)]
+    output: Option<Format>,
+
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Serialize)]
+struct Row<'a> {
+    outcome: &'static str,
+    #[serde(flatten)]
+    release: &'a Release,
+}
+
+impl History {
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let cluster = self.cluster.connect().await?;
+        let unit = match self.stage.kind {
+            Kind::Orders => Unit::order(&cluster.namespace, &self.stage.name),
+            _ => {
+                self.stage.stage(&cluster).await.map(|stage| Unit::stage(stage.project, stage.landscape, stage.name))?
+            }
+        };
+        let history = match cluster.store.get(&unit.key()).await {
+            Err(StoreError::NotServed { .. }) => None,
+            found => found.map_err(|error| cluster.read_failure(error))?,
+        };
+        let history = history.ok_or_else(|| {
+            Failure::NotFound(format!("{unit} has no history in {}: check its name, that it has had a release, and that the controllers run the domain history", cluster.namespace))
+        })?;
+        let instant = |when| match when {
+            When::At(time) => time,
+            When::Ago(age) => cluster.clock.now().saturating_sub(age).unwrap_or(Timestamp::MIN),
+        };
+        let releases = &history.spec.releases;
+        let mut rows: Vec<_> = releases
+            .iter()
+            .enumerate()
+            .map(|(index, release)| Row { outcome: outcome(releases, index), release })
+            .collect();
+        rows.retain(|row| row.release.promoted_at >= self.since.map(instant).map(Time));
+        if let Some(time) = self.at.map(instant) {
+            let serving = serving_at(releases, time).ok_or_else(|| Failure::NotFound(format!("the history of {unit} knows nothing that served at {time:.0}: leave out --at to see where it begins")))?;
+            // A release that the history has missed may have served instead.
+            let later: Vec<_> = releases.iter().take_while(|it| !std::ptr::eq(*it, serving)).collect();
+            let doubtful = later.iter().rev().take_while(|it| it.promoted_at <= Some(Time(time))).count() + 1;
+            for release in later.iter().rev().take(doubtful).filter(|it| !it.gap.is_empty()) {
+                complain(format!(
+                    "warning: the history has a gap at the later release {}: {}",
+                    release.vector, release.gap
+                ));
+            }
+            rows.retain(|row| std::ptr::eq(row.release, serving));
+        }
+        match self.output {
+            Some(Format::Json) => ObjectFormat::Json.print(&rows),
+            Some(Format::Yaml) => ObjectFormat::Yaml.print(&rows),
+            Some(Format::Csv) => data(spreadsheet(&rows).map_err(Failure::other)?.trim_end()),
+            None => say_lines(&table(&rows)),
+        }
+    }
+}
+
+fn time(time: Option<&Time>) -> String {
+    time.map(|time| time.0.to_string()).unwrap_or_default()
+}
+
+/// Returns a row for each release, and below it a line for each thing that people have written.
+fn table(rows: &[Row<'_>]) -> String {
+    let usual = rows.first().and_then(|row| split_vector(&row.release.vector)).map(|(component, _)| component);
+    let cells = |Row { outcome, release: it }: &Row<'_>| {
+        let (promoted, served, approvers) =
+            (time(it.promoted_at.as_ref()), time(it.served_at.as_ref()), it.approved_by.join(", "));
+        [
+            &promoted,
+            version(&it.vector, usual),
+            version(&it.previous, usual),
+            outcome,
+            &served,
+            &it.requested_by,
+            &approvers,
+        ]
+        .map(str::to_owned)
+        .to_vec()
+    };
+    let headers = ["promoted", "version", "before", "outcome", "served", "asked by", "approved by"].map(str::to_owned);
+    let table = columns(&headers, &rows.iter().map(cells).collect::<Vec<_>>());
+    let mut lines: Vec<_> = table.lines().take(1).map(str::to_owned).collect();
+    for (line, Row { release, .. }) in table.lines().skip(1).zip(rows) {
+        lines.push(line.into());
+        let notes = [
+            (if release.rollback { "rollback" } else { "reason" }, &release.reason),
+            ("failure", &release.failure),
+            ("gap", &release.gap),
+        ];
+        lines.extend(
+            notes
+                .iter()
+                .filter(|(_, text)| !text.is_empty())
+                .map(|(label, text)| format!("  {label}: {}", OneLine(text))),
+        );
+        lines.extend(release.overrides.iter().map(|it| format!("  {}", OneLine(it))));
+    }
+    lines.join("\n")
+}
+
+/// Keeps a spreadsheet from taking a text for a formula, also one that splits its lines at semicolons.
+fn inert(text: &str) -> String {
+    let guard = |part: &str| {
+        if part.trim_start_matches([' ', '"']).starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']) {
+            format!("'{part}")
+        } else {
+            part.into()
+        }
+    };
+    OneLine(text).to_string().split(';').map(guard).collect::<Vec<_>>().join(";")
+}
+
+fn spreadsheet(rows: &[Row<'_>]) -> csv::Result<String> {
+    let mut writer = csv::Writer::from_writer(Vec::new());
+    writer.write_record("promotedAt servedAt failedAt outcome vector previous promotion requestedBy reason approvedBy overrides rollback failure gap".split(' '))?;
+    for Row { outcome, release: it } in rows {
+        let times = [&it.promoted_at, &it.served_at, &it.failed_at].map(|it| time(it.as_ref()));
+        let overrides = it.overrides.iter().map(ToString::to_string).collect::<Vec<_>>().join(" | ");
+        let texts = [
+            *outcome,
+            &it.vector,
+            &it.previous,
+            &it.promotion,
+            &it.requested_by,
+            &it.reason,
+            &it.approved_by.join(", "),
+            &overrides,
+            &it.rollback.to_string(),
+            &it.failure,
+            &it.gap,
+        ];
+        writer.write_record(times.into_iter().chain(texts.map(inert)))?;
+    }
+    writer.flush()?;
+    Ok(String::from_utf8_lossy(writer.get_ref()).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn h8_a_text_is_no_formula_and_stays_in_its_cell() {
+        let mut release = Release::default();
+        (release.requested_by, release.reason) = ("@anna".into(), " =SUM(A1),\"x\";+1\nnext".into());
+        let sheet = spreadsheet(&[Row { outcome: "Served", release: &release }]).expect("a sheet");
+        assert_eq!(sheet.lines().nth(1), Some(r#",,,Served,,,,'@anna,"' =SUM(A1),""x"";'+1\nnext",,,false,,"#));
+    }
+}

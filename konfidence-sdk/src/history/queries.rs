@@ -1,0 +1,61 @@
+//! Questions about a list of releases, which is newest first.
+
+use jiff::Timestamp;
+use konfidence_types::history::{Release, Totals};
+
+/// Returns since when a release has counted as deployed. Where nothing reports traffic, its promotion stands for that.
+fn deployed_at(release: &Release, all: &[Release]) -> Option<Timestamp> {
+    let is_unreported = || all.iter().all(|it| it.served_at.is_none() && it.failed_at.is_none());
+    release.served_at.as_ref().or_else(|| release.promoted_at.as_ref().filter(|_| is_unreported())).map(|time| time.0)
+}
+
+fn is_rolled_back(releases: &[Release], index: usize) -> bool {
+    index.checked_sub(1).is_some_and(|next| releases[next].rollback)
+}
+
+/// Returns the release that had the traffic at `time`, as far as the history knows (H6).
+pub fn serving_at(releases: &[Release], time: Timestamp) -> Option<&Release> {
+    releases.iter().find(|release| deployed_at(release, releases).is_some_and(|since| since <= time))
+}
+
+/// Returns what became of the release at `index`: `Aborted`, `RolledBack`, `Failed`, `Served` or, if nothing is reported, `Promoted`.
+pub fn outcome(releases: &[Release], index: usize) -> &'static str {
+    match releases.get(index) {
+        Some(release) if release.aborted => "Aborted",
+        Some(_) if is_rolled_back(releases, index) => "RolledBack",
+        Some(release) if release.failed_at.is_some() && release.failed_at >= release.served_at => "Failed",
+        Some(release) if release.served_at.is_some() => "Served",
+        _ => "Promoted",
+    }
+}
+
+/// Sums up the releases that were promoted at or after `since` (H7).
+pub fn totals(releases: &[Release], since: Timestamp) -> Totals {
+    let (mut totals, seconds) =
+        (Totals::default(), |(from, to): (Timestamp, Timestamp)| to.duration_since(from).as_secs().max(0));
+    for (index, release) in releases.iter().enumerate().filter(|(_, release)| !release.rollback) {
+        let Some(promoted) = release.promoted_at.as_ref().map(|time| time.0).filter(|time| *time >= since) else {
+            continue;
+        };
+        let (deployed, failed) = (deployed_at(release, releases), release.failed_at.as_ref().map(|time| time.0));
+        totals.changes += 1;
+        if let Some(lead) = release.assembled_at.as_ref().map(|time| time.0).zip(deployed) {
+            (totals.lead_count, totals.lead_seconds) = (totals.lead_count + 1, totals.lead_seconds + seconds(lead));
+        }
+        if failed.is_none() && !is_rolled_back(releases, index) {
+            continue;
+        }
+        totals.failures += 1;
+        let replaced = || releases[..index].iter().rev().find_map(|later| deployed_at(later, releases));
+        let outage = match (deployed, failed) {
+            _ if release.aborted => Some(promoted).zip(failed),
+            (Some(served), Some(failed)) if failed < served => Some((failed, served)),
+            _ => failed.or(deployed).zip(replaced()),
+        };
+        if let Some(outage) = outage {
+            (totals.restore_count, totals.restore_seconds) =
+                (totals.restore_count + 1, totals.restore_seconds + seconds(outage));
+        }
+    }
+    totals
+}
