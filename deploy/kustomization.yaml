@@ -3,7 +3,11 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
 - crds/deploymenttargets.konfidence.cloud.yaml
+- crds/gaterecords.konfidence.cloud.yaml
 - crds/landscapes.konfidence.cloud.yaml
+- crds/notifiers.konfidence.cloud.yaml
+- crds/stagehistories.konfidence.cloud.yaml
+- crds/stagepolicies.konfidence.cloud.yaml
 - crds/stages.konfidence.cloud.yaml
 - crds/stageversions.konfidence.cloud.yaml
 - crds/upgradeplans.platform.syntasso.io.yaml

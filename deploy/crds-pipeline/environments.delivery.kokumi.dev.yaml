@@ -166,6 +166,81 @@ spec:
                 description: A text for users.
                 maxLength: 1024
                 type: string
+              gates:
+                description: >-
+                  Windows and freezes, as in a `StagePolicy`. A promotion begins only while all
+                  are open.
+                items:
+                  description: A window or a freeze of an Environment.
+                  properties:
+                    freeze:
+                      description: One period in which changes are denied.
+                      properties:
+                        from:
+                          description: "Its beginning, in RFC 3339. Absent: it has begun."
+                          format: date-time
+                          type: string
+                        reason:
+                          description: The text that users see.
+                          maxLength: 2048
+                          type: string
+                        until:
+                          description: "Its end, which does not belong to it. Absent: it is an emergency stop, and lasts until it is removed."
+                          format: date-time
+                          type: string
+                      type: object
+                    name:
+                      description: The name by which messages refer to it.
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    window:
+                      description: A recurring period in which changes are allowed or denied.
+                      properties:
+                        duration:
+                          description: The length, as a Go duration of at most `744h`.
+                          maxLength: 32
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                            messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                            rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
+                          - message: duration must be above 0 and at most 744h
+                            rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) > duration('0s') && duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('744h')"
+                        kind:
+                          description: >-
+                            Changes need one of the `allow` windows of their list, and never happen within
+                            a `deny` window.
+                          enum:
+                          - allow
+                          - deny
+                          type: string
+                        schedule:
+                          description: >-
+                            The beginnings, as a cron expression of five fields, or a macro such as
+                            `@daily`.
+                          maxLength: 256
+                          type: string
+                        timeZone:
+                          description: "IANA time zone of the schedule. Absent: UTC."
+                          maxLength: 64
+                          type: string
+                      required:
+                      - duration
+                      - kind
+                      - schedule
+                      type: object
+                  required:
+                  - name
+                  type: object
+                  x-kubernetes-validations:
+                  - message: a gate of an Environment has either a window or a freeze
+                    rule: has(self.window) != has(self.freeze)
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               helm:
                 description: >-
                   What charts are told about its Clusters. The version replaces a Product's, and
@@ -217,6 +292,187 @@ spec:
                     x-kubernetes-list-map-keys:
                     - environment
                     x-kubernetes-list-type: map
+                type: object
+              verification:
+                description: The checks of each deployment. They need the domain `policy`.
+                properties:
+                  checks:
+                    description: The checks, all of which must pass before the stage qualifies for the next one.
+                    items:
+                      description: One check.
+                      properties:
+                        http:
+                          description: Requests that must get a certain status.
+                          properties:
+                            count:
+                              description: "Number of requests in a row that must get it. Absent: 3."
+                              format: int32
+                              maximum: 100.0
+                              minimum: 1.0
+                              type: integer
+                            path:
+                              description: >-
+                                The path, with a query if needed. It has the placeholders of a query of
+                                Prometheus.
+                              maxLength: 1024
+                              pattern: ^/[!-~]*$
+                              type: string
+                            server:
+                              description: >-
+                                A server that the cluster's admin has named. In a rollout that is the Gateway
+                                of the Stage.
+                              maxLength: 63
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                              type: string
+                            status:
+                              description: "The expected status. Absent: 200."
+                              format: int32
+                              maximum: 599.0
+                              minimum: 200.0
+                              type: integer
+                          required:
+                          - path
+                          - server
+                          type: object
+                        job:
+                          description: A Job that must complete.
+                          properties:
+                            template:
+                              description: Name of the ConfigMap with the Job, in the namespace of the controllers.
+                              maxLength: 63
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                              type: string
+                          required:
+                          - template
+                          type: object
+                        name:
+                          description: The name by which steps, commands and messages refer to it.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        prometheus:
+                          description: A query whose values must stay within limits.
+                          properties:
+                            delay:
+                              description: The time at the start that is not judged.
+                              maxLength: 64
+                              type: string
+                              x-kubernetes-validations:
+                              - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                                messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                                rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
+                              - message: duration must be at most 876000h
+                                rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
+                            failureLimit:
+                              description: "Number of values beyond the limits that are tolerated. Absent: none."
+                              format: int32
+                              maximum: 1000.0
+                              minimum: 0.0
+                              type: integer
+                            interval:
+                              description: "The time between two values, at least `1s`. Absent: `15s`."
+                              maxLength: 64
+                              type: string
+                              x-kubernetes-validations:
+                              - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                                messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                                rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
+                              - message: duration must be at most 876000h
+                                rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
+                            max:
+                              description: "The highest good value: a number, with or without quotes."
+                              x-kubernetes-preserve-unknown-fields: true
+                            min:
+                              description: "The lowest good value: a number, with or without quotes."
+                              x-kubernetes-preserve-unknown-fields: true
+                            preset:
+                              description: "A ready-made query: `TraefikErrorRate` from 0 to 1, or `TraefikLatencyP99` in seconds."
+                              enum:
+                              - TraefikErrorRate
+                              - TraefikLatencyP99
+                              type: string
+                            query:
+                              description: >-
+                                A query that gives one series. `${id}`, `${stage}`, `${namespace}` and
+                                `${services}` are filled in.
+                              maxLength: 2048
+                              minLength: 1
+                              type: string
+                            server:
+                              description: A server that the cluster's admin has named.
+                              maxLength: 63
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                              type: string
+                          required:
+                          - server
+                          type: object
+                          x-kubernetes-validations:
+                          - message: write either a query or a preset
+                            rule: has(self.query) != has(self.preset)
+                        reported:
+                          description: The users of whom one must report that the check has passed.
+                          properties:
+                            groups:
+                              description: Names of groups.
+                              items:
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              maxItems: 32
+                              minItems: 1
+                              type: array
+                            users:
+                              description: >-
+                                Names of users. That of a service account is
+                                `system:serviceaccount:NAMESPACE:NAME`.
+                              items:
+                                maxLength: 512
+                                minLength: 1
+                                type: string
+                              maxItems: 32
+                              minItems: 1
+                              type: array
+                          type: object
+                          x-kubernetes-validations:
+                          - message: name users or groups
+                            rule: has(self.users) || has(self.groups)
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: a check has exactly one of prometheus, http, job and reported
+                        rule: "[has(self.prometheus), has(self.http), has(self.job), has(self.reported)].exists_one(is, is)"
+                    maxItems: 8
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  duration:
+                    description: For how long they must hold.
+                    maxLength: 64
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                      messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                      rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
+                    - message: duration must be at most 876000h
+                      rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
+                  rollBack:
+                    description: "True: after a failure the stage goes back to its last good Preparation."
+                    type: boolean
+                  timeout:
+                    description: "How much longer than `duration` they may take before they fail. Absent: `30m`, or `24h` with a report."
+                    maxLength: 64
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                      messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                      rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
+                    - message: duration must be at most 876000h
+                      rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
+                required:
+                - checks
                 type: object
             required:
             - clusterSelector

@@ -240,6 +240,10 @@ spec:
                     description: "`oci://` and the repository."
                     maxLength: 512
                     type: string
+                  version:
+                    description: Its version, for display.
+                    maxLength: 256
+                    type: string
                 required:
                 - baseDigest
                 - url

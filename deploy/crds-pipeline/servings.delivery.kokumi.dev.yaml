@@ -253,6 +253,25 @@ spec:
                     targetNamespace:
                       description: The namespace that it is deployed to.
                       type: string
+                    verification:
+                      description: The result of the Environment's checks, if it had any at the promotion.
+                      properties:
+                        message:
+                          description: The check that has failed or is awaited.
+                          type: string
+                        outcome:
+                          description: "`Passed`, `Failed`, or `Inconclusive` until one of those."
+                          enum:
+                          - Passed
+                          - Failed
+                          - Inconclusive
+                          type: string
+                        rollBack:
+                          description: Whether the stage goes back because of the failure.
+                          type: boolean
+                      required:
+                      - outcome
+                      type: object
                   required:
                   - digest
                   - ociRef
@@ -364,6 +383,25 @@ spec:
                       targetNamespace:
                         description: The namespace that it is deployed to.
                         type: string
+                      verification:
+                        description: The result of the Environment's checks, if it had any at the promotion.
+                        properties:
+                          message:
+                            description: The check that has failed or is awaited.
+                            type: string
+                          outcome:
+                            description: "`Passed`, `Failed`, or `Inconclusive` until one of those."
+                            enum:
+                            - Passed
+                            - Failed
+                            - Inconclusive
+                            type: string
+                          rollBack:
+                            description: Whether the stage goes back because of the failure.
+                            type: boolean
+                        required:
+                        - outcome
+                        type: object
                     required:
                     - digest
                     - ociRef

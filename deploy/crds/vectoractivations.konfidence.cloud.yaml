@@ -145,7 +145,9 @@ spec:
                           description: Component that the result belongs to.
                           type: string
                         name:
-                          description: Name of the result, and its path element.
+                          description: >-
+                            Name of the result, and its path element. For a result at `/` or at a path of
+                            several elements, that whole path.
                           maxLength: 63
                           minLength: 1
                           type: string
@@ -188,6 +190,31 @@ spec:
                 - rules
                 - stageGeneration
                 - vectorDeployment
+                type: object
+              routed:
+                description: The step of a rollout that the Gateway has programmed last.
+                properties:
+                  at:
+                    description: When it was first seen programmed, in RFC 3339 with milliseconds.
+                    format: date-time
+                    type: string
+                  generation:
+                    description: "`metadata.generation` of the route."
+                    format: int64
+                    type: integer
+                  step:
+                    description: Its number, from 1.
+                    format: int32
+                    type: integer
+                  traffic:
+                    description: The percentage of the traffic that the vector has.
+                    format: int32
+                    type: integer
+                required:
+                - at
+                - generation
+                - step
+                - traffic
                 type: object
               warm:
                 description: When the Gateway was seen to know the new backends.

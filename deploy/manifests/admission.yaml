@@ -92,6 +92,21 @@ spec:
   variables:
   - expression: '''konfidence-system'''
     name: ownNamespace
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
+    name: old
+  - expression: 'object == null ? dyn({}) : dyn(object)'
+    name: new
+  - expression: (variables.old.?metadata.?annotations.orValue({}).map(key, key) + variables.new.?metadata.?annotations.orValue({}).map(key,
+      key)) .filter(key, variables.old.?metadata.?annotations[?key] != variables.new.?metadata.?annotations[?key])
+    name: changedAnnotations
+  - expression: request.operation == 'UPDATE' && variables.old.metadata.?ownerReferences
+      != variables.new.metadata.?ownerReferences
+    name: changesOwners
+  - expression: request.operation == 'UPDATE' && size(variables.changedAnnotations)
+      > 0 && variables.changedAnnotations.all(key, key == 'konfidence.cloud/guarded')
+      && !variables.changesOwners && variables.old.metadata.?labels == variables.new.metadata.?labels
+      && variables.old.metadata.?finalizers == variables.new.metadata.?finalizers
+    name: onlyListsPolicies
   - expression: 'oldObject == null ? object.metadata.name : oldObject.metadata.name'
     name: name
   - expression: 'oldObject == null ? {} : oldObject.metadata.?labels.orValue({})'
@@ -111,7 +126,8 @@ spec:
         variables.after[?label].orValue('') == variables.before[?label].orValue(''))
     name: isAdopted
   validations:
-  - expression: '!(variables.name in [''default'', variables.ownNamespace]) && !variables.name.startsWith(''kube-'')'
+  - expression: variables.onlyListsPolicies || !(variables.name in ['default', variables.ownNamespace])
+      && !variables.name.startsWith('kube-')
     message: no landscape may own this namespace, so the Konfidence controllers may
       not write or delete it
     reason: Forbidden
@@ -124,7 +140,7 @@ spec:
       as such
     reason: Forbidden
   - expression: |-
-      request.operation != 'UPDATE' || variables.isOurs && (variables.isAdopted || variables.wasOurs && ['konfidence.cloud/landscape', 'konfidence.cloud/parent'].all(label,
+      request.operation != 'UPDATE' || variables.onlyListsPolicies || variables.isOurs && (variables.isAdopted || variables.wasOurs && ['konfidence.cloud/landscape', 'konfidence.cloud/parent'].all(label,
         variables.after[label] == variables.before[label]))
     message: the Konfidence controllers may change only namespaces of landscapes, and
       not whose they are
@@ -135,6 +151,44 @@ spec:
       && variables.after.all(label, label.startsWith('konfidence.cloud/') || label == 'kubernetes.io/metadata.name'
         || label in variables.before))
     message: the Konfidence controllers may set and change only labels of konfidence.cloud
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: "konfidence-cleared-stages"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    objectSelector: {}
+    namespaceSelector: {}
+    resourceRules:
+    - apiGroups: ["konfidence.cloud"]
+      apiVersions: ["*"]
+      resources: ["stages"]
+      operations: ["UPDATE"]
+      scope: "*"
+  matchConditions:
+  - name: by-the-controllers
+    expression: request.userInfo.username == 'system:serviceaccount:konfidence-system:konfidence-controllers'
+  variables:
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
+    name: old
+  - expression: 'object == null ? dyn({}) : dyn(object)'
+    name: new
+  - expression: (variables.old.?metadata.?annotations.orValue({}).map(key, key) + variables.new.?metadata.?annotations.orValue({}).map(key,
+      key)) .filter(key, variables.old.?metadata.?annotations[?key] != variables.new.?metadata.?annotations[?key])
+    name: changedAnnotations
+  validations:
+  - expression: '!oldObject.metadata.?annotations[?''konfidence.cloud/mark''].hasValue()
+      || variables.new.?spec.?vector == variables.old.?spec.?vector || ''konfidence.cloud/cleared''
+      in variables.changedAnnotations'
+    message: this Stage has policies, and its vector changes only with a clearance;
+      upgrade the promotion controller
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -259,6 +313,46 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: "konfidence-guarded-projects"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    objectSelector: {}
+    namespaceSelector: {}
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: ["*"]
+      resources: ["namespaces","namespaces/*"]
+      operations: ["UPDATE"]
+      scope: "*"
+  matchConditions:
+  - name: by-a-user
+    expression: >-
+      !(request.userInfo.username in ['system:serviceaccount:konfidence-system:konfidence-controllers',
+      'system:serviceaccount:kube-system:generic-garbage-collector',
+      'system:serviceaccount:kube-system:namespace-controller', 'system:kube-controller-manager'])
+      && !request.userInfo.?groups.orValue([]).exists(group, group in ["system:masters","konfidence:break-glass"])
+  variables:
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
+    name: old
+  - expression: 'object == null ? dyn({}) : dyn(object)'
+    name: new
+  - expression: (variables.old.?metadata.?annotations.orValue({}).map(key, key) + variables.new.?metadata.?annotations.orValue({}).map(key,
+      key)) .filter(key, variables.old.?metadata.?annotations[?key] != variables.new.?metadata.?annotations[?key])
+    name: changedAnnotations
+  validations:
+  - expression: '!(''konfidence.cloud/guarded'' in variables.changedAnnotations)'
+    message: the list of a project's policies (its annotation guarded) is reserved for
+      the Konfidence controllers and the break-glass groups (system:masters, konfidence:break-glass)
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: "konfidence-promotion-requests"
   labels:
     app.kubernetes.io/name: konfidence
@@ -322,6 +416,16 @@ spec:
       + key in variables.changedAnnotations))'
     message: counting attempts, failures and corrections is reserved for the Konfidence
       controllers and the break-glass groups (system:masters, konfidence:break-glass)
+    reason: Forbidden
+  - expression: '!([''clearance'', ''automatic''].exists(key, ''konfidence.cloud/''
+      + key in variables.changedAnnotations))'
+    message: giving a promotion a clearance, or calling it automatic, is reserved for
+      the Konfidence controllers and the break-glass groups (system:masters, konfidence:break-glass)
+    reason: Forbidden
+  - expression: object.metadata.?annotations[?'konfidence.cloud/requested-by'].orValue(request.userInfo.username)
+      == request.userInfo.username
+    messageExpression: '''the requester of a promotion must be your own user name, ''
+      + request.userInfo.username'
     reason: Forbidden
   - expression: '!(''konfidence.cloud/source-active'' in variables.changedAnnotations)'
     message: opening the source gate of a promotion (its annotation source-active) is
@@ -389,7 +493,8 @@ spec:
       ? ''Failed'' : ''Blocked'''
     name: state
   - expression: variables.approves && !variables.rejects && variables.after.?state.orValue('')
-      == 'Waiting' && variables.old.?metadata.?annotations[?'konfidence.cloud/require-source-active'].hasValue()
+      == 'Waiting' && ['require-source-active', 'require-source-rollout', 'gated'] .exists(key,
+      variables.old.?metadata.?annotations[?('konfidence.cloud/' + key)].hasValue())
     name: stillWaits
   validations:
   - expression: '!(variables.approves) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
@@ -481,6 +586,60 @@ spec:
     message: changing the owners of a promotion, its config label or its annotations
       of konfidence.cloud is reserved for the Konfidence controllers and the break-glass
       groups (system:masters, konfidence:break-glass)
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: "konfidence-stage-marks"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    objectSelector: {}
+    namespaceSelector: {}
+    resourceRules:
+    - apiGroups: ["konfidence.cloud"]
+      apiVersions: ["*"]
+      resources: ["stages"]
+      operations: ["CREATE","UPDATE"]
+      scope: "*"
+  matchConditions:
+  - name: by-a-user
+    expression: >-
+      !(request.userInfo.username in ['system:serviceaccount:konfidence-system:konfidence-controllers',
+      'system:serviceaccount:kube-system:generic-garbage-collector',
+      'system:serviceaccount:kube-system:namespace-controller', 'system:kube-controller-manager'])
+      && !request.userInfo.?groups.orValue([]).exists(group, group in ["system:masters","konfidence:break-glass"])
+  variables:
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
+    name: old
+  - expression: 'object == null ? dyn({}) : dyn(object)'
+    name: new
+  - expression: (variables.old.?metadata.?annotations.orValue({}).map(key, key) + variables.new.?metadata.?annotations.orValue({}).map(key,
+      key)) .filter(key, variables.old.?metadata.?annotations[?key] != variables.new.?metadata.?annotations[?key])
+    name: changedAnnotations
+  - expression: variables.new.metadata.?annotations[?'konfidence.cloud/aborted'].orValue('')
+    name: abort
+  - expression: '''konfidence.cloud/aborted'' in variables.changedAnnotations'
+    name: changesAbort
+  validations:
+  - expression: '!([''mark'', ''cleared'', ''allowance'', ''rollout'', ''served'', ''verified'',
+      ''rolled-back''] .exists(key, ''konfidence.cloud/'' + key in variables.changedAnnotations))'
+    message: what the policies of a Stage record on it is reserved for the Konfidence
+      controllers and the break-glass groups (system:masters, konfidence:break-glass)
+    reason: Forbidden
+  - expression: '!(variables.changesAbort && variables.old.?metadata.?annotations[?''konfidence.cloud/aborted''].hasValue())
+      || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
+    message: retrying an aborted rollout needs the right approve on vectorpromotions
+    reason: Forbidden
+  - expression: '!variables.changesAbort || variables.abort == '''' || size(variables.abort)
+      <= 16384 && variables.abort.endsWith('',"who":'' + strings.quote(request.userInfo.username)
+      + ''}'')'
+    message: an abort has to name you as its author; use `konfidence abort`
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -739,6 +898,17 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  name: "konfidence-cleared-stages"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  policyName: konfidence-cleared-stages
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
   name: "konfidence-config-status"
   labels:
     app.kubernetes.io/name: konfidence
@@ -756,6 +926,17 @@ metadata:
     app.kubernetes.io/instance: "konfidence"
 spec:
   policyName: konfidence-configs
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: "konfidence-guarded-projects"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  policyName: konfidence-guarded-projects
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -789,6 +970,17 @@ metadata:
     app.kubernetes.io/instance: "konfidence"
 spec:
   policyName: konfidence-promotions
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: "konfidence-stage-marks"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  policyName: konfidence-stage-marks
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1

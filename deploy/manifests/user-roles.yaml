@@ -12,6 +12,7 @@ aggregationRule:
   - matchLabels: {konfidence.cloud/aggregate-to-viewer: "konfidence"}
   - matchLabels: {konfidence.cloud/aggregate-to-editor: "konfidence"}
   - matchLabels: {konfidence.cloud/aggregate-to-approver: "konfidence"}
+  - matchLabels: {konfidence.cloud/aggregate-to-gatekeeper: "konfidence"}
   - matchLabels: {konfidence.cloud/aggregate-to-admin: "konfidence"}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -37,6 +38,18 @@ aggregationRule:
   clusterRoleSelectors:
   - matchLabels: {konfidence.cloud/aggregate-to-viewer: "konfidence"}
   - matchLabels: {konfidence.cloud/aggregate-to-editor: "konfidence"}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: "konfidence-gatekeeper"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+aggregationRule:
+  clusterRoleSelectors:
+  - matchLabels: {konfidence.cloud/aggregate-to-viewer: "konfidence"}
+  - matchLabels: {konfidence.cloud/aggregate-to-gatekeeper: "konfidence"}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -91,12 +91,12 @@ pub(crate) struct Dev {
 
 impl Dev {
     /// Returns the server of the demo: on free ports, with a registry and every simulator.
-    pub(crate) fn for_demo(console: ConsoleArgs) -> Result<Self, Failure> {
+    pub(crate) fn for_demo(console: ConsoleArgs, prometheus: &str) -> Result<Self, Failure> {
         let line = "dev --listen 127.0.0.1:0 --with-registry 127.0.0.1:0 --warm-up 0 --simulate-deployer --simulate-gateway \
                     --simulate-kratix --simulate-argocd";
         // Variables such as KONFIDENCE_REGISTRIES are meant for the user's own controllers.
         let command = Self::augment_args(Command::new("dev")).mut_args(|argument| argument.env(None::<&'static str>));
-        let matches = command.try_get_matches_from(line.split(' '));
+        let matches = command.try_get_matches_from(format!("{line} --check-servers main={prometheus}").split(' '));
         let dev = matches.and_then(|matches| Self::from_arg_matches(&matches)).map_err(Failure::other)?;
         Ok(Self { console: console.or_user(bakery::USER, bakery::GROUP), is_demo: true, ..dev })
     }

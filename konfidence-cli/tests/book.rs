@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// Commands that only read. They are repeated until the controllers have caught up with the page.
-const READS: [&str; 4] = ["get", "explain", "status", "preview"];
+const READS: [&str; 5] = ["get", "history", "explain", "status", "preview"];
 
 /// Returns the text of the pages at the root and below `docs`.
 fn pages(folder: &Path) -> Vec<String> {

@@ -7,13 +7,16 @@ use std::process::Command;
 use support::{Dev, TIMEOUT, eventually, folder, konfidence, run, three_stages};
 
 /// Parts of the output, in their order.
-const STORY: [&str; 16] = [
+const STORY: [&str; 19] = [
     "Simulated: the deployer",
     "/bakery/recipes:2.0.5",
     "Changed recipes 2.0.4 2.0.5",
     "waits for approval: konfidence approve test-to-eu-2",
     "prices 1.8.2, recipes 2.0.4",
     "test-to-eu-2 approved by anna",
+    "prices 1.8.2, recipes 2.0.5",
+    "1 missing",
+    "check errors failed at 10% of the traffic",
     "prices 1.8.2, recipes 2.0.5",
     "after storefront-staging + 5s",
     "prod was promoted",
@@ -39,7 +42,7 @@ fn the_demo_shows_every_domain_and_its_hints_work() {
     STORY.iter().fold(&*words, |rest, part| rest.split_once(part).unwrap_or_else(|| panic!("{part}: {output}")).1);
     let soak = words.split("prod was promoted ").nth(1).and_then(|rest| rest.split(' ').next()?.parse::<u32>().ok());
     assert!(soak >= Some(5), "{output}");
-    assert!(output.lines().count() <= 90, "it no longer fits two screens: {output}");
+    assert!(output.lines().count() <= 100, "it no longer fits two screens: {output}");
     assert_eq!(std::fs::read_dir(&work).expect("a folder").count(), 0);
 
     let hints = output.lines().map(str::trim).filter(|line| line.contains(env!("CARGO_BIN_EXE_konfidence")));

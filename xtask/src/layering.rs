@@ -150,8 +150,11 @@ fn imports_across(sdk: &BTreeMap<PathBuf, String>, domains: &[&str]) -> Vec<Stri
     for room in domains.iter().copied().chain(["kernel", "sim/kernel", "store", "registry"]) {
         for (path, text) in sdk.iter().filter(|(path, _)| path.starts_with(room)) {
             // The simulator's plugs are siblings of its kernel, and kinds are strings there: the mere word counts.
-            let is_named =
-                |other: &str| names(text, other) || (room == "sim/kernel" && text.to_lowercase().contains(other));
+            // It has a history of its own, that of the writes.
+            let is_named = |other: &str| {
+                names(text, other)
+                    || (room == "sim/kernel" && other != "history" && text.to_lowercase().contains(other))
+            };
             let named = domains.iter().filter(|other| **other != room && is_named(other));
             violations.extend(named.map(|other| {
                 format!("konfidence-sdk/src/{} names the domain {other}; domains share the kernel only", path.display())

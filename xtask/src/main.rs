@@ -24,6 +24,7 @@
 //! | `cargo xtask bench pipeline [--products N]` | measures renders, the end of a soak, and the cost of Orders at rest |
 //! | `cargo xtask bench console [--flows N]` | measures the time and the size of the console's pages |
 //! | `cargo xtask bench routing [--stages N]` | measures flips of routes, and the cost of settled stages |
+//! | `cargo xtask bench policy`, `rollout`, `history` | measure gates, rollouts, and histories with notifications |
 //! | `cargo xtask bench upgrade [--server real]` | measures the upgrade of 10,000 resources |
 //! | `cargo xtask compat` | checks that nothing breaks a program written against the last release |
 //! | `cargo xtask release NAME` | records the work tree as a release in `tests/released/` |

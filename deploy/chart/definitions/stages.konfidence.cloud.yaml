@@ -85,6 +85,72 @@ spec:
                     - name
                     - namespace
                     type: object
+                  guarded:
+                    description: >-
+                      Whether the Stage has policies. A controller that does not know this field
+                      stops, instead of ignoring them.
+                    type: boolean
+                  kept:
+                    description: The previous vector, while `keepPrevious` keeps it running.
+                    properties:
+                      rules:
+                        description: The rules of its route.
+                        items:
+                          description: "One exposed result: `/<name>` is served by a port of a Service."
+                          properties:
+                            component:
+                              description: Component that the result belongs to.
+                              type: string
+                            name:
+                              description: >-
+                                Name of the result, and its path element. For a result at `/` or at a path of
+                                several elements, that whole path.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            port:
+                              description: Port of the Service.
+                              format: int32
+                              maximum: 65535.0
+                              minimum: 1.0
+                              type: integer
+                            rewrite:
+                              default: None
+                              description: How the path of a request is rewritten.
+                              enum:
+                              - None
+                              - Strip
+                              type: string
+                            service:
+                              description: Name of the Service in the Stage's namespace.
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                          required:
+                          - component
+                          - name
+                          - port
+                          - service
+                          type: object
+                        maxItems: 16
+                        type: array
+                      stageGeneration:
+                        description: "`metadata.generation` of the Stage that it was activated for."
+                        format: int64
+                        type: integer
+                      until:
+                        description: When it may be retired, in RFC 3339 with milliseconds.
+                        format: date-time
+                        type: string
+                      vector:
+                        description: The vector.
+                        type: string
+                    required:
+                    - rules
+                    - stageGeneration
+                    - until
+                    - vector
+                    type: object
                   previous:
                     description: "`stageVersion` of the record before this one."
                     type: string
@@ -97,7 +163,9 @@ spec:
                           description: Component that the result belongs to.
                           type: string
                         name:
-                          description: Name of the result, and its path element.
+                          description: >-
+                            Name of the result, and its path element. For a result at `/` or at a path of
+                            several elements, that whole path.
                           maxLength: 63
                           minLength: 1
                           type: string

@@ -46,6 +46,15 @@ spec:
           spec:
             description: Source and target of a flow, and how vectors are promoted from one to the other.
             properties:
+              gates:
+                description: "Refused: gates belong in a StagePolicy."
+                items:
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                type: array
+                x-kubernetes-validations:
+                - message: a config has no gates; write them in a StagePolicy for its target
+                  rule: size(self) == 0
               keepLastPromotions:
                 default: 10
                 description: |-

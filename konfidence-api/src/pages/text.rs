@@ -129,10 +129,9 @@ fn colour(vector: &str) -> usize {
 
 /// Shows a name that loses its middle where it does not fit, because long names differ at their ends.
 pub(super) fn ends(name: &str) -> Markup {
-    match name.char_indices().nth_back(9).filter(|(at, _)| *at > 8).map(|(at, _)| name.split_at(at)) {
-        Some((head, tail)) => html! { span.ends title=(name) { span { (head) } span { (tail) } } },
-        None => html! { (name) },
-    }
+    let Some((at, _)) = name.char_indices().nth_back(9).filter(|(at, _)| *at > 8) else { return html! { (name) } };
+    let (head, tail) = name.split_at(at);
+    html! { span.ends title=(name) { span { (head) } span { (tail) } } }
 }
 
 impl Marks {

@@ -1,4 +1,4 @@
-//! The first page of a project: for each application, a table of its components by Stage (W130).
+//! The first page of a project: for each application, a table of its components by Stage (W135).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -5,6 +5,7 @@
 
 pub(crate) mod bakery;
 mod narrator;
+mod prometheus;
 mod story;
 mod traffic;
 
@@ -52,7 +53,7 @@ impl Demo {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         if self.serve {
             complain("filling the bakery, which takes about 20 seconds");
-            return Box::pin(Dev::for_demo(self.console)?.run()).await;
+            return Box::pin(Dev::for_demo(self.console, &prometheus::start().await?)?.run()).await;
         }
         if self.console.is_given() {
             return Err(Failure::Usage("--console and --console-user need --serve".into()));
@@ -62,7 +63,7 @@ impl Demo {
         }
         say_lines(story::INTRODUCTION)?;
         let pace = Duration::from_secs_f64(self.pace);
-        let server = Dev::for_demo(self.console)?;
+        let server = Dev::for_demo(self.console, &prometheus::start().await?)?;
         Box::pin(server.run_during(async |embedded| Box::pin(story::play(embedded, pace)).await)).await
     }
 }

@@ -16,9 +16,9 @@ use crate::embedded::Embedded;
 use crate::failure::Failure;
 
 pub(super) const INTRODUCTION: &str = "\
-A bakery releases its software with Konfidence. This takes about half a minute, and changes nothing on your machine.
+A bakery releases its software with Konfidence. This takes less than a minute, and changes nothing on your machine.
 Real:      the controllers, and every command with its output. The API server and the registry run in this process.
-Simulated: the deployer (small web servers instead of pods), the Gateway, Argo CD and Kratix.";
+Simulated: the deployer (small web servers instead of pods), the Gateway, Prometheus, Argo CD and Kratix.";
 
 /// Seconds for which staging has to be healthy before prod follows.
 const SOAK: u32 = 5;
@@ -32,6 +32,7 @@ pub(super) async fn play(embedded: &Embedded, pace: Duration) -> Result<(), Fail
     let second = story.assemble(&first).await?;
     story.promote(&second).await?;
     story.route(&first, &second).await?;
+    story.catch(&second).await?;
     story.soak().await?;
     story.upgrade().await?;
     what_next()
@@ -88,6 +89,20 @@ impl Story<'_> {
         self.narrator.run("approve test-to-eu-2 -n bakery --as anna").await?;
         self.bakery.until_serving("eu", "prod", second).await?;
         self.request(second).await
+    }
+
+    async fn catch(&mut self, good: &str) -> Result<(), Failure> {
+        let text =
+            "Prod now has a policy: two approvers, and then steps of traffic while Prometheus watches the errors.";
+        self.narrator.chapter("A bad vector is caught at 10 percent, and withdrawn", text).await?;
+        self.bakery.require_canary("prod").await?;
+        self.bakery.assemble("menu", &[("recipes", "2.1.0"), ("prices", "1.8.2")]).await?;
+        self.bakery.candidate("test-to-eu-3").await?;
+        for user in ["anna", "ben"] {
+            self.narrator.run(&format!("approve test-to-eu-3 -n bakery --as {user}")).await?;
+        }
+        report(self.bakery.until_aborted("prod").await?)?;
+        self.request(good).await
     }
 
     async fn request(&self, expected: &str) -> Result<(), Failure> {

@@ -1,6 +1,8 @@
 //! Commands as scripts use them: output, refusals, exit codes.
 
 mod connection;
+mod outgoing;
+mod policies;
 #[path = "../support/mod.rs"]
 mod support;
 

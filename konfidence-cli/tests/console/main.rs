@@ -8,6 +8,7 @@ mod live;
 mod pictures;
 mod pipelines;
 mod reading;
+mod releases;
 mod script;
 mod support;
 mod tour;

@@ -20,7 +20,7 @@ enum Empty {
 
 /// Each page: its name, its path, a text that it shows once it is complete, and its empty form. `NEXT` and `DEPLOYED`
 /// stand for the names of two Preparations.
-const PAGES: [(&str, &str, &str, Empty); 27] = [
+const PAGES: [(&str, &str, &str, Empty); 30] = [
     ("product", "/p/bakery/products/storefront", "Soak of 15 min", Empty::Object),
     ("inbox", "/", "Needs you", Empty::Server),
     ("flows", "/p/bakery", "2 waiting", Empty::Server),
@@ -47,14 +47,23 @@ const PAGES: [(&str, &str, &str, Empty); 27] = [
     ("runs", "/upgrade/runs", "ovens-winter", Empty::Server),
     ("run", "/upgrade/runs/ovens-winter", "Window", Empty::Server),
     ("search", "/search?q=prod", "results", Empty::Server),
-    ("overview", "/p/bakery?state=approval", "2 waiting", Empty::Never),
+    ("overview", "/p/bakery/stages/eu/till", "Last value", Empty::Never),
+    ("versions", "/p/bakery/versions", "recipes", Empty::Object),
+    ("gates", "/p/bakery/stages/us/prod", "two-bakers", Empty::Never),
+    ("projects", "/projects", "bakery", Empty::Server),
 ];
 
 const VIEWS: [(&str, u32); 5] = [("light", 1440), ("dark", 1440), ("light", 1280), ("light", 375), ("dark", 375)];
 
 /// The pictures that are kept, with their themes. The first is the README's.
-const BOOK: [(&str, &str); 5] =
-    [("overview", "light"), ("flows", "light"), ("approve", "light"), ("product", "dark"), ("run", "dark")];
+const BOOK: [(&str, &str); 6] = [
+    ("overview", "light"),
+    ("versions", "light"),
+    ("flows", "light"),
+    ("approve", "light"),
+    ("product", "dark"),
+    ("run", "dark"),
+];
 
 #[tokio::test]
 #[ignore = "it writes into docs/console"]

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use crate::cluster::{Cluster, TIMEOUT, documented};
 use crate::monitoring::assert_queries_match;
 
-/// The cases include those of R85 and A103.
+/// The cases include those of R85, A103 and G9.
 #[tokio::test]
 async fn an_adopted_installation_enforces_the_rights() {
     let Some(cluster) = Cluster::start() else { return };

@@ -2,6 +2,9 @@ image: {tag: adopted}
 domains:
   assembly: {enabled: true}
   delivery: {enabled: true}
+  history: {enabled: true}
+  notification: {enabled: true}
+  policy: {enabled: true}
   upgrade: {enabled: true}
 projects:
   bakery:
@@ -10,4 +13,5 @@ projects:
       viewer: [{kind: User, name: viewer}]
       editor: [{kind: User, name: editor}]
       approver: [{kind: User, name: approver}, {kind: Group, name: approvers}]
+      gatekeeper: [{kind: User, name: keeper}]
       admin: [{kind: User, name: owner}]

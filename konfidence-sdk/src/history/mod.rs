@@ -33,8 +33,6 @@ mod domain;
 mod orders;
 mod queries;
 mod stages;
-#[cfg(test)]
-mod tests;
 
 use std::sync::Arc;
 

@@ -131,7 +131,8 @@ impl StageFacts {
                     (noticed.or(Some(now)), foreign(&abort.to_string()), true);
             }
             (None, Some(stalled)) if last.failed_at.is_none() => {
-                (last.failed_at, last.failure) = (Some(stalled.last_transition_time.clone()), foreign(&stalled.message));
+                (last.failed_at, last.failure) =
+                    (Some(stalled.last_transition_time.clone()), foreign(&stalled.message));
             }
             _ => {}
         }

@@ -11,8 +11,6 @@ mod decide;
 mod domain;
 mod formats;
 mod notices;
-#[cfg(test)]
-mod tests;
 
 use std::sync::Arc;
 

@@ -41,7 +41,7 @@ pub mod serving;
 mod settings;
 mod store;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod views;
 
 pub use access::DEFAULT_REGISTRY;

@@ -41,8 +41,6 @@ mod overview;
 mod records;
 mod snapshot;
 mod steps;
-#[cfg(test)]
-pub(crate) mod tests;
 mod verification;
 
 use std::fmt;

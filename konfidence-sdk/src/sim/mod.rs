@@ -52,6 +52,8 @@ pub mod landscape;
 #[cfg(all(test, feature = "pipeline"))]
 mod pipeline;
 pub mod promotion;
+#[cfg(all(test, feature = "delivery", feature = "history", feature = "notification", feature = "policy"))]
+mod releases;
 #[cfg(test)]
 mod tests;
 pub mod upgrade;

@@ -50,6 +50,7 @@ pub const TOOLS: &[Tool] = &[
     // Argo CD has an interpreter of this version of the language.
     tool("lua", "-e print(_VERSION)", "Lua 5.1", Conda("lua=5.1.5")),
     tool("promtool", "--version", "", System("prometheus")),
+    tool("prometheus", "--version", "", System("prometheus")),
     tool("skopeo", "--version", "", System("skopeo")),
     tool("openssl", "version", "OpenSSL 3", System("openssl")),
     tool("docker-registry", "--version", "", System("docker-registry")),

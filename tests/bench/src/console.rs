@@ -142,13 +142,13 @@ impl Console {
     }
 
     /// Returns the median time for the page in ms. A write comes before each request, as when a page refreshes.
-    async fn rendering(&self) -> BenchResult<f64> {
+    async fn rendering(&self, path: &str) -> BenchResult<f64> {
         let mut samples = Vec::new();
         for number in 0..RENDERINGS {
             self.write(number).await?;
             sleep(Duration::from_millis(5)).await;
             let begin = Instant::now();
-            let page = self.api.send("GET", PAGE, "").await;
+            let page = self.api.send("GET", path, "").await;
             samples.push(begin.elapsed().as_secs_f64() * 1e3);
             if page.status != 200 {
                 return Err(format!("the page has the status {}", page.status).into());
@@ -204,15 +204,26 @@ impl Console {
 pub(crate) async fn run(options: &Options) -> BenchResult {
     let (mut figures, begin, flows) = (Figures::default(), Instant::now(), usize::from(options.flows));
     let browser = Browser::start("the benchmark").await.ok_or("it needs chromium and chromium-driver")?;
-    let larger = Console::start(10 * flows, 1).await?.rendering().await?;
+    let larger = Console::start(10 * flows, 1).await?.rendering(PAGE).await?;
     let mut console = Console::start(flows, 10).await?;
-    let rendering = console.rendering().await?;
+    let rendering = console.rendering(PAGE).await?;
     figures.add("rendering the Flows page, p50, ms", rendering).must(AtMost(50.0)).aim(AtMost(15.0));
     figures.add("the same at ten times the flows, over that", larger / rendering).must(AtMost(1.88)).aim(AtMost(2.0));
     figures
         .add("a first page with all its assets, compressed, KB", console.weight().await)
         .must(AtMost(100.0))
         .aim(AtMost(40.0));
+
+    for path in [
+        "/p/bakery/versions",
+        &format!("/p/bakery/vector?name={}", vector(10)),
+        "/p/bakery/stages/eu/app-0000-prod",
+        "/projects",
+    ] {
+        figures
+            .add(format!("{path:.24}, over the Flows page"), console.rendering(path).await? / rendering)
+            .must(AtMost(2.0));
+    }
 
     let alone = console.watches.load(Ordering::Relaxed);
     console.add_users().await?;

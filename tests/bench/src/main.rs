@@ -12,7 +12,7 @@
 //! ```
 //!
 //! Both servers run without controllers. The other benchmarks are [`assembly`], [`chain`], [`console`],
-//! [`pipeline`], [`promotion`], [`routing`] and [`upgrade`].
+//! [`pipeline`], [`promotion`], [`releases`],  [`routing`] and [`upgrade`].
 
 mod assembly;
 mod chain;
@@ -21,6 +21,7 @@ mod console;
 mod load;
 mod pipeline;
 mod promotion;
+mod releases;
 mod report;
 mod routing;
 mod serve;
@@ -74,6 +75,12 @@ enum Command {
     Console(console::Options),
     /// Flips of routes beside a bare client, and the cost of settled stages
     Routing(routing::Options),
+    /// Gates: a vote beside a bare client, and the cost of waiting
+    Policy(releases::Options),
+    /// Rollouts: an abort beside a bare client, and the cost of a step
+    Rollout(releases::Options),
+    /// What histories add to promotions, and the delay of a message
+    History(releases::Options),
     /// Promotion pipelines on a real API server and registry, with the real helm
     Pipeline(pipeline::Options),
     #[command(hide = true)]
@@ -104,6 +111,9 @@ async fn main() -> ExitCode {
         Some(Command::Console(options)) => Box::pin(console::run(&options)).await,
         Some(Command::Routing(options)) => Box::pin(routing::run(&options)).await,
         Some(Command::BareRouting { location }) => tokio::task::block_in_place(|| routing::bare::run(&location)),
+        Some(Command::Policy(options)) => Box::pin(releases::policy::run(&options)).await,
+        Some(Command::Rollout(options)) => Box::pin(releases::rollout::run(&options)).await,
+        Some(Command::History(options)) => Box::pin(releases::history::run(&options)).await,
         Some(Command::Upgrade(options)) => upgrade::run(&options).await,
         Some(Command::Serve { kind, .. }) if kind == Kind::Floor.name() => serve::floor().await,
         Some(Command::Serve { directory, .. }) => serve::embedded(directory.as_deref()).await,

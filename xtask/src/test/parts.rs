@@ -20,7 +20,7 @@ pub(crate) enum Part {
     Cluster,
     /// The long runs of the simulator, and the exploration
     Searches,
-    /// The long simulations of assembly and pipelines
+    /// The long simulations of assembly, pipelines and rollouts
     Simulations,
     /// The fault tests at their full sizes
     Faults,
@@ -100,7 +100,7 @@ fn search(root: &Path) -> TaskResult {
 /// Runs the long simulations of the domains whose plugs exist only in the tests of the SDK.
 fn surveys(root: &Path) -> TaskResult {
     let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--lib", "--", "--ignored"]);
-    succeed(test.args(["sim::assembly", "sim::pipeline"]))
+    succeed(test.args(["sim::assembly", "sim::pipeline", "sim::releases"]))
 }
 
 /// Runs the fault tests at their full sizes.

@@ -3,16 +3,19 @@
 //! ```text
 //!   menu ──► dev ──► test ─┬─► prod in eu    two candidates wait, and one was rejected
 //!                          └─► prod in us    rolled back, and held
-//!   checkout ──► till-dev ──► till           in sync
+//!   checkout ──► till-dev ──► till           a check has aborted its rollout
 //! ```
 
 use std::collections::BTreeSet;
 
 use konfidence_sdk::assembly;
 use konfidence_sdk::clock::{Clock, SystemClock};
+use konfidence_sdk::policy::Policies;
+use konfidence_sdk::project::Releases;
 use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::registry::{Access, Artifact, Descriptor, Manifest, media_type, vector};
 use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_types::policy::Author;
 use konfidence_types::{SourceRef, Stage, TargetRef, VectorPromotion, VectorTemplate, condition, condition_type};
 use kube::ResourceExt;
 use serde_json::{Value, json};
@@ -41,6 +44,17 @@ pub(super) async fn bake(bakery: &Bakery<'_>) -> Result<(), Failure> {
     bakery.apply(places(&FLOWS)).await?;
     bakery.assemble("checkout", &[("till", "4.2.0"), ("receipts", "1.1.3")]).await?;
     bakery.approve("till-to-eu-1", "chloe", "").await?;
+    bakery.require_canary("till").await?;
+    bakery.assemble("checkout", &[("till", "4.3.0"), ("receipts", "1.1.3")]).await?;
+    bakery.candidate("till-to-eu-2").await?;
+    let (promotions, policies) = (Promotions::over(bakery.store.clone()), Policies::over(bakery.store.clone()));
+    for user in ["chloe", "ben"] {
+        let (key, author) = (Key::new(PROJECT, "till-to-eu-2"), Author::new(user, Vec::new()));
+        Releases::new(&promotions, &policies)
+            .approve(&key, None, &author, "Card payments")
+            .await
+            .map_err(Failure::other)?;
+    }
 
     let first = bakery.menu(1, &[("recipes", "2.0.4"), ("prices", "1.8.2")]).await?;
     bakery.approve("test-to-eu-1", "ben", "").await?;
@@ -49,13 +63,14 @@ pub(super) async fn bake(bakery: &Bakery<'_>) -> Result<(), Failure> {
     bakery.approve("test-to-eu-2", "anna", "Autumn menu").await?;
     bakery.approve("test-to-us-2", "chloe", "").await?;
     bakery.menu(3, &[("recipes", "2.1.0"), ("prices", "1.8.3")]).await?;
-    let promotions = Promotions::over(bakery.store.clone());
     promotions.reject(&Key::new(PROJECT, "test-to-eu-3"), "ben", "Wrong price of rye").await?;
     bakery.menu(4, &[("recipes", "2.2.0"), ("prices", "1.9.0")]).await?;
     bakery.menu(5, &[("recipes", "2.3.0"), ("prices", "1.9.0"), ("allergens", "0.9.0")]).await?;
 
     let rollback = promotions.promote(&Key::new(PROJECT, "test-to-us"), &first, "ben").await?;
-    bakery.approve(&rollback.name_any(), "ben", "Ounces are printed as grams").await
+    bakery.approve(&rollback.name_any(), "ben", "Ounces are printed as grams").await?;
+    bakery.require_office_hours("us").await?;
+    bakery.until_aborted("till").await.map(drop)
 }
 
 /// Returns the objects of `flows`, with their Landscapes, Gateways and Stages.

@@ -4,6 +4,7 @@
 
 pub(super) mod flows;
 pub(super) mod ovens;
+mod policies;
 pub(super) mod storefront;
 
 use std::time::Duration;

@@ -9,4 +9,4 @@ mod queue;
 mod records;
 mod upstream;
 mod views;
-mod world;
+pub(crate) mod world;

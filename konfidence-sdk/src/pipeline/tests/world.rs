@@ -21,7 +21,7 @@ use crate::registry::cosign::{self, Expected, Statement};
 use crate::registry::{Access, FakeCryptography, Location, RegistryExt, SigningKey};
 use crate::store::{Key, ObjectStore, Patch, Query};
 
-pub(super) struct World {
+pub(crate) struct World {
     bakery: Bakery,
     servings: Runner<'static, Servings>,
     changes: u32,
@@ -72,21 +72,21 @@ impl World {
     }
 
     /// Returns a world in which `prod` runs after `dev`, and `dev` has deployed the first revision.
-    pub(super) fn with_soak(seconds: i32) -> Self {
+    pub(crate) fn with_soak(seconds: i32) -> Self {
         let mut world = Self::new();
         world.stage("dev", after(&[]));
         world.stage("prod", after(&[("dev", seconds)]));
         world
     }
 
-    pub(super) fn settle(&mut self) {
+    pub(crate) fn settle(&mut self) {
         for _ in 0..2 {
             self.bakery.settle();
             block_on(self.servings.run_until_idle()).unwrap();
         }
     }
 
-    pub(super) fn wait(&mut self, seconds: i64) {
+    pub(crate) fn wait(&mut self, seconds: i64) {
         self.clock.advance(SignedDuration::from_secs(seconds));
         self.settle();
     }
@@ -119,7 +119,7 @@ impl World {
     }
 
     /// Gives the Product a new revision.
-    pub(super) fn change(&mut self) {
+    pub(crate) fn change(&mut self) {
         self.changes += 1;
         let settings = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: till-{}}}}}", self.changes);
         self.release(&[("till.yaml", &settings)], json!({}));
@@ -166,7 +166,7 @@ impl World {
         self.settle();
     }
 
-    pub(super) fn healthy(&mut self, order: &str) {
+    pub(crate) fn healthy(&mut self, order: &str) {
         self.argo(order, "Healthy");
     }
 
@@ -179,7 +179,7 @@ impl World {
     }
 
     /// Returns the sequence of the deployed Preparation.
-    pub(super) fn deployed(&self, order: &str) -> Option<i64> {
+    pub(crate) fn deployed(&self, order: &str) -> Option<i64> {
         self.status(order).deployed().map(|entry| entry.sequence)
     }
 
@@ -190,7 +190,7 @@ impl World {
         self.settle();
     }
 
-    pub(super) fn name(&self, order: &str, sequence: usize) -> String {
+    pub(crate) fn name(&self, order: &str, sequence: usize) -> String {
         self.preparations(order)[sequence - 1].name_any()
     }
 
@@ -214,7 +214,7 @@ impl World {
 
     /// Asserts a condition of a Serving, written as `Type=Status/Reason`, and a part of its message.
     #[track_caller]
-    pub(super) fn assert(&self, order: &str, expected: &str, part: &str) {
+    pub(crate) fn assert(&self, order: &str, expected: &str, part: &str) {
         let serving = self.get::<Serving>(order);
         let found = serving.condition(expected.split('=').next().unwrap());
         let shown = found.map(|it| (format!("{}={}/{}", it.type_, it.status, it.reason), &it.message));

@@ -24,6 +24,8 @@ use crate::target::Address;
 pub(crate) struct Traffic {
     /// All requests but those for leases.
     pub(crate) calls: Vec<Call>,
+    /// The same as they were sent.
+    pub(crate) requests: Vec<Request<Bytes>>,
     pub(crate) leases: Vec<Call>,
     pub(crate) agents: BTreeSet<String>,
     pub(crate) sent: usize,
@@ -81,6 +83,7 @@ async fn forward(to: &Address, traffic: Arc<Mutex<Traffic>>, request: Request<By
             traffic.leases.push(call);
         } else {
             traffic.calls.push(call);
+            traffic.requests.push(request.clone());
             traffic.sent += request.body().len();
         }
     }

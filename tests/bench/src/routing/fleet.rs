@@ -10,11 +10,11 @@ use real_apiserver::definitions::GATEWAY_API;
 use serde_json::{Value, json};
 use tokio::process::Command;
 
+use super::WORKERS;
 use super::pattern::{
     ACTIVATIONS, CONTROLLER, DEPLOYMENTS, LANDSCAPES, Part, Renaming, SERVICES, SETTLED, Stage, VECTORS, VERSIONS,
     WAITING,
 };
-use super::{Options, WORKERS};
 use crate::BenchResult;
 use crate::client::Connection;
 use crate::promotion::api::{ROUTES, STAGES, group, object};
@@ -22,12 +22,12 @@ use crate::promotion::cluster::{BATCH, Cluster};
 use crate::promotion::process::{Controllers, until, until_idle};
 use crate::target::Address;
 
-pub(super) struct Fleet(pub(super) Cluster);
+pub(crate) struct Fleet(pub(super) Cluster);
 
 impl Fleet {
     /// Starts a server on which only the pattern serves.
-    pub(super) async fn start(options: &Options) -> BenchResult<Self> {
-        let fleet = Self(Cluster::start_with(options.controllers.clone(), LANDSCAPES, 1).await?);
+    pub(crate) async fn start(controllers: Option<std::path::PathBuf>) -> BenchResult<Self> {
+        let fleet = Self(Cluster::start_with(controllers, LANDSCAPES, 1).await?);
         let mut kubectl = Command::new(fleet.0.target.real()?.binaries().kubectl());
         kubectl.args(["--kubeconfig", &fleet.0.target.location(), "apply", "--server-side", "--filename"]);
         let applied = kubectl.arg(GATEWAY_API.fetch()?).output().await?;
@@ -70,12 +70,12 @@ impl Fleet {
         Ok(fleet)
     }
 
-    pub(super) async fn connect(&self) -> BenchResult<Connection> {
+    pub(crate) async fn connect(&self) -> BenchResult<Connection> {
         Connection::open(self.0.address()).await
     }
 
     /// Starts the controllers of delivery, by default with flips of one write, and waits until they are ready.
-    pub(super) async fn spawn(&self, environment: &[(&str, &str)]) -> BenchResult<Controllers> {
+    pub(crate) async fn spawn(&self, environment: &[(&str, &str)]) -> BenchResult<Controllers> {
         let workers = WORKERS.to_string();
         let own =
             [("KONFIDENCE_DOMAINS", "delivery"), ("KONFIDENCE_WARM_UP", "0"), ("KONFIDENCE_CONCURRENCY", &*workers)];
@@ -85,19 +85,19 @@ impl Fleet {
     }
 
     /// Starts them, and fails if they find anything to write.
-    pub(super) async fn start_settled(&self, environment: &[(&str, &str)]) -> BenchResult<Controllers> {
+    pub(crate) async fn start_settled(&self, environment: &[(&str, &str)]) -> BenchResult<Controllers> {
         let mut controllers = self.spawn(environment).await?;
         controllers.settle().await?;
         Ok(controllers)
     }
 
     /// Stores stages that serve their first vector.
-    pub(super) async fn store_settled(&self, numbers: Range<usize>) -> BenchResult {
+    pub(crate) async fn store_settled(&self, numbers: Range<usize>) -> BenchResult {
         self.store(&SETTLED, &Renaming::read(&mut self.connect().await?, &SETTLED).await?, numbers).await
     }
 
     /// Lets settled stages wait for their second vector. The pattern goes on to its flip, which the bare client imitates.
-    pub(super) async fn store_waiting(&self, numbers: Range<usize>) -> BenchResult {
+    pub(crate) async fn store_waiting(&self, numbers: Range<usize>) -> BenchResult {
         let (mut api, pattern, controllers) = (self.connect().await?, Stage::pattern(), self.spawn(&[]).await?);
         api.patch(&pattern.path((STAGES, 2)), &json!({"spec": {"vector": VECTORS[1]}})).await?;
         until_pattern_has(&mut api, (STAGES, 2), "Deploying").await?;

@@ -10,9 +10,9 @@
 #![expect(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
 
 pub(crate) mod bare;
-mod fleet;
+pub(crate) mod fleet;
 mod flips;
-mod pattern;
+pub(crate) mod pattern;
 mod promotions;
 mod rest;
 
@@ -59,7 +59,8 @@ impl Options {
 /// Measures and writes the table. Fails afterwards if a figure misses what it must reach.
 pub(crate) async fn run(options: &Options) -> BenchResult {
     let (mut figures, begin) = (Figures::default(), Instant::now());
-    let (one, other) = tokio::try_join!(Fleet::start(options), Fleet::start(options))?;
+    let (one, other) =
+        tokio::try_join!(Fleet::start(options.controllers.clone()), Fleet::start(options.controllers.clone()))?;
     eprintln!("{:.0?}: settled stages", begin.elapsed());
     rest::measure(options, [&one, &other], &mut figures).await?;
     eprintln!("{:.0?}: flips", begin.elapsed());

@@ -7,48 +7,48 @@ use crate::BenchResult;
 use crate::client::Connection;
 use crate::promotion::api::{Flow, ROUTES, STAGES, group, text};
 
-pub(super) const VERSIONS: &str = "stageversions";
-pub(super) const DEPLOYMENTS: &str = "vectordeployments";
-pub(super) const ACTIVATIONS: &str = "vectoractivations";
+pub(crate) const VERSIONS: &str = "stageversions";
+pub(crate) const DEPLOYMENTS: &str = "vectordeployments";
+pub(crate) const ACTIVATIONS: &str = "vectoractivations";
 
 /// Number of landscapes.
-pub(super) const LANDSCAPES: usize = 10;
+pub(crate) const LANDSCAPES: usize = 10;
 /// The vectors of a stage's two generations.
-pub(super) const VECTORS: [&str; 2] = ["registry.example/bakery/menu:1.0.0", "registry.example/bakery/menu:1.1.0"];
+pub(crate) const VECTORS: [&str; 2] = ["registry.example/bakery/menu:1.0.0", "registry.example/bakery/menu:1.1.0"];
 /// Their Services, which the stages of a landscape share.
-pub(super) const SERVICES: [&str; 2] = ["blue", "green"];
+pub(crate) const SERVICES: [&str; 2] = ["blue", "green"];
 
 /// One object of a stage: its kind, and the generation of the Stage that it belongs to.
-pub(super) type Part = (&'static str, i64);
+pub(crate) type Part = (&'static str, i64);
 
 /// The objects of a stage that serves its first vector, owners before what they own.
-pub(super) const SETTLED: [Part; 5] = [(STAGES, 1), (VERSIONS, 1), (DEPLOYMENTS, 1), (ACTIVATIONS, 1), (ROUTES, 1)];
+pub(crate) const SETTLED: [Part; 5] = [(STAGES, 1), (VERSIONS, 1), (DEPLOYMENTS, 1), (ACTIVATIONS, 1), (ROUTES, 1)];
 /// What is new or changed while it waits for the deployer of its second vector.
-pub(super) const WAITING: [Part; 3] = [(STAGES, 2), (VERSIONS, 2), (DEPLOYMENTS, 2)];
+pub(crate) const WAITING: [Part; 3] = [(STAGES, 2), (VERSIONS, 2), (DEPLOYMENTS, 2)];
 
 /// A stage, named as the flows of the promotion benchmark are.
-pub(super) struct Stage(Flow);
+pub(crate) struct Stage(Flow);
 
 impl Stage {
-    pub(super) fn pattern() -> Self {
+    pub(crate) fn pattern() -> Self {
         Self(Flow { shop: "sample".into(), name: "pattern".into() })
     }
 
     /// Returns a stage whose neighbours are in other landscapes.
-    pub(super) fn numbered(number: usize) -> Self {
+    pub(crate) fn numbered(number: usize) -> Self {
         Self(Flow { shop: format!("shop-{:02}", number % LANDSCAPES), name: format!("stage-{number:05}") })
     }
 
     /// Returns the number of the stage that an object belongs to.
-    pub(super) fn number_of(object: &Value) -> Option<usize> {
+    pub(crate) fn number_of(object: &Value) -> Option<usize> {
         text(object, "/metadata/name").rsplit_once("stage-")?.1.get(..5)?.parse().ok()
     }
 
-    pub(super) fn namespace(&self) -> String {
+    pub(crate) fn namespace(&self) -> String {
         self.0.namespace(STAGES)
     }
 
-    pub(super) fn name(&self, (kind, generation): Part) -> String {
+    pub(crate) fn name(&self, (kind, generation): Part) -> String {
         match kind {
             STAGES => self.0.name.clone(),
             ROUTES => route_name(&self.0.name),
@@ -56,20 +56,20 @@ impl Stage {
         }
     }
 
-    pub(super) fn collection(&self, kind: &str) -> String {
+    pub(crate) fn collection(&self, kind: &str) -> String {
         format!("{}/namespaces/{}/{kind}", group(kind), self.namespace())
     }
 
-    pub(super) fn path(&self, part: Part) -> String {
+    pub(crate) fn path(&self, part: Part) -> String {
         format!("{}/{}", self.collection(part.0), self.name(part))
     }
 
-    pub(super) async fn read(&self, api: &mut Connection, part: Part) -> BenchResult<Value> {
+    pub(crate) async fn read(&self, api: &mut Connection, part: Part) -> BenchResult<Value> {
         Ok(serde_json::from_slice(&api.get(&self.path(part)).await?)?)
     }
 
     /// Reports the vector of `generation` as a deployer in full mode does.
-    pub(super) async fn report_ready(&self, api: &mut Connection, generation: i64) -> BenchResult {
+    pub(crate) async fn report_ready(&self, api: &mut Connection, generation: i64) -> BenchResult {
         let (service, ports) = (SERVICES[usize::from(generation > 1)], json!([{"name": "http", "port": 80}]));
         let spec = json!({"Namespace": self.namespace(), "K8sName": service, "ServicePorts": ports, "Ingress": {"Enabled": true}});
         let results = json!({"menu": [{"name": "shop", "type": "http-k8s-service", "spec": spec}]});
@@ -78,7 +78,7 @@ impl Stage {
     }
 
     /// Reports `route` as programmed, as a Gateway does.
-    pub(super) async fn report_programmed(&self, api: &mut Connection, route: &Value) -> BenchResult {
+    pub(crate) async fn report_programmed(&self, api: &mut Connection, route: &Value) -> BenchResult {
         let conditions = ["Accepted", "ResolvedRefs"].map(|type_| condition(type_, &route["metadata"]["generation"]));
         let parent = json!({"parentRef": route["spec"]["parentRefs"][0], "controllerName": CONTROLLER, "conditions": conditions});
         api.patch(&format!("{}/status", self.path((ROUTES, 1))), &json!({"status": {"parents": [parent]}}))
@@ -88,7 +88,7 @@ impl Stage {
 }
 
 /// The `controllerName` of the class of all Gateways.
-pub(super) const CONTROLLER: &str = "bakery.example/gateway";
+pub(crate) const CONTROLLER: &str = "bakery.example/gateway";
 
 fn condition(type_: &str, generation: &Value) -> Value {
     json!({
@@ -98,10 +98,10 @@ fn condition(type_: &str, generation: &Value) -> Value {
 }
 
 /// The uids of the pattern's objects.
-pub(super) struct Renaming(Vec<String>);
+pub(crate) struct Renaming(Vec<String>);
 
 impl Renaming {
-    pub(super) async fn read(api: &mut Connection, parts: &[Part]) -> BenchResult<Self> {
+    pub(crate) async fn read(api: &mut Connection, parts: &[Part]) -> BenchResult<Self> {
         let mut uids = Vec::new();
         for part in parts {
             uids.push(text(&Stage::pattern().read(api, *part).await?, "/metadata/uid").to_owned());
@@ -110,7 +110,7 @@ impl Renaming {
     }
 
     /// Turns JSON of the pattern into that of the stage `number`.
-    pub(super) fn apply(&self, json: &str, number: usize) -> String {
+    pub(crate) fn apply(&self, json: &str, number: usize) -> String {
         let (from, to) = (Stage::pattern(), Stage::numbered(number));
         let names = [(VERSIONS, 1), (VERSIONS, 2), (STAGES, 1)].map(|part| (from.name(part), to.name(part)));
         let uids = self.0.iter().map(|uid| (uid.clone(), format!("{uid:.24}{number:012}")));

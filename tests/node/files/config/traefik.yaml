@@ -42,3 +42,6 @@ spec:
         - --entrypoints.g.address=:8006
         - --entrypoints.h.address=:8007
         - --entrypoints.i.address=:8008
+        - --entrypoints.j.address=:8009
+        - --entrypoints.metrics.address=:8082
+        - --metrics.prometheus.entrypoint=metrics

@@ -14,21 +14,29 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Maximum number of pauses until a version answers.
 const ATTEMPTS: usize = 1800;
 
+/// The version that answers with the status 500.
+pub(crate) const BROKEN: &str = "5.0.0";
+
 /// Sends a request with a forged id. Returns the version that answers, if both services and the header name one vector.
-fn request(port: u16) -> Result<String, String> {
+fn request(port: u16, cookie: &mut String) -> Result<String, String> {
     let mut response = String::new();
     let exchange = TcpStream::connect(("node", port)).and_then(|mut stream| {
         stream.set_read_timeout(Some(Duration::from_secs(30)))?;
         stream
-            .write_all(b"GET /web HTTP/1.0\r\nHost: node\r\nx-konfidence-stage: dev\r\nx-vector-id: forged\r\n\r\n")?;
+            .write_all(format!("GET /web HTTP/1.0\r\nHost: node\r\nx-konfidence-stage: dev\r\nx-vector-id: forged\r\nCookie: a=b; {cookie}\r\n\r\n").as_bytes())?;
         stream.read_to_string(&mut response)
     });
     exchange.map_err(|error| error.to_string())?;
     let (head, body) = response.split_once("\r\n\r\n").unwrap_or_default();
+    if let Some(set) = head.lines().find_map(|line| line.strip_prefix("Set-Cookie: ")?.split(';').next()) {
+        *cookie = set.into();
+    }
     let line = |name: &str| body.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
     match line("web").and_then(|web| web.split_once(" of ")) {
         Some((version, id))
-            if head.contains(" 200 ") && line("cart") == line("web") && line("x-vector-id") == Some(id) =>
+            if head.contains(if version == BROKEN { " 500 " } else { " 200 " })
+                && line("cart") == line("web")
+                && line("x-vector-id") == Some(id) =>
         {
             Ok(version.to_owned())
         }
@@ -50,7 +58,20 @@ fn wait(what: &str, holds: impl Fn() -> bool) {
 /// Waits until `version` answers on the Gateway of `port`.
 #[track_caller]
 pub(crate) fn until_served(port: u16, version: &str) {
-    wait(&format!("{version} answers on port {port}"), || request(port).is_ok_and(|it| it == version));
+    wait(&format!("{version} answers on port {port}"), || {
+        request(port, &mut String::new()).is_ok_and(|it| it == version)
+    });
+}
+
+/// Returns a client that keeps its cookie, and has been drawn for `version`.
+pub(crate) fn browser_on(port: u16, version: &str) -> impl FnMut() -> String + use<> {
+    let drawn = (0..ATTEMPTS).find_map(|_| {
+        let mut cookie = String::new();
+        thread::sleep(PAUSE);
+        (request(port, &mut cookie).unwrap() == version && !cookie.is_empty()).then_some(cookie)
+    });
+    let mut cookie = drawn.unwrap_or_else(|| panic!("no request is drawn for {version}\n{}", overview()));
+    move || request(port, &mut cookie).unwrap()
 }
 
 /// The versions that have answered one client, in their order.
@@ -69,7 +90,8 @@ impl Clients {
             let seen = versions.clone();
             let requests = move || {
                 while !stop.load(Ordering::Relaxed) {
-                    let version = request(port).unwrap_or_else(|response| panic!("a request failed: {response}"));
+                    let version = request(port, &mut String::new())
+                        .unwrap_or_else(|response| panic!("a request failed: {response}"));
                     seen.lock().unwrap().push(version);
                     thread::sleep(PAUSE);
                 }
@@ -88,6 +110,11 @@ impl Clients {
             let mut clients = self.clients.iter().zip(&counts);
             clients.all(|((_, seen), count)| seen.lock().unwrap().iter().skip(count + 1).any(|it| it == version))
         });
+    }
+
+    /// Returns the versions of all responses so far, and forgets them.
+    pub(crate) fn take(&self) -> Vec<String> {
+        self.clients.iter().flat_map(|(_, seen)| std::mem::take(&mut *seen.lock().unwrap())).collect()
     }
 
     /// Stops the clients. Each must have got these versions in this order, and the last one until now.

@@ -20,7 +20,9 @@ pub(crate) fn commands(heading: &str) -> String {
 
 /// Installs Konfidence, once for all tests.
 pub(crate) fn install() {
-    static INSTALLED: LazyLock<Result<String, String>> = LazyLock::new(|| attempt(&commands("1.")));
+    static INSTALLED: LazyLock<Result<String, String>> = LazyLock::new(|| {
+        attempt(&commands("1.").replace("--wait", &format!("--wait --set {}", crate::rollouts::VALUES)))
+    });
     INSTALLED.as_ref().unwrap();
 }
 

@@ -34,8 +34,23 @@ fn the_last_release_is_upgraded_and_runs_argo_cd() {
         scope.spawn(argo_cd_runs_a_chart);
         scope.spawn(a_pipeline_runs_pods);
     });
+    the_last_release_cannot_write_a_frozen_stage(&upgraded);
     let restarts = run("kubectl -n konfidence-system get pods -o jsonpath={..restartCount}");
     assert!(restarts.split(' ').all(|count| count == "0"), "{restarts}");
+}
+
+/// G9
+fn the_last_release_cannot_write_a_frozen_stage(it: &Project) {
+    run(&format!(
+        "{UPGRADE} --set domains.policy.enabled=true
+        konfidence -n upgraded freeze stage/dev --reason 'an incident'
+        promotion=$(kubectl -n konfidence-system get deployments -o name | grep promotion)
+        kubectl -n konfidence-system set image $promotion \"*=$KONFIDENCE_IMAGE:released\"
+        kubectl -n konfidence-system rollout status $promotion
+        konfidence -n upgraded publish upgraded 9.0.0"
+    ));
+    until("kubectl -n upgraded get vectorpromotions,events -o json", "changes only with a clearance");
+    assert!(run(&it.kubectl("get stage dev -o jsonpath={.spec.vector}")).ends_with(":2.1.0"));
 }
 
 fn upgrade_under_traffic() -> Project {

@@ -1,4 +1,4 @@
-//! Konfidence on real pods. The two tests of this file start a node, and run the tests of a module inside it.
+//! Konfidence on real pods. The tests of this file start a node, and run the tests of a module inside it.
 //!
 //! To work on one of those, keep a node up: `tests/README.md` has the commands.
 
@@ -9,6 +9,7 @@ mod flux;
 mod guide;
 mod image;
 mod project;
+mod rollouts;
 mod shell;
 
 use std::collections::BTreeSet;
@@ -21,13 +22,19 @@ use real_node::{Lifetime, Node};
 #[test]
 #[ignore = "needs root; `cargo xtask test --cluster` runs it"]
 fn the_chain_runs_on_real_pods() {
-    on_a_node(&["flux::", "guide::the_last_commands_remove_everything"]);
+    on_a_node(&["flux:: rollouts::a_", "guide::the_last_commands_remove_everything"]);
 }
 
 #[test]
 #[ignore = "needs root and the image; `cargo xtask test --only image` runs it"]
 fn the_image_runs_on_real_pods() {
     on_a_node(&["image::"]);
+}
+
+#[test]
+#[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+fn the_time_of_a_rollback() {
+    on_a_node(&["rollouts::measure"]);
 }
 
 /// Runs the tests that each filter selects, side by side, and checks that the node leaves the machine as it was.
@@ -38,7 +45,8 @@ fn on_a_node(filters: &[&str]) {
     node.equip(this.ancestors().nth(2).unwrap()).unwrap();
     for filter in filters {
         let mut tests = node.command(&this);
-        let output = tests.args(["--ignored", "--show-output", "--test-threads=8", filter]).output().unwrap();
+        let output =
+            tests.args(["--ignored", "--show-output", "--test-threads=12"]).args(filter.split(' ')).output().unwrap();
         let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         eprintln!("{printed}");
         assert!(

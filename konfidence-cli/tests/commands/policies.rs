@@ -1,0 +1,24 @@
+//! The commands for policies and histories, beyond what their guides show.
+
+use crate::support::{Dev, eventually};
+
+/// G12
+#[test]
+fn gates_on_a_config_are_refused() {
+    let patch = r#"{"spec": {"gates": [{"name": "hours"}]}}"#;
+    Dev::with_three_stages()
+        .kubectl(&["patch", "vpc", "test-to-prod", "-n", "bakery", "--type=merge", "-p", patch])
+        .fails(1, &["StagePolicy"]);
+}
+
+/// H8
+#[test]
+fn a_reason_is_no_formula_in_a_spreadsheet() {
+    let dev = Dev::with_three_stages();
+    dev.publish("1.0.0");
+    dev.until_promotion_is("menu-to-dev-1", "Succeeded");
+    dev.konfidence(&["promote", "menu-to-dev", "0.9.0", "-m", "=SUM(1,\"2\")"]).ok();
+    eventually("it is recorded", || {
+        dev.konfidence(&["history", "stage/dev", "-o", "csv"]).stdout.contains(r#""'=SUM(1,""2"")""#)
+    });
+}

@@ -1,0 +1,13 @@
+//! Policies, histories and notifications act only through promotion and delivery, so they are tested together with those.
+
+mod checks;
+mod faults;
+mod gates;
+mod history;
+mod invariants;
+mod notification;
+#[cfg(feature = "pipeline")]
+mod pipelines;
+mod rollouts;
+mod search;
+mod world;
