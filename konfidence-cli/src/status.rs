@@ -5,9 +5,10 @@ use konfidence_sdk::policy::StageGates;
 use konfidence_sdk::promotion::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, split_vector,
 };
-use konfidence_sdk::store::StoreError;
+use konfidence_sdk::store::{ObjectStore, Query, StoreError};
 use konfidence_types::delivery::condition_type::GATEWAY_PENDING;
-use konfidence_types::{Condition, ServingReason, SourceRef, StageReason, condition, condition_type};
+use konfidence_types::policy::{PolicyReason, StagePolicy};
+use konfidence_types::{Condition, Conditions, ServingReason, SourceRef, StageReason, condition, condition_type};
 
 use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
@@ -56,6 +57,22 @@ impl Status {
             Err(StoreError::Forbidden { .. }) => Vec::new(),
             policies => policies.map_err(|error| cluster.read_failure(error))?,
         };
+        // A policy with a misspelt target belongs to no stage, and only the controller knows its servers.
+        for policy in cluster
+            .store
+            .list(&Query::<StagePolicy>::within(&cluster.namespace))
+            .await
+            .map(|it| it.items)
+            .unwrap_or_default()
+        {
+            let lost = policy.conditions().iter().filter(|it| {
+                it.status == "False"
+                    && matches!(it.reason.parse(), Ok(PolicyReason::TargetNotFound | PolicyReason::InvalidPolicy))
+            });
+            lost.for_each(|it| {
+                complain(format!("warning: policy {}: {}", kube::ResourceExt::name_any(&*policy), it.message))
+            });
+        }
         if let Some(format) = self.output {
             return format.print(&Printed { overview, policies });
         }

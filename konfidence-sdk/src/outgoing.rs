@@ -79,6 +79,11 @@ pub trait Outgoing: Send + Sync + 'static {
     ///
     /// Why there is no response, for users. It may name the host, and never has a URL or a body.
     async fn send(&self, request: &Request) -> Result<Response, String>;
+
+    /// Returns whether a [`Destination::Server`] of this name can exist.
+    fn has_server(&self, _name: &str) -> bool {
+        true
+    }
 }
 
 #[async_trait]

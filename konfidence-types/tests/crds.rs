@@ -13,6 +13,11 @@ fn crd(kind: &str) -> CustomResourceDefinition {
     crds::including_optional().into_iter().find(|crd| crd.spec.names.kind == kind).unwrap()
 }
 
+/// Records of what has happened have no state.
+fn has_status(kind: &str) -> bool {
+    !["GateRecord", "StageHistory"].contains(&kind)
+}
+
 #[test]
 fn u1_kinds_have_their_group_scope_and_categories() {
     let mut names = BTreeSet::new();
@@ -24,7 +29,10 @@ fn u1_kinds_have_their_group_scope_and_categories() {
         };
         assert_eq!([&crd.spec.group, &version.name, &crd.spec.scope], expected);
         assert_eq!(crd.spec.names.categories.unwrap(), ["konfidence", "kden"]);
-        assert!(version.subresources.as_ref().unwrap().status.is_some());
+        assert_eq!(
+            version.subresources.as_ref().is_some_and(|it| it.status.is_some()),
+            has_status(&crd.spec.names.kind)
+        );
         for name in crd.spec.names.short_names.unwrap_or_default() {
             assert!(names.insert(name.clone()), "two kinds have the short name {name}");
         }
@@ -121,7 +129,11 @@ fn no_status_field_is_required_and_reasons_are_open() {
 #[test]
 fn no_vector_that_is_stored_has_control_characters() {
     let mut fields = Vec::new();
-    for crd in crds::including_optional() {
+    // These two hold only the controllers' copies, and one refused entry would stop all later ones.
+    for crd in crds::including_optional()
+        .into_iter()
+        .filter(|it| !["Notifier", "StageHistory"].contains(&&*it.spec.names.kind))
+    {
         for_each(&schema(&crd), &mut |path, node| {
             let named = path.rsplit('.').next().unwrap_or_default().to_lowercase();
             if named.ends_with("vector") && node["type"] == "string" || named == "vectorhistory[]" {
@@ -139,7 +151,9 @@ fn no_vector_that_is_stored_has_control_characters() {
     assert_eq!(
         fields,
         [
+            "GateRecord spec.vector",
             "Stage spec.vector",
+            "Stage status.active.kept.vector",
             "Stage status.active.vector",
             "Stage status.vectorHistory[]",
             "StageVersion spec.vector",
@@ -163,7 +177,7 @@ fn conditions_are_list_maps_by_type() {
                 assert_eq!(node["x-kubernetes-list-map-keys"], serde_json::json!(["type"]), "{path}");
             }
         });
-        assert!(lists > 0, "{} has no conditions", crd.spec.names.kind);
+        assert_eq!(lists > 0, has_status(&crd.spec.names.kind), "the conditions of {}", crd.spec.names.kind);
     }
 }
 

@@ -45,7 +45,7 @@ impl<'a> Differences<'a> {
             Err(why) => span.dim.small { (sentence(&why)) },
             Ok((difference, _)) => {
                 @for (name, from, to) in changes(&difference).take(MAX_TAGS) {
-                    span.tag title=(name) { (short(name)) " " @match (from, to) {
+                    span.tag title=(name) { (super::text::ends(short(name))) " " @match (from, to) {
                         (Some(from), Some(to)) if from != to => code { span.dim { (from) " →" } " " (to) },
                         (Some(_), Some(_)) => code { "rebuilt" },
                         (None, to) => code.toned.done { "+ " (to.unwrap_or_default()) },

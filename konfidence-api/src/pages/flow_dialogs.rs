@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk::policy::is_marked;
+use konfidence_sdk::policy::{has_gone_back, is_marked};
 use konfidence_sdk::promotion::{Overrule, Phase, awaits_source, conditions_of, is_version};
 use konfidence_sdk::types::{SourceRef, VectorPromotion, annotation, condition, condition_type};
 use konfidence_sdk::{ResourceExt, json};
@@ -48,6 +48,7 @@ async fn vector(call: &Call, flow: &Flow, vector: &str, target: &SourceRef) -> A
     let differences = Differences::of(call).await?;
     let (source, replaced) = (&flow.config.spec.source, flow.stage(target).map_or("", |stage| &stage.spec.vector));
     let (in_source, (_, look, state)) = (flow.summary.source_vector.as_deref(), end_state(flow, source, call.now()));
+    let upstream = flow.stage(source);
     Ok(html! {
         section {
             h3 { "Vector" }
@@ -56,7 +57,8 @@ async fn vector(call: &Call, flow: &Flow, vector: &str, target: &SourceRef) -> A
                 dt { "Replaces" } dd { (marks(flow).vector(replaced)) }
                 dt { "Source" }
                 dd {
-                    @if in_source == Some(vector) { (look.line(&html! { (source.name) " has it. " (state) })) }
+                    @if upstream.is_some_and(|it| has_gone_back(it, vector)) { (FAILED.line(&html! { (source.name) " has gone back from it" })) }
+                    @else if in_source == Some(vector) { (look.line(&html! { (source.name) " has it. " (state) })) }
                     @else { (NOTE.line(&html! { (source.name) " has another vector" })) }
                 }
             }

@@ -201,6 +201,6 @@ mod tests {
             let html = marks.vector(vector).into_string();
             format!("{} {}", &html[21..23], html.split("code>").nth(1).unwrap().trim_end_matches("</"))
         });
-        assert_eq!(shown, ["v1 1", "v2 other/menu:2", "v0 2", "v1 1"]);
+        assert_eq!(shown, ["v3 1", "v6 other/menu:2", "v4 2", "v3 1"]);
     }
 }

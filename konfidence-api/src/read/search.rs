@@ -142,7 +142,12 @@ pub(crate) async fn search(call: &Call) -> Answer<Vec<Hit>> {
         finder.promotion(call, &project, &base).await?;
         finder.by_name::<Product>(call, &project, &format!("{base}/products")).await?;
         finder.by_name::<Order>(call, &project, &format!("{base}/orders")).await?;
-        finder.by_name::<Preparation>(call, &project, &format!("{base}/preparations")).await?;
+        for it in visible::<Preparation>(call, &project).await? {
+            let (version, page) = (it.version().filter(|_| finder.is_for_console), || {
+                format!("{base}/preparations/{}", encode(&it.name_any()))
+            });
+            finder.consider::<Preparation>(&project, it.name_any(), version, page);
+        }
         finder.by_name::<Serving>(call, &project, &format!("{base}/servings")).await?;
     }
     finder.by_name::<UpgradePlan>(call, "", "/upgrade/plans").await?;

@@ -23,7 +23,7 @@ async fn manifests_of_the_repository_are_valid_and_defaulted() {
     let folders = [repository().join("examples/three-stages"), repository().join("deploy/crds")];
     let manifests = read_and_check(&folders, &Setup::default()).await.expect("valid");
     let kinds = |wanted: &str| manifests.iter().filter(|manifest| manifest.kind.kind == wanted).count();
-    assert_eq!((kinds("Stage"), kinds("VectorPromotionConfig"), kinds("CustomResourceDefinition")), (3, 3, 11));
+    assert_eq!((kinds("Stage"), kinds("VectorPromotionConfig"), kinds("CustomResourceDefinition")), (3, 3, 15));
 
     let (_server, client) = server();
     for namespace in ["bakery-lab", "bakery-eu"] {
@@ -42,7 +42,7 @@ async fn manifests_of_the_repository_are_valid_and_defaulted() {
 
 #[test]
 fn every_folder_with_manifests_is_tested() {
-    // examples/assembly is tested with its guide, in tests/book.rs.
+    // examples/assembly and examples/policies are tested with their guides, in tests/book.rs.
     // examples/deployer and examples/two-services are tested on a real node, in tests/node.
     // examples/local and examples/promotion-pipeline are tested in tests/pipeline.
     // examples/fleet-upgrade is tested in tests/upgrade.rs, and examples/routing in tests/routing.rs.
@@ -52,6 +52,7 @@ fn every_folder_with_manifests_is_tested() {
         "examples/fleet-upgrade",
         "examples/fleet-upgrade/runs",
         "examples/local",
+        "examples/policies",
         "examples/promotion-pipeline",
         "examples/promotion-pipeline/chart",
         "examples/promotion-pipeline/chart/templates",

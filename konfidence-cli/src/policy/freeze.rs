@@ -2,7 +2,7 @@
 
 use clap::Args;
 use konfidence_sdk::clock::after;
-use konfidence_sdk::policy::freeze_environment;
+use konfidence_sdk::policy::{GateKind, freeze_environment};
 use konfidence_sdk::store::Key;
 use konfidence_types::policy::{ENFORCED, PolicyTarget, StagePolicy};
 use konfidence_types::{Conditions, GoDuration};
@@ -11,6 +11,7 @@ use kube::ResourceExt;
 use super::Subject;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
+use crate::format::complain;
 use crate::kind::Kind;
 use crate::name;
 use crate::outcome::ResultArgs;
@@ -54,6 +55,14 @@ impl Freeze {
         );
         if let Some(target) = target(&cluster, &self.place).await? {
             let policy = cluster.policies().freeze(&cluster.namespace, &target, &by, &self.reason, until).await?;
+            for it in cluster.policies().overview(&cluster.namespace).await? {
+                if target.covers(&it.stage.landscape, &it.stage.name) && it.rollout.is_some_and(|it| it.traffic > 0) {
+                    complain(format!(
+                        "warning: the rollout in {0} goes on; `konfidence abort stage/{0} -n {1}` ends it",
+                        it.stage, cluster.namespace
+                    ));
+                }
+            }
             return self.result.report(&settled(&cluster, &policy).await?, message);
         }
         let key = Key::new(&cluster.namespace, &self.place.name);
@@ -81,6 +90,12 @@ impl Unfreeze {
         match target(&cluster, &self.place).await? {
             Some(target) => {
                 let policy = cluster.policies().unfreeze(&cluster.namespace, &target).await?;
+                for it in cluster.policies().overview(&cluster.namespace).await? {
+                    let others = it.gates.iter().filter(|gate| gate.kind == GateKind::Freeze && !gate.is_open);
+                    for gate in others.filter(|_| target.covers(&it.stage.landscape, &it.stage.name)) {
+                        complain(format!("warning: by policy {}, {} is still {}", gate.policy, it.stage, gate.message));
+                    }
+                }
                 self.result.report(&settled(&cluster, &policy).await?, message)
             }
             None => self.result.report(

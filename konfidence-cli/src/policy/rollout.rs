@@ -117,6 +117,14 @@ impl Rollback {
         let promotion = &*endorsed.promotion;
         let message =
             format!("promotion {} takes {stage} back to vector {}", Key::of(promotion), promotion.spec.vector);
-        self.outcome.report_with(&cluster, promotion, message, &remarks(&endorsed)).await
+        self.outcome.report_with(&cluster, promotion, message, &remarks(&endorsed)).await?;
+        // A rollback is over when the traffic is back. One on a Stage with steps has been followed already.
+        let written = cluster.policies().stage(&stage).await?;
+        if !konfidence_sdk::policy::has_rollout(&written)
+            && written.status.as_ref().is_some_and(|it| it.active.is_some())
+        {
+            self.outcome.follow(&cluster, &stage, &promotion.spec.vector).await?;
+        }
+        Ok(())
     }
 }

@@ -11,6 +11,16 @@ fn gates_on_a_config_are_refused() {
         .fails(1, &["StagePolicy"]);
 }
 
+#[test]
+fn a_policy_with_an_unknown_server_is_invalid() {
+    let dev = Dev::with_three_stages();
+    dev.kubectl(&["apply", "-f", concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/policies/production.yaml")]).ok();
+    let patch =
+        "spec: {rollout: {steps: [{traffic: 10, checks: [up]}], checks: [{name: up, http: {server: edge, path: /}}]}}";
+    dev.kubectl(&["patch", "stagepolicy", "production", "-n", "bakery", "--type=merge", "-p", patch]).ok();
+    eventually("status warns", || dev.konfidence(&["status"]).stderr.contains("there is no server edge"));
+}
+
 /// H8
 #[test]
 fn a_reason_is_no_formula_in_a_spreadsheet() {

@@ -90,7 +90,12 @@ async fn pictures() {
             browser.sees("body", &[text]).await;
             for (theme, width) in VIEWS {
                 browser.prefer(theme).await;
-                let picture = browser.screenshot(width, if path.contains("dialog") { 860 } else { 540 }).await;
+                let mut picture = browser.screenshot(width, if path.contains("dialog") { 860 } else { 540 }).await;
+                // The README shows only the top of its page.
+                if name == "overview" {
+                    browser.resize(width, 760).await;
+                    picture = browser.client.screenshot().await.unwrap();
+                }
                 fs::write(folder.join(format!("{name}-{state}-{theme}-{width}.png")), picture).unwrap();
             }
         }

@@ -89,6 +89,10 @@ fn host(url: &Url) -> String {
 
 #[async_trait]
 impl Outgoing for HttpOutgoing {
+    fn has_server(&self, name: &str) -> bool {
+        self.servers.iter().any(|server| server.0 == name)
+    }
+
     async fn send(&self, request: &Request) -> Result<Response, String> {
         let url = self.url(&request.destination)?;
         let host = host(&url);

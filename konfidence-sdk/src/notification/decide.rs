@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use konfidence_types::Time;
 use konfidence_types::condition_type::READY;
-use konfidence_types::notification::{Message, Notice, NotifierSpec, NotifierStatus, Receiver};
+use konfidence_types::notification::{Message, Notice, NotifierSpec, NotifierStatus, Occasion, Receiver};
 use kube::ResourceExt;
 
 use super::domain::{Unanswered, time_of};
@@ -33,7 +33,8 @@ pub(super) fn decide(facts: &Facts<'_, Notifications>) -> Decision<Notifications
     let (notifier, now, mut plan, mut action) = (&*snapshot.notifier, facts.now, Plan::default(), Action::Queue);
     let stored = notifier.status.clone().unwrap_or_default();
     let (mut status, mut notes) = (stored.clone(), Notes::of(STYLE, notifier, now));
-    collect(snapshot, &mut status);
+    collect(snapshot, &mut status, now);
+    snapshot.notices.iter().filter(|(_, it)| is_early(it, now)).for_each(|(_, it)| plan.wake_at(time_of(it)));
     if status.observed_generation != notifier.metadata.generation || notes.has_reason(READY, SECRET_INVALID) {
         facts.settled(())?;
         match &snapshot.address {
@@ -56,6 +57,8 @@ pub(super) fn decide(facts: &Facts<'_, Notifications>) -> Decision<Notifications
                 exchange(facts, snapshot, &sample(&notifier.namespace().unwrap_or_default(), &test, now), &mut plan)?
             {
                 (action, status.tested) = (note(&mut notes, &answer), test);
+                // The receiver has been repaired, so what waits for it need not wait longer.
+                status.not_before.take_if(|_| action == Action::Delivered && stored.sending.is_some());
             }
         }
         (None, _, None) if status.outbox.is_empty() => {}
@@ -79,19 +82,28 @@ pub(super) fn decide(facts: &Facts<'_, Notifications>) -> Decision<Notifications
 
 fn selects(spec: &NotifierSpec, notice: &Notice) -> bool {
     let (place, name) = notice.stage.split_once('/').unwrap_or_default();
-    let fits = |wanted: &String| [&*notice.stage, name, "*", &format!("{place}/*")].contains(&&**wanted);
+    let fits = |wanted: &String| {
+        [&*notice.stage, name, "*", &format!("{place}/*")]
+            .contains(&wanted.strip_prefix("stage/").filter(|_| place != "stage").unwrap_or(wanted))
+    };
     (spec.events.is_empty() || spec.events.contains(&notice.event))
         && (spec.stages.is_empty() || notice.page.starts_with("/upgrade/") || spec.stages.iter().any(fits))
 }
 
+fn is_early(notice: &Notice, now: Timestamp) -> bool {
+    notice.event == Occasion::NeedsApproval && now < time_of(notice)
+}
+
 /// Moves new notices to the outbox. An id is forgotten only together with its time, so an old cache repeats nothing.
-fn collect(snapshot: &Snapshot, status: &mut NotifierStatus) {
+fn collect(snapshot: &Snapshot, status: &mut NotifierStatus, now: Timestamp) {
     let notifier = &snapshot.notifier;
     let since = status.since.clone().or(notifier.creation_timestamp()).map(|time| time.0).unwrap_or_default();
     let mut new: Vec<_> = snapshot
         .notices
         .iter()
-        .filter(|(id, it)| time_of(it) >= since && !status.seen.contains_key(id) && selects(&notifier.spec, it))
+        .filter(|(id, it)| {
+            time_of(it) >= since && !is_early(it, now) && !status.seen.contains_key(id) && selects(&notifier.spec, it)
+        })
         .collect();
     new.sort_by_key(|(_, notice)| time_of(notice));
     // What an edit has just selected is old news.
@@ -101,6 +113,16 @@ fn collect(snapshot: &Snapshot, status: &mut NotifierStatus) {
         status.seen.insert(id.clone(), time_of(notice).as_second());
         status.outbox.extend((!is_edited).then(|| notice.clone()));
     }
+    // People are not asked for what has been decided meanwhile.
+    let still_waits = |notice: &Notice| {
+        snapshot
+            .notices
+            .iter()
+            .any(|(_, it)| (it.event, &it.page, &it.time) == (notice.event, &notice.page, &notice.time))
+    };
+    status.outbox.retain(|it| {
+        notifier.spec.type_ == Receiver::Webhook || it.event != Occasion::NeedsApproval || still_waits(it)
+    });
     // The least urgent go first, and of those the oldest.
     while status.outbox.len() > MAX_OUTBOX
         && let Some(least) = (0..status.outbox.len()).rev().max_by_key(|index| status.outbox[*index].event)
@@ -121,7 +143,7 @@ fn next_message(snapshot: &Snapshot, status: &mut NotifierStatus) -> Message {
     let (notifier, mut message) = (&snapshot.notifier, Message::default());
     let is_for_people = notifier.spec.type_ != Receiver::Webhook;
     if is_for_people {
-        status.outbox.sort_by_key(|notice| notice.event);
+        status.outbox.sort_by_key(|notice| (notice.event, std::cmp::Reverse(time_of(notice))));
     }
     message.id = format!("msg_{}", fnv(&format!("{:?} {:?}", notifier.uid(), notifier.resource_version()), 25));
     message.notices = status.outbox.drain(..formats::fitting(&status.outbox, is_for_people)).collect();

@@ -216,10 +216,12 @@ impl Notices {
                     [promotion.value(&REQUESTED_BY), promotion.value(&ROLLBACK).or(promotion.value(&REASON))]
                         .map(Option::unwrap_or_default);
                 let detail = with_request(&self.change_in(histories, &stage, &spec.vector), &by, &reason);
+                // The command that creates a rollback usually approves it too.
+                let grace = jiff::SignedDuration::from_secs(if promotion.has(&ROLLBACK) { 5 } else { 0 });
                 self.add(
                     &subject,
                     NeedsApproval,
-                    promotion.metadata.creation_timestamp.as_ref(),
+                    promotion.creation_timestamp().map(|time| Time(crate::clock::after(time.0, grace))).as_ref(),
                     &format!("{version} needs approval for {stage}"),
                     &detail,
                 );

@@ -65,7 +65,7 @@ impl Domain for Policies {
     type Memory = Memory;
 
     async fn load(&self, read: &Reader<'_, Self::Store>, unit: &Unit, memory: &Memory) -> Result<Snapshot, StoreError> {
-        let mut snapshot = load::load(read, unit).await?;
+        let mut snapshot = load::load(read, unit).await?.examined(&self.checks);
         if let Subject::Stage(view) = &mut snapshot.0
             && !read.is_dry_run()
             && let Some(run) = view.run()
@@ -86,7 +86,7 @@ impl Domain for Policies {
         snapshot: &mut Snapshot,
         _: &Live,
     ) -> Result<CheckResult, StoreError> {
-        let cached = std::mem::replace(snapshot, load::load(read, unit).await?);
+        let cached = std::mem::replace(snapshot, load::load(read, unit).await?.examined(&self.checks));
         if let (Subject::Stage(cached), Subject::Stage(live)) = (cached.0, &mut snapshot.0) {
             live.evidence = cached.evidence;
         }

@@ -77,7 +77,11 @@ impl RolloutState {
             }),
         );
         root.facts.extend(self.deadline.map(|deadline| {
-            let lasts = self.ends.map(|end| format!("lasts at least until {end:.0}, and ")).unwrap_or_default();
+            let lasts = self
+                .ends
+                .filter(|_| self.ends != self.since)
+                .map(|end| format!("lasts at least until {end:.0}, and "))
+                .unwrap_or_default();
             Fact::new("time", Note, format!("this {lasts}times out at {deadline:.0}")).until(deadline)
         }));
         if self.awaits_approval {

@@ -30,6 +30,18 @@ pub struct Live;
 #[derive(Debug)]
 pub struct Snapshot(pub(super) Subject);
 
+impl Snapshot {
+    /// Adds the mistakes that depend on the settings of the controller.
+    pub(super) fn examined(mut self, checks: &super::Checks) -> Self {
+        match &mut self.0 {
+            Subject::Stage(view) => view.policies.iter_mut().for_each(|policy| checks.examine(policy)),
+            Subject::Policy(view) => checks.examine(&mut view.policy),
+            _ => {}
+        }
+        self
+    }
+}
+
 #[derive(Debug)]
 pub(super) enum Subject {
     Nothing,
@@ -125,8 +137,16 @@ async fn missing(
             continue;
         }
         let is_missing = match read.get(&Key::<StagePolicy>::new(&name.project, policy)).await? {
+            Seen::Found(it) if it.spec.lifted => false,
             // It has appeared since the list, which must not open the Stage for a moment.
-            Seen::Found(it) => !it.spec.lifted && it.spec.target.covers(&name.landscape, &name.name),
+            Seen::Found(it) if it.spec.target.covers(&name.landscape, &name.name) => true,
+            // Nor must a misspelt edit of its target.
+            Seen::Found(it) => {
+                marked.contains_key(policy)
+                    && stages_of(read, &name.project, &it.spec.target)
+                        .await?
+                        .is_none_or(|found| found.len() < it.spec.target.stages.len())
+            }
             Seen::Absent => marked.contains_key(policy) || guarded(read, &name.project).await?.contains_key(policy),
             _ => true,
         };

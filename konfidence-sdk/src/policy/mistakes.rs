@@ -23,6 +23,9 @@ pub(super) async fn examine(read: &Read<'_>, project: &str, policy: &mut Policy)
 
 /// A store without a schema accepts these too.
 fn of_gate(gate: &Gate) -> Option<String> {
+    if ["policy", "rollout", "steps", "rolled-back", "source", "order"].contains(&&*gate.name) {
+        return Some(format!("gate {} has the name of a built-in gate; rename it", gate.name));
+    }
     let kinds = [
         gate.window.is_some(),
         gate.freeze.is_some(),

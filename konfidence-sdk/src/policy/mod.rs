@@ -52,7 +52,7 @@ pub use checks::{Checks, Reading};
 #[doc(hidden)]
 pub use checks::{Memory, Probe};
 pub use domain::{PolicyStore, Unit};
-pub use gates::{GateKind, GateState, Overridden, Votes};
+pub use gates::{GateKind, GateState, Overridden, Votes, has_gone_back};
 #[doc(hidden)]
 pub use load::{Live, Snapshot};
 pub use operations::{CheckReport, MAX_OVERRIDE, Refusal, freeze_environment};

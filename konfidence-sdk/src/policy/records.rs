@@ -64,19 +64,23 @@ impl Records {
         Some((report.passed, text.trim_end_matches([':', ' ']).into()))
     }
 
-    /// Returns the override of a gate that lasts longest, if it lasts beyond `now` (G28).
+    /// Returns the override of a gate that lasts longest, if it is not from before `time` and lasts beyond it (G28).
     pub(super) fn overridden(
         &self,
         attempt: &str,
         gate: &str,
         overriders: Option<&Subjects>,
-        now: Timestamp,
+        time: std::ops::Range<Timestamp>,
     ) -> Option<Overridden> {
         let valid = self.of(RecordType::Override, attempt).filter_map(|record| {
             let spec = &record.spec;
             let until = after(created(record), spec.duration?.min(MAX_OVERRIDE).as_signed_duration());
             let is_entitled = spec.as_gatekeeper || overriders.is_some_and(|it| it.includes(&spec.author));
-            (is_entitled && spec.gates.iter().any(|it| it == gate) && !spec.reason.trim().is_empty() && now < until)
+            (is_entitled
+                && spec.gates.iter().any(|it| it == gate)
+                && !spec.reason.trim().is_empty()
+                && time.start <= created(record)
+                && time.end < until)
                 .then(|| Overridden { by: spec.author.name.clone(), reason: spec.reason.clone(), until })
         });
         valid.max_by_key(|it| it.until)

@@ -58,6 +58,7 @@ pub struct ActiveVector {
 #[non_exhaustive]
 pub struct KeptVector {
     /// The vector.
+    #[schemars(regex(pattern = crate::schema::NO_CONTROL_CHARACTERS))]
     pub vector: String,
     /// `metadata.generation` of the Stage that it was activated for.
     pub stage_generation: i64,

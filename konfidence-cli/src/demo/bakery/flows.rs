@@ -67,7 +67,7 @@ pub(super) async fn bake(bakery: &Bakery<'_>) -> Result<(), Failure> {
     bakery.menu(4, &[("recipes", "2.2.0"), ("prices", "1.9.0")]).await?;
     bakery.menu(5, &[("recipes", "2.3.0"), ("prices", "1.9.0"), ("allergens", "0.9.0")]).await?;
 
-    let rollback = promotions.promote(&Key::new(PROJECT, "test-to-us"), &first, "ben").await?;
+    let rollback = promotions.promote_as(&Key::new(PROJECT, "test-to-us"), &first, "ben", Some(""), &|_| true).await?;
     bakery.approve(&rollback.name_any(), "ben", "Ounces are printed as grams").await?;
     bakery.require_office_hours("us").await?;
     bakery.until_aborted("till").await.map(drop)

@@ -3,7 +3,7 @@
 use konfidence_sdk::history::Unit;
 use konfidence_sdk::store::Key;
 use konfidence_types::policy::StagePolicy;
-use konfidence_types::{condition, condition_type};
+use konfidence_types::{Conditions, condition, condition_type};
 use serde_json::{Value, json};
 
 use super::{Bakery, GROUP, PROJECT};

@@ -14,7 +14,7 @@ pub(super) async fn measure(outgoing: &dyn Outgoing, run: &Run, check: &HttpChec
         request.headers = vec![(STAGE_HEADER, run.stage.clone()), (PREVIEW_HEADER, run.id.clone())];
     }
     for _ in 0..count {
-        let response = outgoing.send(&request).await?;
+        let response = outgoing.send(&request).await.map_err(|why| super::unanswered(&check.server, &why))?;
         // A Gateway may report a route before it applies it, and the active vector must not answer for the new one.
         if run.services.is_some() && !response.headers.get(PREVIEW_HEADER).is_some_and(|id| id.contains(&run.id)) {
             return Err(format!(

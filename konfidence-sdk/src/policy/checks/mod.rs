@@ -38,6 +38,20 @@ impl Checks {
     pub fn new(outgoing: Arc<dyn Outgoing>, namespace: impl Into<String>) -> Self {
         Self { outgoing, namespace: namespace.into() }
     }
+
+    /// Notes as the mistake of `policy` that it names an unknown server, so that no user meets a vector that nothing can judge.
+    pub(super) fn examine(&self, policy: &mut super::snapshot::Policy) {
+        let checks = policy.rollout().into_iter().flat_map(|rollout| &rollout.checks);
+        let mut servers = checks
+            .filter_map(|it| it.prometheus.as_ref().map(|it| &it.server).or(it.http.as_ref().map(|it| &it.server)));
+        let unknown = servers.find(|name| !self.outgoing.has_server(name));
+        let mistake = unknown.map(|name| {
+            format!(
+                "there is no server {name}; correct the name, or have the cluster's admin add it to --check-servers"
+            )
+        });
+        policy.mistake = policy.mistake.take().or(mistake);
+    }
 }
 
 /// Without servers, and with the templates in `konfidence-system`.
@@ -129,6 +143,10 @@ impl Checking for super::Verifications {}
 pub(super) fn timeout(given: Option<GoDuration>, needs_approval: bool, checks: &[Check]) -> GoDuration {
     let waits_for_user = needs_approval || checks.iter().any(|check| check.reported.is_some());
     given.unwrap_or(GoDuration::from_secs(if waits_for_user { 24 * 3600 } else { 1800 }))
+}
+
+fn unanswered(server: &str, why: &str) -> String {
+    format!("server {server} gives no answer ({why}); check that it runs, and that the controllers can reach it")
 }
 
 /// Returns what is wrong with a check.

@@ -19,19 +19,18 @@ const LARGEST: f64 = 1e15;
 /// The exposed Services of a vector in the metrics of Traefik, whose label has changed with version 3.7.6.
 const SERVICES: &str = r#"service=~"(.*-svc-)?${namespace}-(${services})-(http-)?[0-9]+@kubernetesgateway""#;
 
-fn preset(preset: Preset) -> String {
+/// Returns a query over the requests of the last minute, but none from before the Unix time `begin`.
+fn preset(preset: Preset, begin: i64) -> String {
     // `rate` misses the first errors of a series, and those of a new vector are always the first.
-    let count = |codes: &str| {
-        let series = format!("traefik_service_requests_total{{{SERVICES}{codes}}}");
-        format!("sum by (service) (({series} - {series} offset 1m) >= 0 or {series})")
+    let increase = |label: &str, name: &str, codes: &str| {
+        let series = format!("traefik_service_{name}{{{SERVICES}{codes}}}");
+        let earlier = format!("({series} offset 1m and on () vector(time()) >= {}) or {series} @ {begin}", begin + 60);
+        format!("sum by ({label}) (({series} - ({earlier})) >= 0 or {series})")
     };
+    let [errors, all] = [r#",code=~"5..""#, ""].map(|codes| increase("service", "requests_total", codes));
     match preset {
-        Preset::TraefikErrorRate => {
-            format!("max(({} or 0 * {all}) / {all})", count(r#",code=~"5..""#), all = count(""))
-        }
-        _ => format!(
-            "histogram_quantile(0.99, sum by (le) (rate(traefik_service_request_duration_seconds_bucket{{{SERVICES}}}[1m])))"
-        ),
+        Preset::TraefikErrorRate => format!("max(({errors} or 0 * {all}) / {all})"),
+        _ => format!("histogram_quantile(0.99, {})", increase("le", "request_duration_seconds_bucket", "")),
     }
 }
 
@@ -53,9 +52,10 @@ pub(super) fn interval(run: &Run, check: &PrometheusCheck) -> SignedDuration {
     SignedDuration::from_secs(check.interval.map_or(15, |it| it.as_signed_duration().as_secs()).max(shortest))
 }
 
-/// Returns the time of the first value.
+/// Returns the time of the first value. A preset leaves out one interval, in which requests of the step before are still scraped.
 pub(super) fn start(run: &Run, check: &PrometheusCheck) -> Timestamp {
-    to_the_second(after(after(run.since, check.delay.unwrap_or_default().as_signed_duration()), interval(run, check)))
+    let lead = interval(run, check).saturating_mul(if check.preset.is_some() { 2 } else { 1 });
+    to_the_second(after(after(run.since, check.delay.unwrap_or_default().as_signed_duration()), lead))
 }
 
 /// Returns the verdict on the values until `now`, or why there is none.
@@ -65,14 +65,20 @@ pub(super) async fn measure(
     check: &PrometheusCheck,
     now: Timestamp,
 ) -> Result<Reading, String> {
-    let query = check.query.clone().or(check.preset.filter(|_| run.services.is_some()).map(preset));
-    let query = run.fill(&query.ok_or("a preset needs the route of a Stage; write a query")?);
     let (start, step, (min, max)) = (start(run, check).as_second(), interval(run, check).as_secs(), limits(check)?);
+    let query =
+        check.query.clone().or(check.preset.filter(|_| run.services.is_some()).map(|it| preset(it, start - step)));
+    let query = run.fill(&query.ok_or("a preset needs the route of a Stage; write a query")?);
     let end = now.as_second().min(start + step * MAX_VALUES);
     let mut request = Request::to(Destination::Server(check.server.clone(), "/api/v1/query_range".into()));
     request.query =
         vec![("query", query), ("start", start.to_string()), ("end", end.to_string()), ("step", step.to_string())];
-    let mut values = series(&outgoing.send(&request).await?, &check.server)?;
+    let response = outgoing.send(&request).await.map_err(|why| super::unanswered(&check.server, &why))?;
+    let mut values = match series(&response, &check.server) {
+        // It can never pass, so users are not left with an unwatched vector until the timeout.
+        Err(why) if response.status == 400 => return Ok(Reading::new(Outcome::Failed, why)),
+        values => values?,
+    };
 
     let is_bad = |value: f64| min.is_some_and(|min| value < min) || max.is_some_and(|max| value > max);
     values.retain(|(_, value)| value.is_finite() || is_bad(*value));

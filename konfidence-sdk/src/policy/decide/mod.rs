@@ -49,6 +49,10 @@ pub(super) fn decide(facts: &Facts<'_, Policies>) -> Decision<Policies> {
             }
             plan = rules.plan;
             view.records.clean_up(now, &mut plan);
+            // The changes of a policy that has moved away do not wake this Stage.
+            if !view.missing.is_empty() {
+                plan.wake_at(crate::clock::after(now, jiff::SignedDuration::from_secs(10)));
+            }
         }
         Subject::Records(records) => records.clean_up(now, &mut plan),
         Subject::Policy(view) => plan.steps.extend(status::report(facts, view)?),

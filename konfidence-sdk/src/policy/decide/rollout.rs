@@ -111,7 +111,7 @@ impl Rules<'_> {
                 view.active_vector().is_none() && view.stage.value(&VERIFIED).as_deref() == Some(view.vector());
             let gates = if is_restored { Vec::new() } else { self.gates.of_traffic() };
             let is_open = gates.iter().all(GateState::passes);
-            let skipped = view.records.overridden(&view.written_attempt(), STEPS, None, self.now);
+            let skipped = view.records.overridden(&view.written_attempt(), STEPS, None, Timestamp::MIN..self.now);
             if !is_restored && skipped.is_none() && !view.cleared().is_some_and(|cleared| cleared.rollback) {
                 progress = self.current_progress();
             }
@@ -245,7 +245,7 @@ impl Rules<'_> {
                 None if progress.step == 0 => "the deployment".into(),
                 None => "the switch".into(),
             };
-            return Err(format!("{what} timed out after {}: {cause}", progress.times().1));
+            return Err(format!("{what} has reached its timeout of {}: {cause}", progress.times().1));
         }
         Ok(())
     }

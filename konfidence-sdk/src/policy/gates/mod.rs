@@ -18,6 +18,7 @@ use kube::ResourceExt;
 use serde::Serialize;
 
 pub(super) use self::approvals::counts;
+pub use self::served::has_gone_back;
 use super::snapshot::{Policy, StageView};
 use crate::kernel::Remedy;
 use crate::kernel::gate::Verdict;
@@ -137,7 +138,9 @@ impl<'a> Gates<'a> {
     pub(super) fn new(view: &'a StageView, now: Timestamp) -> Self {
         let mut common = Vec::new();
         for name in &view.missing {
-            let message = format!("policy {name} was deleted; a gatekeeper has to restore it, or lift it");
+            let message = format!(
+                "policy {name} was deleted, or now names a target that does not exist; a gatekeeper has to restore it, or lift it"
+            );
             let remedy = Some(Remedy::LiftPolicy { namespace: view.name.project.clone(), policy: name.clone() });
             common.push(GateState {
                 policy: name.clone(),
@@ -195,8 +198,13 @@ impl<'a> Gates<'a> {
     }
 
     fn with_overrides(&self, attempt: &str, gates: impl Iterator<Item = GateState>) -> Vec<GateState> {
-        let overridden =
-            |gate: &GateState| self.view.records.overridden(attempt, &gate.name, gate.overriders.as_ref(), self.now);
+        let overridden = |gate: &GateState| {
+            // An override of one emergency stop does not open the next.
+            let policy = self.view.policies.iter().find(|it| it.name == gate.policy);
+            let since =
+                policy.and_then(|it| it.object.as_ref()?.creation_timestamp()).map_or(Timestamp::MIN, |time| time.0);
+            self.view.records.overridden(attempt, &gate.name, gate.overriders.as_ref(), since..self.now)
+        };
         gates.map(|gate| GateState { overridden: overridden(&gate).filter(|_| !gate.is_open), ..gate }).collect()
     }
 

@@ -27,6 +27,17 @@ fn stop(by: &str, reason: &str, until: Option<Timestamp>) -> Result<Freeze, Refu
     Ok(freeze)
 }
 
+/// Refuses to replace a stop by one that ends sooner, because its author relies on it.
+fn ensure_no_shorter(stored: Option<&Freeze>, until: Option<Timestamp>) -> Result<(), Refusal> {
+    let end = |freeze: &Freeze| freeze.until.as_ref().map_or(Timestamp::MAX, |time| time.0);
+    stored.filter(|stored| until.is_some_and(|until| until < end(stored))).map_or(Ok(()), |stored| {
+        Err(refused(
+            "AlreadyFrozen",
+            format!("it is already frozen for longer: {}; to shorten that, unfreeze it first", stored.reason),
+        ))
+    })
+}
+
 impl GateState {
     /// Returns what to pass to `unfreeze`, if this gate of `stage` is an emergency stop.
     pub fn frozen_target(&self, stage: &StageName) -> Option<PolicyTarget> {
@@ -61,7 +72,12 @@ impl Reconciler<Policies> {
         let mut gate = Gate::default();
         (gate.name, gate.freeze) = (EMERGENCY.into(), Some(stop(by, reason, until)?));
         self.put_policy(&Key::new(project, name_of(target)), Some(target.clone()), |policy| {
+            ensure_no_shorter(
+                policy.spec.gates.first().filter(|_| !policy.spec.lifted).and_then(|it| it.freeze.as_ref()),
+                until,
+            )?;
             (policy.spec.target, policy.spec.gates, policy.spec.lifted) = (target.clone(), vec![gate.clone()], false);
+            Ok(())
         })
         .await
     }
@@ -94,9 +110,12 @@ impl Reconciler<Policies> {
             .into_iter()
             .find(|(_, stage)| stage.value(&MARK).is_some_and(|it| it.policies.contains_key(key.name())));
         let target = marked.map(|(stage, _)| PolicyTarget::new(stage.landscape, Vec::new())).or(listed);
-        self.put_policy(key, target, |policy| {
+        self.put_policy(key, target.clone(), |policy| {
+            // It is deleted when the Stages of its target have lost their marks.
+            policy.spec.target = target.clone().unwrap_or_else(|| policy.spec.target.clone());
             policy.spec.lifted = true;
             policy.put(&DELETE_WHEN_LIFTED, Some(&true));
+            Ok(())
         })
         .await
     }
@@ -106,17 +125,19 @@ impl Reconciler<Policies> {
         &self,
         key: &Key<StagePolicy>,
         target: Option<PolicyTarget>,
-        change: impl Fn(&mut StagePolicy),
+        change: impl Fn(&mut StagePolicy) -> Result<(), Refusal>,
     ) -> Result<Arc<StagePolicy>, Refusal> {
         operate(|| async {
             if let Some(stored) = self.store().get_live(key).await? {
-                return Ok(self.store().patch(key, &Patch::edit(&*stored, &change)).await);
+                let mut changed = (*stored).clone();
+                change(&mut changed)?;
+                return Ok(self.store().patch(key, &Patch::edit(&*stored, |it| *it = changed)).await);
             }
             let mut policy = StagePolicy::new(key.name(), StagePolicySpec::default());
             policy.metadata.namespace = Some(key.namespace().into());
             policy.spec.target =
                 target.clone().ok_or_else(|| not_found(format!("policy {}", key.name()), key.namespace()))?;
-            change(&mut policy);
+            change(&mut policy)?;
             Ok(self.store().create(&policy).await)
         })
         .await
@@ -148,6 +169,8 @@ pub async fn freeze_environment<S: ObjectStore<Environment> + ?Sized>(
                 format!("Environment {key} has no gate {EMERGENCY}: another freeze ends when you edit it"),
             ));
         }
+        let present = stored.spec.gates.iter().find(|gate| gate.name == EMERGENCY).and_then(|it| it.freeze.as_ref());
+        ensure_no_shorter(present, freeze.and_then(|(.., until)| until))?;
         let patch = Patch::edit(&*stored, |environment| {
             environment.spec.gates.retain(|gate| gate.name != EMERGENCY);
             environment.spec.gates.extend(freeze.map(|_| gate.clone()));

@@ -29,6 +29,9 @@ impl Reconciler<Policies> {
         comment: &str,
     ) -> Result<Arc<GateRecord>, Refusal> {
         let view = self.view(stage).await?;
+        if let Some(abort) = view.abort() {
+            return Err(refused("NotWaiting", format!("in Stage {stage} {abort}; `konfidence retry` begins it again")));
+        }
         if !view
             .progress()
             .is_some_and(|it| it.attempt() == attempt && view.run().is_some() && view.awaits_continue(&it))

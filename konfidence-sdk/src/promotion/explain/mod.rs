@@ -164,6 +164,14 @@ impl Explainer<'_> {
             None if self.decided.refusal.is_some() => {
                 next(FactState::Waiting, "the refused write again, within the hour")
             }
+            None if self
+                .decided
+                .members
+                .iter()
+                .any(|it| !it.viewed.is_terminal() && super::awaits_clearance(&it.stored)) =>
+            {
+                next(FactState::Waiting, "nothing, until the gates of the policies are open")
+            }
             None => next(FactState::Done, "nothing, until something changes"),
         }
     }

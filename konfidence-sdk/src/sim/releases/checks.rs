@@ -58,8 +58,8 @@ fn g60_without_evidence_a_step_holds_until_its_timeout() {
         (fixed(Ok(Response::new(200, "<html>"))), "working Prometheus"),
         (fixed(Ok(Response { body: None, ..Response::new(200, "") })), "more than 1 MiB"),
         (
-            fixed(Ok(Response::new(400, r#"{"errorType": "bad_data", "error": "parse error"}"#))),
-            "invalid (parse error)",
+            fixed(Ok(Response::new(422, r#"{"errorType": "execution", "error": "many matches"}"#))),
+            "invalid (many matches)",
         ),
         (Box::new(prometheus(|at| if at < 3 { "0" } else { "NaN" })), "NaN"),
     ] {

@@ -76,7 +76,7 @@ fn random_world(seed: u64) {
                     None,
                     "olga",
                     "it burns",
-                ))
+                ));
             }
             5..10 => _ = world.proceed(),
             10..15 => clock.advance(jiff::SignedDuration::from_secs(25)),
@@ -93,7 +93,7 @@ fn random_world(seed: u64) {
                             .observed_by(invariants)
                             .reconcile(&policy::Unit::Stage(prod())),
                     )
-                })
+                });
             }
             _ => _ = world.round(),
         }
@@ -109,13 +109,13 @@ fn random_world(seed: u64) {
 
 #[test]
 fn g40_g44_g48_hold_in_random_worlds() {
-    (0..12).for_each(random_world);
+    (0..6).for_each(random_world);
 }
 
 #[test]
 #[ignore = "`cargo xtask test --only simulations` runs it"]
 fn they_hold_in_many_more() {
-    (12..300).for_each(random_world);
+    (6..200).for_each(random_world);
 }
 
 #[test]

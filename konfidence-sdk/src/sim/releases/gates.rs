@@ -44,8 +44,27 @@ fn g11_g21_an_emergency_stop_holds_a_manual_promotion_and_leaves_nothing_behind(
     world.settle();
     world.promote(1, "anna", "now");
     assert_eq!(world.closed(), ["Frozen"]);
+    assert_has(
+        &block_on(world.policies.freeze("bakery", &all, "ben", "briefly", Some(jiff::Timestamp::UNIX_EPOCH)))
+            .unwrap_err(),
+        "an incident",
+    );
     block_on(world.policies.unfreeze("bakery", &all)).unwrap();
     assert_eq!((world.state(), world.all::<StagePolicy>(), world.gates().policies), ((1, 1, 100), vec![], vec![]));
+}
+
+#[test]
+fn g10_g28_neither_a_misspelt_target_nor_an_earlier_override_opens_a_stage() {
+    let mut world = World::with(&format!("gates: [{{name: stop, freeze: {{}}}}, {VOTE}]"));
+    world.publish("prod", 2);
+    world.overrule("stop");
+    world.policy("main", "target: {stages: [prd]}");
+    world.policy("later", "gates: [{name: stop, freeze: {}}]");
+    assert_eq!(world.closed(), ["PolicyMissing", "Frozen"]);
+    world.policy("later", "gates: []");
+    world.policy("main", "target: {stages: [test]}");
+    world.wait(10);
+    assert_eq!(world.state(), (2, 2, 100));
 }
 
 #[test]

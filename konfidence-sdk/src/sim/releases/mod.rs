@@ -1,4 +1,5 @@
 //! Policies, histories and notifications act only through promotion and delivery, so they are tested together with those.
+#![allow(clippy::unwrap_used, clippy::panic, reason = "what fails in a helper fails its test")]
 
 mod checks;
 mod faults;

@@ -78,7 +78,9 @@ fn n4_a_burst_becomes_a_digest() {
     world.wait(60);
     let sent = world.sent();
     assert_eq!(sent.len(), 2);
-    assert_has(sent[1].body.as_ref().unwrap(), "And 1 more");
+    for part in ["serves menu:13", "And 1 more"] {
+        assert_has(sent[1].body.as_ref().unwrap(), part);
+    }
 }
 
 #[test]

@@ -22,7 +22,7 @@ use crate::promotion::cluster::{BATCH, Cluster};
 use crate::promotion::process::{Controllers, until, until_idle};
 use crate::target::Address;
 
-pub(crate) struct Fleet(pub(super) Cluster);
+pub(crate) struct Fleet(pub(crate) Cluster);
 
 impl Fleet {
     /// Starts a server on which only the pattern serves.

@@ -99,6 +99,7 @@ kubectl -n canary-lab apply -f - <<<'---
 /// Prints the time from `konfidence rollback` to the first response of the earlier vector.
 #[test]
 #[ignore = "runs on a node"]
+#[expect(clippy::disallowed_methods, reason = "it measures real time")]
 fn measure() {
     let (it, mut times) = (serving_project(), [Vec::new(), Vec::new()]);
     for (minor, is_kept) in (1..=6).zip([true, false].into_iter().cycle()) {

@@ -26,7 +26,9 @@ const CLOSED: &str = "gates: [{name: stop, freeze: {}}]";
 /// Checks that nothing is violated with all rules, and something without each of `rules`.
 fn assert_needs(policy: Option<&str>, script: &[User], rules: &[Ablation]) {
     let mut world = World::new();
-    policy.into_iter().for_each(|policy| world.policy("main", policy));
+    if let Some(policy) = policy {
+        world.policy("main", policy);
+    }
     block_on(world.promotions.promote(&world.key("prod"), &vector(1), "anna")).unwrap();
     eprintln!("{} states", model::explore(&world, script).unwrap());
     for rule in rules {

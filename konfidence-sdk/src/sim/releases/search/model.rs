@@ -192,6 +192,9 @@ impl Search {
                 .1
                 .iter()
                 .flat_map(|slot| state.histories[*slot].iter().rev().skip(1).map(|id| Some((*slot, *id))));
+            // G3 states this limit.
+            let is_beyond = actor.0 == Actor::Promotion && matches!(script, [.., User::RecreateStage]);
+            let older = older.filter(|old| !(is_beyond && matches!(old, Some((NAMESPACE, _)))));
             plans.extend(older.chain([None]).map(|old| self.plan(state, actor, old)));
         }
         for plan in plans {
@@ -263,6 +266,11 @@ impl Search {
         for _ in 0..40 {
             let Some(plan) = ACTORS.into_iter().map(|actor| self.plan(&end, actor, None)).find(|plan| !plan.is_empty())
             else {
+                // A resumption backs off.
+                end.ticks += 1;
+                if self.contents[end.live(PROMOTION)]["status"]["state"] == "InProgress" {
+                    continue;
+                }
                 break;
             };
             plan.into_iter().try_for_each(|(slot, _, after)| self.write(&mut end, slot, after))?;
