@@ -261,7 +261,7 @@ async function send(form, path) {
   try {
     const response = await post(form, path);
     const answer = await response.json();
-    const { then, done = "" } = form.dataset;
+    const { then } = form.dataset;
     if (then !== undefined && (response.ok || !dialog)) {
       const page = dialog && then.endsWith("/") ? then + encodeURIComponent(answer.object.metadata.name) : then;
       location.assign(answer.location ?? page);
@@ -269,9 +269,12 @@ async function send(form, path) {
     }
     if (dialog && response.ok) {
       dismiss(dialog);
-      announce(done, form.dataset.next);
+      announce(form.dataset);
     } else if (dialog?.isConnected) {
-      refuse(dialog, response.status, answer.detail);
+      // As on the pages, characters that are invisible or change the direction of text are shown as escapes.
+      const why = `Not done: ${answer.detail}`.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (it) => `\\u{${it.codePointAt(0)?.toString(16)}}`);
+      if (response.status === 412) freeze(dialog, why);
+      else objection(why);
     }
   } catch {
     if (dialog?.isConnected) objection("The server did not answer, so the action may or may not have been done.");
@@ -281,25 +284,9 @@ async function send(form, path) {
   refresh();
 }
 
-/**
- * @param {HTMLDialogElement} dialog
- * @param {number} status
- * @param {string} detail
- */
-function refuse(dialog, status, detail) {
-  // As on the pages, characters that are invisible or change the direction of text are shown as escapes.
-  const visible = detail.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (it) => `\\u{${it.codePointAt(0)?.toString(16)}}`);
-  const why = `Not done: ${visible}`;
-  if (status === 412) freeze(dialog, why);
-  else objection(why);
-}
-
-/**
- * @param {string} text
- * @param {string} [next] The address of the step that is still needed.
- */
-function announce(text, next) {
-  const message = element("p", "", text);
+/** @param {DOMStringMap} form What is `done`, and the address of the step that is still needed. */
+function announce({ done = "", next }) {
+  const message = element("p", "", done);
   if (next) message.append(" ", Object.assign(element("a", "", "Review…"), { href: next }));
   part("toast").replaceChildren(message);
   setTimeout(() => message.remove(), next ? 30000 : 5000);
@@ -339,11 +326,7 @@ function showConnection() {
   if (outdatedSince === undefined) return;
   const remedy = isSignedOut ? "Your session has ended." : "Reconnecting…";
   banner.append(element("span", "", `This page is out of date since ${instant(outdatedSince)}, and actions are disabled. ${remedy}`));
-  if (isSignedOut) banner.append(signInLink());
-}
-
-function signInLink() {
-  return Object.assign(element("a", "button", "Sign in"), { href: "/auth/login", target: "_blank" });
+  if (isSignedOut) banner.append(Object.assign(element("a", "button", "Sign in"), { href: "/auth/login", target: "_blank" }));
 }
 
 /** Repeats the banner in an open dialog, which covers it. */
@@ -389,9 +372,8 @@ function show(page) {
   document.title = page.title;
   morph(part("app"), part("app", page));
   // An element that had to move has lost the focus. One that is gone, like the button of a finished action, leaves it to the content.
-  if (focused instanceof HTMLElement && document.activeElement === document.body) {
-    (focused.isConnected ? focused : part("content")).focus({ preventScroll: true });
-  }
+  const heir = focused?.isConnected ? focused : part("content");
+  if (heir instanceof HTMLElement && document.activeElement === document.body) heir.focus({ preventScroll: true });
   updateDialog(page);
   awaitUntil();
   if (stream?.readyState === EventSource.OPEN) {
@@ -438,18 +420,15 @@ function connect() {
 function onInput(event) {
   const field = event.target;
   if (!(field instanceof HTMLInputElement) || !field.form?.hasAttribute("data-instant")) return;
-  const path = field.form.getAttribute("action");
+  const url = new URL(`?${new URLSearchParams({ [field.name]: field.value })}`, field.form.action);
   clearTimeout(timers.typing);
-  timers.typing = setTimeout(() => {
-    history[location.pathname === path ? "replaceState" : "pushState"](null, "", `${path}?${new URLSearchParams({ [field.name]: field.value })}`);
-    refresh();
-  }, 200);
+  timers.typing = setTimeout(() => open(url.href, location.pathname === url.pathname), 200);
 }
 
 /** @param {string} url */
-function open(url) {
+function open(url, replaces = document.querySelector("dialog") !== null) {
   if (outdatedSince !== undefined) return;
-  history[document.querySelector("dialog") ? "replaceState" : "pushState"](null, "", url);
+  history[replaces ? "replaceState" : "pushState"](null, "", url);
   refresh();
 }
 

@@ -103,7 +103,7 @@ async fn a_dialog_stops_when_its_subject_changes(browser: &Browser, project: &Pr
     project.publish("menu:4").await;
     browser.sees("#refusal", &["has changed since you opened"]).await;
     browser.sees("dialog", &["becomes #4"]).await;
-    assert_eq!(browser.eval(state).await, json!([true, null]));
+    assert_eq!(browser.eval(state).await, json!([true, ""]));
     project.api.until(&project.route("/flows/dev-to-test"), "/candidates/0/sequence", 4).await;
     browser.click("#refusal", "", "Show the present state").await;
     browser.sees("dialog", &["becomes #5", "holds the flow"]).await;

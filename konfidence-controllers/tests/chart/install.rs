@@ -28,7 +28,9 @@ fn the_chart_is_clean_and_refuses_wrong_values() {
         shell.fails(&format!("helm template deploy/chart --set '{values}'"), message);
     }
     assert_eq!(shell.run("find deploy -type l"), "", "agents that pack a checkout drop links");
-    let named = shell.attempt("ls deploy/chart/domains | grep -rwif - deploy/chart/templates");
+    // Kubernetes has policies too, so that word counts only as a value or a key.
+    let named = shell
+        .attempt(r#"ls deploy/chart/domains | sed 's/^policy$/"&"\ndomains.&/' | grep -rwif - deploy/chart/templates"#);
     assert_eq!(named, Err(String::new()), "the templates name no domain");
 }
 

@@ -17,7 +17,7 @@ pub use process::Process;
 use tokio::time::{Instant, sleep};
 
 /// Timeout for anything that is expected, generous for busy machines.
-pub const TIMEOUT: Duration = Duration::from_mins(2);
+pub const TIMEOUT: Duration = Duration::from_mins(4);
 
 /// Repeats `attempt` until it succeeds, and returns its result. Panics with its last error after [`TIMEOUT`].
 pub async fn until<T>(mut attempt: impl AsyncFnMut() -> Result<T, String>) -> T {

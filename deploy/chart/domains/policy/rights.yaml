@@ -46,7 +46,7 @@ policies:
     - expression: size(variables.new.metadata.?ownerReferences.orValue([])) + size(variables.new.metadata.?finalizers.orValue([])) == 0
       message: a record has no owner and no finalizer
 
-  stored-gate-records:
+  gate-record-changes:
     resources: [gaterecords]
     operations: [UPDATE, DELETE]
     rules:

@@ -66,7 +66,7 @@ impl Split<'_> {
         }
         let needed = self.rules().len();
         (needed > MAX_RULES).then(|| {
-            format!("the steps need {needed} rules, and a route holds {MAX_RULES}; expose at most 5 paths, or 8 with steps at 0 and 100 only")
+            format!("the steps need {needed} rules, and a route holds {MAX_RULES}; expose at most 5 paths, 4 if they are rewritten, or 8 with steps at 0 and 100 only")
         })
     }
 
@@ -83,6 +83,11 @@ impl Split<'_> {
                 (Some(old), 0) => rules.extend([preview, self.beside(self.rule(active, old), new)]),
                 (Some(old), 100..) => rules.extend([preview, self.beside(self.rule(candidate, new), old)]),
                 (Some(old), traffic) => {
+                    // The Gateway API allows a rule that rewrites the path only one match.
+                    if new.rewrite == PathRewrite::Strip {
+                        rules.push(preview.clone());
+                        preview.matches.clear();
+                    }
                     preview.matches.push(self.pinned(candidate, new));
                     let (mut pin, mut drawn) = (self.rule(active, old), self.rule(active, old));
                     pin.matches = vec![self.pinned(active, old)];

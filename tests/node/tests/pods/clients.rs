@@ -84,6 +84,11 @@ pub(crate) struct Clients {
 
 impl Clients {
     pub(crate) fn start(port: u16) -> Self {
+        Self::pausing(port, PAUSE)
+    }
+
+    /// Each request starts processes, so a long test leaves the others no processor unless it pauses longer.
+    pub(crate) fn pausing(port: u16, pause: Duration) -> Self {
         let stop = Arc::<AtomicBool>::default();
         let client = |_| {
             let (stop, versions) = (stop.clone(), Versions::default());
@@ -93,7 +98,7 @@ impl Clients {
                     let version = request(port, &mut String::new())
                         .unwrap_or_else(|response| panic!("a request failed: {response}"));
                     seen.lock().unwrap().push(version);
-                    thread::sleep(PAUSE);
+                    thread::sleep(pause);
                 }
             };
             (thread::spawn(requests), versions)

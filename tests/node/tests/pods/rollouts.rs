@@ -44,7 +44,7 @@ fn a_good_vector_earns_the_traffic_and_a_bad_one_loses_it() {
         r#"sed "s|image: .*|image: $BUSYBOX|; s|gateway.example|10.99.0.1:8009|" examples/two-services/smoke-test.yaml | kubectl apply -f -"#,
     );
     enforce("");
-    let clients = Clients::start(it.port);
+    let clients = Clients::pausing(it.port, Duration::from_millis(500));
 
     let good = it.release("1.1.0", "");
     it.until_status_says("step 2 of 3: it has 10%");

@@ -1,7 +1,8 @@
 //! Every interleaving of the mark and the clearance, for one promotion to one Stage.
 //!
 //! Two controllers run the real decisions of promotion and policy. One may pause before any write for any time, and both may crash
-//! after any. In each decision, the cache of any one kind may have any age. A user acts between any two writes. The reads of one
+//! after any. One plan of a run, or `KONFIDENCE_STALE_PLANS`, rests on a cache in which one kind has any age.
+//! A user acts between any two writes. The reads of one
 //! decision happen at one instant.
 
 mod model;

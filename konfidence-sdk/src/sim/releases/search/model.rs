@@ -53,6 +53,8 @@ struct State {
     /// Number of the user's actions that are done.
     done: usize,
     ticks: i32,
+    /// Number of plans that may still rest on an old cache. Without a bound, two caches could undo each other's stamps for ever.
+    stale_plans: u8,
     /// Whether the policy has been closed for longer than a clearance lasts.
     is_long_closed: bool,
     /// Whether a closed policy has reported `Enforced`.
@@ -60,6 +62,14 @@ struct State {
 }
 
 impl State {
+    /// Forgets the contents that no cache can show any more.
+    fn reduced(mut self) -> Self {
+        if self.stale_plans == 0 {
+            self.histories = std::array::from_fn(|slot| vec![self.live(slot)]);
+        }
+        self
+    }
+
     fn live(&self, slot: usize) -> Id {
         *self.histories[slot].last().unwrap()
     }
@@ -103,14 +113,19 @@ pub(super) fn explore(world: &World, script: &[User]) -> Result<usize, &'static 
     };
     let histories =
         std::array::from_fn(|slot| vec![search.id(search.fixed.get(&name(slot)).cloned().unwrap_or_default())]);
-    let first = State { histories, is_enforced: is_closed(&world.get::<StagePolicy>("main")), ..State::default() };
+    let first = State {
+        histories,
+        stale_plans: std::env::var("KONFIDENCE_STALE_PLANS").map_or(1, |it| it.parse().unwrap()),
+        is_enforced: is_closed(&world.get::<StagePolicy>("main")),
+        ..State::default()
+    };
     let (mut seen, mut next) = (HashSet::from([first.clone()]), std::collections::VecDeque::from([first]));
     while let Some(state) = next.pop_front() {
         let successors = search.successors(&state, script).and_then(|all| search.comes_through(&state).map(|()| all));
         let successors = successors
             .inspect_err(|_| state.histories.iter().flatten().for_each(|id| println!("{}", search.contents[*id])))?;
-        next.extend(successors.into_iter().filter(|it| seen.insert(it.clone())));
-        assert!(state.histories.iter().all(|it| it.len() < 40), "the controllers do not come to rest");
+        next.extend(successors.into_iter().map(State::reduced).filter(|it| seen.insert(it.clone())));
+        assert!(seen.len() < 2_000_000, "the controllers do not come to rest");
     }
     Ok(seen.len())
 }
@@ -186,7 +201,7 @@ impl Search {
     }
 
     fn successors(&mut self, state: &State, script: &[User]) -> Result<Vec<State>, &'static str> {
-        let (mut all, mut plans) = (Vec::new(), HashSet::new());
+        let (mut all, mut plans) = (Vec::new(), std::collections::BTreeMap::new());
         for actor in ACTORS {
             let older = actor
                 .1
@@ -195,9 +210,10 @@ impl Search {
             // G3 states this limit.
             let is_beyond = actor.0 == Actor::Promotion && matches!(script, [.., User::RecreateStage]);
             let older = older.filter(|old| !(is_beyond && matches!(old, Some((NAMESPACE, _)))));
-            plans.extend(older.chain([None]).map(|old| self.plan(state, actor, old)));
+            plans.extend(older.chain([None]).map(|old| (self.plan(state, actor, old), u8::from(old.is_some()))));
         }
-        for plan in plans {
+        for (plan, cost) in plans.into_iter().filter(|(plan, _)| !plan.is_empty()) {
+            let state = &State { stale_plans: state.stale_plans - cost, ..state.clone() };
             let runs = |id: Id| self.contents[id]["status"]["state"] == "InProgress";
             if state.is_long_closed
                 && plan.iter().any(|it| it.0 == STAGE && self.contents[it.2]["spec"] != self.contents[it.1]["spec"])
