@@ -156,44 +156,6 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: "konfidence-cleared-stages"
-  labels:
-    app.kubernetes.io/name: konfidence
-    app.kubernetes.io/instance: "konfidence"
-spec:
-  failurePolicy: Fail
-  matchConstraints:
-    matchPolicy: Equivalent
-    objectSelector: {}
-    namespaceSelector: {}
-    resourceRules:
-    - apiGroups: ["konfidence.cloud"]
-      apiVersions: ["*"]
-      resources: ["stages"]
-      operations: ["UPDATE"]
-      scope: "*"
-  matchConditions:
-  - name: by-the-controllers
-    expression: request.userInfo.username == 'system:serviceaccount:konfidence-system:konfidence-controllers'
-  variables:
-  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
-    name: old
-  - expression: 'object == null ? dyn({}) : dyn(object)'
-    name: new
-  - expression: (variables.old.?metadata.?annotations.orValue({}).map(key, key) + variables.new.?metadata.?annotations.orValue({}).map(key,
-      key)) .filter(key, variables.old.?metadata.?annotations[?key] != variables.new.?metadata.?annotations[?key])
-    name: changedAnnotations
-  validations:
-  - expression: '!oldObject.metadata.?annotations[?''konfidence.cloud/mark''].hasValue()
-      || variables.new.?spec.?vector == variables.old.?spec.?vector || ''konfidence.cloud/cleared''
-      in variables.changedAnnotations'
-    message: this Stage has policies, and its vector changes only with a clearance;
-      upgrade the promotion controller
-    reason: Forbidden
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
   name: "konfidence-config-status"
   labels:
     app.kubernetes.io/name: konfidence
@@ -591,6 +553,44 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: "konfidence-stage-clearance"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    objectSelector: {}
+    namespaceSelector: {}
+    resourceRules:
+    - apiGroups: ["konfidence.cloud"]
+      apiVersions: ["*"]
+      resources: ["stages"]
+      operations: ["UPDATE"]
+      scope: "*"
+  matchConditions:
+  - name: by-the-controllers
+    expression: request.userInfo.username == 'system:serviceaccount:konfidence-system:konfidence-controllers'
+  variables:
+  - expression: 'oldObject == null ? dyn({}) : dyn(oldObject)'
+    name: old
+  - expression: 'object == null ? dyn({}) : dyn(object)'
+    name: new
+  - expression: (variables.old.?metadata.?annotations.orValue({}).map(key, key) + variables.new.?metadata.?annotations.orValue({}).map(key,
+      key)) .filter(key, variables.old.?metadata.?annotations[?key] != variables.new.?metadata.?annotations[?key])
+    name: changedAnnotations
+  validations:
+  - expression: '!oldObject.metadata.?annotations[?''konfidence.cloud/mark''].hasValue()
+      || variables.new.?spec.?vector == variables.old.?spec.?vector || ''konfidence.cloud/cleared''
+      in variables.changedAnnotations'
+    message: this Stage has policies, and its vector changes only with a clearance;
+      upgrade the promotion controller
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: "konfidence-stage-marks"
   labels:
     app.kubernetes.io/name: konfidence
@@ -898,17 +898,6 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: "konfidence-cleared-stages"
-  labels:
-    app.kubernetes.io/name: konfidence
-    app.kubernetes.io/instance: "konfidence"
-spec:
-  policyName: konfidence-cleared-stages
-  validationActions: [Deny]
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
   name: "konfidence-config-status"
   labels:
     app.kubernetes.io/name: konfidence
@@ -970,6 +959,17 @@ metadata:
     app.kubernetes.io/instance: "konfidence"
 spec:
   policyName: konfidence-promotions
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: "konfidence-stage-clearance"
+  labels:
+    app.kubernetes.io/name: konfidence
+    app.kubernetes.io/instance: "konfidence"
+spec:
+  policyName: konfidence-stage-clearance
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1

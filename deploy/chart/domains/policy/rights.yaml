@@ -64,7 +64,7 @@ policies:
         || namespaceObject.metadata.?labels[?'konfidence.cloud/check-jobs'].orValue('') == 'true'
       message: the Jobs of checks run only in landscapes, and in namespaces with the label konfidence.cloud/check-jobs=true
 
-  policy-namespaces:
+  policy-namespace-writes:
     group: ""
     resources: [namespaces]
     operations: [UPDATE]

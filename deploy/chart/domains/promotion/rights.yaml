@@ -240,7 +240,7 @@ policies:
       message: an abort has to name you as its author; use `konfidence abort`
 
   # A promotion controller from before policies does not know the mark.
-  cleared-stages:
+  stage-clearance:
     resources: [stages]
     operations: [UPDATE]
     limitsControllers: true
