@@ -70,7 +70,7 @@ impl Status {
                     && matches!(it.reason.parse(), Ok(PolicyReason::TargetNotFound | PolicyReason::InvalidPolicy))
             });
             lost.for_each(|it| {
-                complain(format!("warning: policy {}: {}", kube::ResourceExt::name_any(&*policy), it.message))
+                complain(format!("warning: policy {}: {}", kube::ResourceExt::name_any(&*policy), it.message));
             });
         }
         if let Some(format) = self.output {

@@ -1,9 +1,9 @@
 //! The cost of histories, and the delay of a message.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::{Value, json};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{Options, WRITES, for_each, memory, record, serve, start, until_quiet};
 use crate::BenchResult;

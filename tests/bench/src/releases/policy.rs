@@ -1,9 +1,9 @@
 //! The cost of gates.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::{Value, json};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::replay::{self, Recording};
 use super::{Options, WRITES, for_each, memory, record, start, until_quiet};

@@ -18,7 +18,9 @@ impl Recording {
         requests.retain(|it| it.uri().path().contains(namespace) && !it.uri().path().contains("/events"));
         let end = requests.iter().position(|it| it.method() == Method::PATCH && it.uri().path().contains(last));
         requests.truncate(end.ok_or("the last request was not recorded")? + 1);
-        requests.iter().for_each(|it| eprintln!("  {} {}", it.method(), it.uri()));
+        for request in &requests {
+            eprintln!("  {} {}", request.method(), request.uri());
+        }
         Ok(Self(requests))
     }
 

@@ -158,6 +158,8 @@ fn claims_stay_and_suspended_workloads_are_named() {
 #[ignore = "runs on a node"]
 fn four_broken_vectors_do_not_hold_up_a_good_one() {
     let it = project("broken", 8005, "flux", "");
+    // On a busy machine the drain would retire the broken vectors before they are inspected.
+    run(&it.kubectl("annotate stage dev konfidence.cloud/drain-period=1h"));
     let (crash, no_image) =
         (r#"sed -i 's/command: .*/command: ["false"]/' web.yaml"#, "sed -i 's/busybox:1/busybox:none/' web.yaml");
     let mut broken = Vec::new();
@@ -183,6 +185,7 @@ fn four_broken_vectors_do_not_hold_up_a_good_one() {
             "{explained}"
         );
     }
+    run(&it.kubectl("annotate stage dev konfidence.cloud/drain-period-"));
     it.until_removed(&broken[0]);
 }
 

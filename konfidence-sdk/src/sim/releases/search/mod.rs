@@ -27,6 +27,10 @@ const CLOSED: &str = "gates: [{name: stop, freeze: {}}]";
 /// Checks that nothing is violated with all rules, and something without each of `rules`.
 fn assert_needs(policy: Option<&str>, script: &[User], rules: &[Ablation]) {
     let mut world = World::new();
+    if let [User::DeletePolicy, ..] = script {
+        // Without a record the Stage is new, and the Namespace alone would keep it closed.
+        world.write::<Stage>("prod", yaml("metadata: {annotations: {konfidence.cloud/promotions: '{}'}}"));
+    }
     if let Some(policy) = policy {
         world.policy("main", policy);
     }
