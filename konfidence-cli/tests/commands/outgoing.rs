@@ -84,8 +84,8 @@ fn each_receiver_accepts_its_messages_while_another_hangs_and_no_url_is_shown() 
         dev.kubectl(&["apply", "-n", "bakery", "-f", file.to_str().unwrap()]).ok();
     }
     assert!(dev.konfidence(&["notify", "test", "hook"]).ok().contains("answered 200"));
-    dev.konfidence(&["notify", "test", "moved"]).fails(1, &["answered 307"]);
-    dev.konfidence(&["notify", "test", "unlisted"]).fails(1, &["localhost"]);
+    dev.konfidence(&["notify", "test", "moved"]).fails(6, &["answered 307"]);
+    dev.konfidence(&["notify", "test", "unlisted"]).fails(6, &["localhost"]);
 
     dev.konfidence(&["promote", "test-to-prod", &crate::vector("1.0.0"), "-m", &HOSTILE.repeat(30)]).ok();
     let is_whole = |body: &&String| {

@@ -6,9 +6,9 @@ use crate::support::{Dev, eventually};
 #[test]
 fn gates_on_a_config_are_refused() {
     let patch = r#"{"spec": {"gates": [{"name": "hours"}]}}"#;
-    Dev::with_three_stages()
-        .kubectl(&["patch", "vpc", "test-to-prod", "-n", "bakery", "--type=merge", "-p", patch])
-        .fails(1, &["StagePolicy"]);
+    let dev = Dev::with_three_stages();
+    let ended = dev.kubectl(&["patch", "vpc", "test-to-prod", "-n", "bakery", "--type=merge", "-p", patch]);
+    assert!(ended.code == Some(1) && ended.stderr.contains("write them in a StagePolicy"), "{}", ended.stderr);
 }
 
 #[test]

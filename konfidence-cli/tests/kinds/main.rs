@@ -28,6 +28,11 @@ fn every_kind_is_listed_explained_and_judged() {
     let world = World::on(&dev.folder.join("kubeconfig"), Options::default());
     helm::a_release_waits_until_its_objects_are_ready(&world);
     the_same_verbs_steer_every_domain(&world);
+    world.sh("konfidence -n bakery freeze stage/prod -m 'an incident'
+        kubectl -n bakery create secret generic chat --from-literal url=http://127.0.0.1:0
+        create() { printf 'apiVersion: konfidence.cloud/v1alpha1\\nkind: %s\\nmetadata: {name: chat}\\nspec: %s\\n' \"$@\" | kubectl -n bakery create -f -; }
+        create Notifier '{type: Slack, secretRef: {name: chat}, events: [Aborted]}'
+        create GateRecord '{type: Vote, stage: eu/prod, vector: rye, author: {name: ada}}'");
     for kind in catalogue::ours() {
         let objects = list(&world, kind);
         assert!(!objects.is_empty(), "this test has no {}", kind.plural_noun);

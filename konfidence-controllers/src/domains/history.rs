@@ -63,7 +63,9 @@ impl Assemble for Flags {
                     spec.stage,
                     key.namespace()
                 );
-                Fact::new("history", FactState::Done, text).object(object)
+                Fact::new("history", FactState::Done, text)
+                    .object(object)
+                    .detail("releases", history.spec.releases.len())
             }))
         });
     }

@@ -78,7 +78,9 @@ async fn record(store: KubeStore, _: Arc<dyn Clock>, key: Key<GateRecord>) -> Ex
             "{object}: {:?} of {} for {} in {}: {}",
             spec.type_, spec.author.name, spec.vector, spec.stage, spec.reason
         );
-        Fact::new("record", FactState::Done, text.trim_end_matches([':', ' '])).object(object)
+        Fact::new("record", FactState::Done, text.trim_end_matches([':', ' ']))
+            .object(object)
+            .detail("stage", &*spec.stage)
     }))
 }
 
