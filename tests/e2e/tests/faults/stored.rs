@@ -67,8 +67,8 @@ pub(crate) async fn other_versions(world: &World) {
     let edit = async {
         for mut crd in crds::all() {
             let schema = crd.spec.versions[0].schema.as_mut().unwrap().open_api_v3_schema.as_mut().unwrap();
-            schema.properties.as_mut().unwrap().get_mut("status").unwrap().x_kubernetes_preserve_unknown_fields =
-                Some(true);
+            let Some(status) = schema.properties.as_mut().unwrap().get_mut("status") else { continue };
+            status.x_kubernetes_preserve_unknown_fields = Some(true);
             e2e::redefine(world.admin.client(), &crd).await;
         }
         rewrite::<VectorPromotion>(world, &["state", "promotedStageRef", "supersededBy"]).await
