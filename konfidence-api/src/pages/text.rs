@@ -127,11 +127,9 @@ fn colour(vector: &str) -> usize {
     vector.bytes().fold(0, |colour, byte| (colour * 3 + usize::from(byte)) % COLOURS)
 }
 
-/// Shows a name that loses its middle where it does not fit, because long names differ at their ends.
+/// Shows a name that loses its beginning where it does not fit, because long names differ at their ends.
 pub(super) fn ends(name: &str) -> Markup {
-    let Some((at, _)) = name.char_indices().nth_back(9).filter(|(at, _)| *at > 8) else { return html! { (name) } };
-    let (head, tail) = name.split_at(at);
-    html! { span.ends title=(name) { span { (head) } span { (tail) } } }
+    html! { @if name.len() > 18 { span.ends title=(name) { bdi dir="ltr" { (name) } } } @else { (name) } }
 }
 
 impl Marks {
