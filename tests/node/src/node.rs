@@ -55,6 +55,7 @@ impl Node {
         let programs = programs::fetch()?;
         Self::down(folder)?;
         let folder = fill(folder, &programs)?;
+        require_space(&folder)?;
         let (mut parent, init) = start(&folder, lifetime)?;
         for _ in 0..POLLS {
             if folder.join("ready").exists() {
@@ -136,6 +137,19 @@ fn require_root() -> Result<(), Error> {
         Ok(process) if process.uid() == 0 => Ok(()),
         Ok(_) => Err(Error("the node needs root, to map the users of its pods to unprivileged ids; use sudo".into())),
         Err(_) => Err(Error("the node needs Linux".into())),
+    }
+}
+
+/// On a full disk the node starts, and only its pods fail, minutes later.
+fn require_space(folder: &Path) -> Result<(), Error> {
+    const GIGABYTES: u64 = 4;
+    let table = run(Command::new("df").args(["--output=avail", "--block-size=MB"]).arg(folder))?;
+    match table.lines().last().and_then(|line| line.trim().trim_end_matches("MB").parse::<u64>().ok()) {
+        Some(free) if free < GIGABYTES * 1000 => Err(Error(format!(
+            "the node needs {GIGABYTES} GB for its images, and {} has {free} MB free; make room on that disk",
+            folder.display()
+        ))),
+        _ => Ok(()),
     }
 }
 
