@@ -11,6 +11,7 @@ use kube::api::{Patch, PatchParams};
 use serde_json::json;
 
 use crate::failure::Failure;
+use crate::format::complain;
 use crate::kind::Kind;
 use crate::outcome::ResultArgs;
 use crate::policy::Subject;
@@ -57,6 +58,9 @@ impl Notify {
             ))
         };
         tokio::time::timeout(PATIENCE, answered).await.map_err(late)??;
+        for unmet in last.conditions().iter().filter(|it| it.type_ != READY && it.status == "False") {
+            complain(format!("warning: notifier {name}: {}", unmet.message));
+        }
         let answer =
             format!("notifier {}/{name}: {}", cluster.namespace, last.condition(READY).map_or("", |it| &it.message));
         if last.is_ready() { result.report(&last, answer) } else { Err(Failure::Unsuccessful(answer)) }

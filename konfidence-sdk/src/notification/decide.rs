@@ -24,6 +24,7 @@ const MAX_PAUSE: SignedDuration = SignedDuration::from_hours(1);
 /// Time after which a Secret that was unusable is read again.
 const SECRET_AGAIN: SignedDuration = SignedDuration::from_secs(30);
 const SECRET_INVALID: &str = "SecretInvalid";
+const STAGES_FOUND: &str = "StagesFound";
 
 /// The reason of `Ready` if there is no response, and why.
 type Answer = Result<Response, (&'static str, String)>;
@@ -48,6 +49,7 @@ pub(super) fn decide(facts: &Facts<'_, Notifications>) -> Decision<Notifications
         };
         snapshot.address.as_ref().err().into_iter().for_each(|_| plan.wake_at(after(now, SECRET_AGAIN)));
     }
+    note_unknown_stages(snapshot, &mut notes);
     let is_under_way = stored.sending.as_ref().is_some_and(|it| facts.memory.attempt == (it.id.clone(), it.failures));
     let test = notifier.value(&TEST).filter(|test| *test != status.tested && !is_under_way);
     let pause = status.not_before.as_ref().map(|time| time.0).filter(|time| now < *time);
@@ -80,12 +82,27 @@ pub(super) fn decide(facts: &Facts<'_, Notifications>) -> Decision<Notifications
     Ok(plan)
 }
 
+/// Returns whether an entry of `spec.stages` stands for `stage`.
+fn names(entry: &str, stage: &str) -> bool {
+    let (place, name) = stage.split_once('/').unwrap_or_default();
+    [stage, name, "*", &format!("{place}/*")]
+        .contains(&entry.strip_prefix("stage/").filter(|_| place != "stage").unwrap_or(entry))
+}
+
+/// A misspelt entry would otherwise look like a quiet stage (N8).
+fn note_unknown_stages(snapshot: &Snapshot, notes: &mut Notes) {
+    let entries = snapshot.notifier.spec.stages.iter().map(String::as_str);
+    let unknown: Vec<_> = entries.filter(|entry| !snapshot.stages.iter().any(|stage| names(entry, stage))).collect();
+    if unknown.is_empty() {
+        return notes.remove(STAGES_FOUND);
+    }
+    let message =
+        format!("no Stage or Order matches {} in spec.stages; create it, or correct the name", unknown.join(", "));
+    notes.set(STAGES_FOUND, false, "StageNotFound", message);
+}
+
 fn selects(spec: &NotifierSpec, notice: &Notice) -> bool {
-    let (place, name) = notice.stage.split_once('/').unwrap_or_default();
-    let fits = |wanted: &String| {
-        [&*notice.stage, name, "*", &format!("{place}/*")]
-            .contains(&wanted.strip_prefix("stage/").filter(|_| place != "stage").unwrap_or(wanted))
-    };
+    let fits = |entry: &String| names(entry, &notice.stage);
     (spec.events.is_empty() || spec.events.contains(&notice.event))
         && (spec.stages.is_empty() || notice.page.starts_with("/upgrade/") || spec.stages.iter().any(fits))
 }

@@ -81,6 +81,8 @@ pub struct Snapshot {
     pub(super) notifier: Arc<Notifier>,
     /// All that the objects show, each with its id.
     pub(super) notices: Vec<(String, Notice)>,
+    /// The names of the project's stages, if the Notifier selects by them.
+    pub(super) stages: Vec<String>,
     pub(super) request: Option<Attempt<Response, Unanswered>>,
     /// The content of the Secret, once the check has read it.
     pub(super) address: Result<Address, String>,
@@ -103,7 +105,19 @@ impl Domain for Notifications {
         let Some(notifier) = read.get(key).await?.present().cloned() else { return Ok(None) };
         let (notices, request) =
             (notices::of_project(&read.optional(), &notifier).await?, memory.request.as_ref().map(RetriedJob::attempt));
-        Ok(Some(Snapshot { notifier, notices, request, address: Err(String::new()), console: self.console.clone() }))
+        let stages = if notifier.spec.stages.is_empty() {
+            Vec::new()
+        } else {
+            notices::stages(&read.optional(), key.namespace()).await?
+        };
+        Ok(Some(Snapshot {
+            notifier,
+            notices,
+            stages,
+            request,
+            address: Err(String::new()),
+            console: self.console.clone(),
+        }))
     }
 
     fn decide(facts: &Facts<'_, Self>) -> Decision<Self> {

@@ -55,6 +55,11 @@ impl Address {
                 .map(|text| text.trim_start_matches('\u{feff}').trim())
         };
         let url = text("url").filter(|url| !url.is_empty()).ok_or("has no key url; add the URL of the receiver")?;
+        let has_scheme =
+            url.split_once("://").is_some_and(|it| matches!(&*it.0.to_ascii_lowercase(), "https" | "http"));
+        if !has_scheme || url.contains(char::is_whitespace) {
+            return Err("has no URL in its key url; write one that begins with https://, without quotes or spaces");
+        }
         let key = text("signingSecret").and_then(|key| BASE64_STANDARD.decode(key.trim_start_matches("whsec_")).ok());
         let signer = key.filter(|key| (24..=64).contains(&key.len())).and_then(|key| Hmac::new_from_slice(&key).ok());
         if receiver == Receiver::Webhook && signer.is_none() {

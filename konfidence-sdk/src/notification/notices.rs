@@ -84,11 +84,8 @@ pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<V
         let subject = notices.in_stage(&*record, &spec.stage, &spec.vector);
         notices.add(&subject, Overridden, record.metadata.creation_timestamp.as_ref(), &title, &spec.reason);
     }
-    for landscape in all::<Landscape>(read, project).await? {
-        let Some(namespace) = namespace_of(read, project, &landscape.name_any()).await? else { continue };
-        for stage in all::<Stage>(read, &namespace).await? {
-            notices.of_stage(&format!("{}/{}", landscape.name_any(), stage.name_any()), &stage);
-        }
+    for (name, stage) in named_stages(read, project).await? {
+        notices.of_stage(&name, &stage);
     }
     for template in notices.templates.clone() {
         notices.if_stalled(
@@ -109,6 +106,24 @@ pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<V
         }
     }
     Ok(notices.found)
+}
+
+/// Returns the Stages and Orders of a project, named as notices name them.
+pub(super) async fn stages(read: &Read<'_>, project: &str) -> Result<Vec<String>, StoreError> {
+    let mut names: Vec<_> =
+        all::<Order>(read, project).await?.iter().map(|it| format!("Order/{}", it.name_any())).collect();
+    names.extend(named_stages(read, project).await?.into_iter().map(|(name, _)| name));
+    Ok(names)
+}
+
+async fn named_stages(read: &Read<'_>, project: &str) -> Result<Vec<(String, Arc<Stage>)>, StoreError> {
+    let mut named = Vec::new();
+    for landscape in all::<Landscape>(read, project).await? {
+        let Some(namespace) = namespace_of(read, project, &landscape.name_any()).await? else { continue };
+        let stages = all::<Stage>(read, &namespace).await?.into_iter();
+        named.extend(stages.map(|stage| (format!("{}/{}", landscape.name_any(), stage.name_any()), stage)));
+    }
+    Ok(named)
 }
 
 impl Notices {

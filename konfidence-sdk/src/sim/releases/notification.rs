@@ -93,3 +93,12 @@ fn n5_a_message_that_can_never_arrive_is_counted_in_the_next() {
     world.publish("prod", 3);
     assert_has(world.sent()[0].body.as_ref().unwrap(), "And 1 more");
 }
+
+#[test]
+fn n8_a_misspelt_stage_and_a_quoted_url_are_reported() {
+    let mut world = notifying("", "type: Slack, stages: [prod, eu/*, porod]");
+    assert_has(&world.condition::<Notifier>("chat", "StagesFound"), "matches porod in");
+    world.write::<Secret>("hook", json!({"stringData": {"url": "'https://chat.example/'"}}));
+    world.publish("prod", 2);
+    assert_has(&world.condition::<Notifier>("chat", "Ready"), "False/SecretInvalid");
+}
