@@ -160,7 +160,8 @@ impl<K: Object> Source<'_, K> {
     /// Passes one page to the cache. Returns its version, and the token of the next.
     async fn page(&self, continue_token: Option<String>) -> kube::Result<(String, Option<String>)> {
         let label_selector = self.cache.labels().map(ToString::to_string);
-        let params = ListParams { label_selector, continue_token, ..ListParams::default().limit(live::PAGE) };
+        let params =
+            ListParams { label_selector, continue_token, ..ListParams::default().limit(live::page_size::<K>()) };
         let list = if K::metadata_api() { Request::list_metadata } else { Request::list };
         let request = list(&live::path::<K>(self.cache.namespace()), &params).map_err(kube::Error::BuildRequest)?;
         let text = within(PAGE_TIMEOUT, self.client.request_text(request)).await.map_err(kube::Error::Service)??;

@@ -17,11 +17,13 @@ pub(super) const READ: Duration = Duration::from_secs(30);
 /// is then seen through the watch, and if nothing was, the next decision writes it again.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Maximum number of objects in a page.
-pub(super) const PAGE: u32 = 500;
-
 /// Maximum number of restarts of a paged list whose version has expired.
 const RESTARTS: usize = 3;
+
+/// Returns the maximum number of objects in a page. A page is held in memory whole, and a history may have 512 KiB.
+pub(super) fn page_size<K: Object>() -> u32 {
+    if K::kind(&()) == "StageHistory" { 25 } else { 500 }
+}
 
 /// A request, or why it could not be built.
 pub(super) type Built = Result<http::Request<Vec<u8>>, RequestError>;
@@ -65,7 +67,7 @@ pub(super) async fn list<K: Object>(
     query: &Query<K>,
     at: Option<&str>,
 ) -> Result<(Vec<Entry<K>>, String), StoreError> {
-    let mut params = ListParams::default().limit(PAGE);
+    let mut params = ListParams::default().limit(page_size::<K>());
     if let Some(version) = at {
         params = params.at(version).matching(VersionMatch::Exact);
     }
