@@ -1,7 +1,7 @@
 //! What the pages of pipelines share: revisions, the state of a stage, gates, and the next Preparation (W125, W126).
 
 use konfidence_sdk::kernel::Fact;
-use konfidence_sdk::pipeline::{GraphStage, NextPreparation, Pipelines};
+use konfidence_sdk::pipeline::{GraphStage, NextPreparation, OpenPromotion, Pipelines};
 use konfidence_sdk::types::pipeline::condition_type::QUEUED;
 use konfidence_sdk::types::pipeline::{Conditions, Decision, Mode, Preparation, Serving};
 use konfidence_sdk::{ResourceExt, Timestamp};
@@ -42,6 +42,10 @@ pub(super) fn marks(all: &Pipelines, product: &str) -> Marks {
     marks.versions =
         own.filter_map(|it| Some((short(&it.spec.product_revision).into(), it.version()?.into()))).collect();
     marks
+}
+
+pub(super) fn revision_of(open: &OpenPromotion) -> Markup {
+    html! { @if let Some(version) = &open.version { code { (version) } " " } code.dim { (short(&open.revision)) } }
 }
 
 pub(super) fn preparation_link(project: &str, name: &str) -> Markup {

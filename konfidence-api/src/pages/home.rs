@@ -67,7 +67,7 @@ fn item(call: &Call, decision: &Decision) -> Markup {
             b { (flow.name) " #" (promotion.spec.sequence) }
             (Marks::new(flow.summary.source_vector.as_deref()).vector(&promotion.spec.vector))
         },
-        Decision::Open(open) => html! { b { (open.order) } code.dim { (super::gates::short(&open.revision)) } },
+        Decision::Open(open) => html! { b { (open.order) } (super::gates::revision_of(open)) },
         Decision::Step(stage, ..) => html! { b { (stage.name) " in " (stage.landscape) } },
         Decision::Group(run, _) => html! { b { (run.name_any()) } },
     };

@@ -174,7 +174,7 @@ fn open_promotion(call: &Call, promotion: &OpenPromotion) -> Markup {
         (if promotion.is_approved { NOTE } else { BLOCKED }.shape())
         div {
             a href=(link(&call.project, "preparations", &promotion.preparation)) { b { (promotion.order) } }
-            " " code.dim { (short(&promotion.revision)) }
+            " " (super::gates::revision_of(promotion))
             p { (sentence(if promotion.is_approved { "waits to be promoted" } else { &promotion.waits_for })) }
         }
         @match promotion.step {

@@ -66,7 +66,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         "Deploys the Order " a.text href=(link(&call.project, "orders", &call.name)) { (call.name) }
         @if let Some(order) = order { " to the clusters of " (order.environment_ref.name) } "."
     };
-    let (entries, lasting) = (serving.history(), crate::read::history(call, None, &call.name).await?);
+    let (entries, lasting) = (serving.history(), crate::read::histories::whole(call, None, &call.name).await?);
     let main = html! {
         (title(&call.name, Some(state(&serving)), &lead, &html! {}))
         (tabs(call, "Views of the Serving", "tab", &[

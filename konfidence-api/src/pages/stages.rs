@@ -1,6 +1,7 @@
 //! The list of Stages, and the page of one: what it asks for, what it serves, and where (W122).
 
 use konfidence_sdk::kernel::FactState;
+use konfidence_sdk::types::history::StageHistory;
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion, VectorPromotionConfig};
 use konfidence_sdk::{ResourceExt, Timestamp};
 use maud::{Markup, html};
@@ -92,12 +93,22 @@ pub(super) async fn flows_at(call: &Call, end: &SourceRef) -> Answer<Markup> {
     Ok(card("Flows", &flows.len().to_string(), &body))
 }
 
+/// Shows what is left of a Stage that was deleted, or that the user may not read.
+fn history_alone(call: &Call, history: &StageHistory) -> Page {
+    let lead = html! { "The Landscape " (call.part) " has no such Stage that you may read. This is its history." };
+    let main = html! { (title(&call.name, None, &lead, &html! {})) (timeline::show(call, history)) };
+    Page { name: call.name.clone(), ..Page::list("Stages", main) }
+}
+
 pub(super) async fn page(call: &Call) -> Answer<Page> {
-    let stage = read::stage(call).await?;
+    let history = read::histories::whole(call, Some(&call.part), &call.name).await?;
+    let stage = match (read::stage(call).await, &history) {
+        (Err(problem), Some(history)) if problem.status == 404 => return Ok(history_alone(call, history)),
+        (found, _) => found?,
+    };
     let explanation = call.explain(&*stage).await;
     let flows = flows_at(call, &SourceRef::stage(&*call.part, &*call.name)).await?;
     let gates = read::gates(call, &call.project, &call.part, &stage).await?;
-    let history = read::history(call, Some(&call.part), &call.name).await?;
     let may_read = call.may_list::<VectorPromotion>(&call.project).await?;
     let serving = Some(read::serving_vector(&stage)).filter(|vector| may_read && !vector.is_empty());
     let dialog = Box::pin(stage_dialogs::dialog(call, &stage, gates.as_ref())).await?;

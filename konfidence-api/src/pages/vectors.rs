@@ -6,6 +6,7 @@ use std::sync::Arc;
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::promotion::{is_version, split_vector};
 use konfidence_sdk::registry::vector::{Component, Content};
+use konfidence_sdk::types::history::Release;
 use konfidence_sdk::types::{SourceRef, VectorPromotion};
 use maud::{Markup, html};
 
@@ -15,7 +16,7 @@ use super::flows::{end_link, end_name};
 use super::parts::{ACTIVE, DONE, FAILED, NOTE, card, here, nothing, table, title};
 use super::text::{Marks, at, ends, reference, sentence};
 use crate::problem::{Answer, Problem};
-use crate::read::{self, Call, PlacedStage, Standing, encode, serving_vector};
+use crate::read::{self, Call, PlacedStage, Standing, encode, histories, serving_vector};
 
 /// Maximum number of places and of offered vectors.
 const MAX_LISTED: usize = 50;
@@ -64,9 +65,45 @@ pub(super) fn components(call: &Call, vector: &str) -> Markup {
     )
 }
 
-async fn place(call: &Call, PlacedStage { landscape, stage }: &PlacedStage, vector: &str) -> Answer<Option<Markup>> {
-    let history = read::history(call, Some(landscape), &stage.name_any()).await?;
-    let releases = history.as_ref().map_or(&[][..], |it| &it.spec.releases);
+/// Lists the Stages that have or had a vector. Older releases cost a request for each Stage, so the user asks for them.
+async fn places(call: &Call, stages: &[PlacedStage], vector: &str) -> Answer<Markup> {
+    let is_related = |other: &str| split_vector(other).map(|it| it.0) == split_vector(vector).map(|it| it.0);
+    let (mut places, mut has_older) = (Vec::new(), false);
+    let mut reads_left = if call.parameter("older").is_empty() { 0 } else { MAX_LISTED };
+    for placed in stages {
+        let mut history = histories::recent(call, Some(&placed.landscape), &placed.stage.name_any()).await?;
+        if let Some(recent) = &mut history
+            && histories::may_be_cut(recent)
+            && recent.spec.releases.iter().any(|release| is_related(&release.vector))
+            && recent.spec.releases.iter().all(|release| release.vector != vector)
+        {
+            if reads_left == 0 {
+                has_older = true;
+            } else {
+                (*recent, reads_left) = (histories::complete(call, recent.clone()).await?, reads_left - 1);
+            }
+        }
+        places.extend(place(call, placed, history.as_ref().map_or(&[], |it| &it.spec.releases), vector));
+        if places.len() == MAX_LISTED {
+            break;
+        }
+    }
+    Ok(html! {
+        @if !places.is_empty() { ul.body.effects { @for place in &places { (place) } } }
+        @else if !has_older { (nothing("No Stage remembers it.")) }
+        @if has_older { p.body.dim {
+            "Of some Stages only the last " (histories::RECENT) " releases were searched. "
+            @if call.parameter("older").is_empty() { a.text href=(here(call, &[("older", "true")])) { "Search older releases" } }
+        } }
+    })
+}
+
+fn place(
+    call: &Call,
+    PlacedStage { landscape, stage }: &PlacedStage,
+    releases: &[Release],
+    vector: &str,
+) -> Option<Markup> {
     let recorded = releases.iter().position(|release| release.vector == vector);
     let (look, word) = match recorded {
         _ if serving_vector(stage) == vector => (DONE, "Is here"),
@@ -76,13 +113,13 @@ async fn place(call: &Call, PlacedStage { landscape, stage }: &PlacedStage, vect
         None if stage.status.iter().any(|status| status.vector_history.iter().any(|it| it == vector)) => {
             (NOTE, "Was here")
         }
-        None => return Ok(None),
+        None => return None,
     };
     let end = SourceRef::stage(landscape, stage.name_any());
-    Ok(Some(look.item(&html! {
+    Some(look.item(&html! {
         a href=(end_link(&call.project, &end)) { b { (end_name(&end)) } }
         p { (word) @if let Some(time) = recorded.and_then(|index| releases[index].promoted_at.as_ref()) { ", promoted " (at(time.0)) } }
-    })))
+    }))
 }
 
 pub(super) async fn page(call: &Call) -> Answer<Page> {
@@ -91,13 +128,8 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         .filter(|it| !it.is_empty())
         .ok_or_else(|| Problem::not_found("a vector without a name"))?;
     let (application, version) = split_vector(vector).unwrap_or(("", vector));
-    let (stages, mut places) = (read::stages(call, &call.project).await?.unwrap_or_default(), Vec::new());
-    for placed in &stages {
-        places.extend(place(call, placed, vector).await?);
-        if places.len() == MAX_LISTED {
-            break;
-        }
-    }
+    let stages = read::stages(call, &call.project).await?.unwrap_or_default();
+    let places = places(call, &stages, vector).await?;
     let others: BTreeSet<_> = stages
         .iter()
         .map(|it| serving_vector(&it.stage))
@@ -123,7 +155,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                 } }))
             }
             div.stack {
-                (card("Stages", "where it is and has been", &if places.is_empty() { nothing("No Stage remembers it.") } else { html! { ul.body.effects { @for place in &places { (place) } } } }))
+                (card("Stages", "where it is and has been", &places))
                 (card("Signatures", "stored with it, not verified", &match call.service.registries.signatures(call, vector) {
                     None => nothing("They are being read from the registry."),
                     Some(Err(why)) => html! { p.body.dim { (sentence(&why)) } },

@@ -5,7 +5,8 @@ use konfidence_sdk::promotion::FlowState;
 use konfidence_sdk::types::pipeline::{Conditions, Order, Serving};
 use konfidence_sdk::types::{Condition, VectorPromotionConfig, condition, condition_type};
 
-use super::{Board, Standing, count, stages, standing, visible};
+use super::stages::failed_stages;
+use super::{Board, count, visible};
 use crate::problem::Answer;
 use crate::read::{Area, Call, encode};
 
@@ -28,8 +29,8 @@ pub(crate) async fn failures(call: &Call, projects: &[String]) -> Answer<Vec<Fai
             failures.push(Failure { project: project.clone(), noun, name, message: message.to_owned(), page });
         };
         let has_promotion = call.service.serves(Area::Promotion);
-        let placed = if has_promotion { stages(call, project).await?.unwrap_or_default() } else { Vec::new() };
-        for failed in placed.iter().filter(|it| standing(&it.stage).0 == Standing::Failed) {
+        let placed = if has_promotion { failed_stages(call, project).await? } else { Vec::new() };
+        for failed in placed {
             let (name, landscape) = (failed.stage.name_any(), &failed.landscape);
             let message = complaint(failed.stage.status.as_ref().map_or(&[], |status| &status.conditions));
             let page = format!("stages/{}/{}", encode(landscape), encode(&name));

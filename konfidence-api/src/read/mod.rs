@@ -9,6 +9,7 @@ mod board;
 mod call;
 mod changes;
 mod failures;
+pub(crate) mod histories;
 mod manifests;
 mod pipelines;
 mod provenance;
@@ -43,7 +44,7 @@ pub(crate) use self::registries::Registries;
 pub(crate) use self::search::{Hit, search};
 pub(crate) use self::service::{Area, Service, Setup};
 pub(crate) use self::stages::{
-    PlacedStage, Standing, gates, history, serving_vector, shown_vector, stage, stage_count, stages, standing,
+    PlacedStage, Standing, gates, serving_vector, shown_vector, stage, stage_count, stages, standing,
 };
 use crate::auth::Resource;
 use crate::digest::digest;
@@ -70,7 +71,11 @@ pub(crate) fn watch(service: &Arc<Service>) {
         Promotions::kinds(&mut Watcher { service, domain: &Promotions::default(), area: Area::Promotion });
     }
     if service.serves(Area::History) {
-        follow_whole::<StageHistory>(service, Area::History);
+        let usage = KindUse::<StageHistory, Promotions>::watched(|_, _| keys([])).optional();
+        service
+            .store
+            .start_cache(&Promotions::default(), &usage.trimmed(|it| it.spec.releases.truncate(histories::RECENT)));
+        follow::<StageHistory>(service, Area::History);
     }
     if service.serves(Area::Policy) {
         Policies::kinds(&mut Watcher { service, domain: &Policies::default(), area: Area::Policy });

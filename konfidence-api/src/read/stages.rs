@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::history::Unit;
 use konfidence_sdk::policy::{StageGates, StageName, is_marked};
-use konfidence_sdk::store::{Key, ObjectStore};
-use konfidence_sdk::types::history::StageHistory;
+use konfidence_sdk::store::{Index, Key, ObjectStore, Query};
 use konfidence_sdk::types::policy::StagePolicy;
 use konfidence_sdk::types::{Landscape, Stage, condition, condition_type};
+use serde::Deserialize;
 
 use super::{count, visible};
 use crate::auth::Resource;
@@ -48,6 +47,23 @@ pub(crate) async fn stages(call: &Call, project: &str) -> Answer<Option<Vec<Plac
     Ok(Some(stages))
 }
 
+/// Returns those of [`stages`] that have failed. Every page counts them in all projects, so they have an index.
+pub(super) async fn failed_stages(call: &Call, project: &str) -> Answer<Vec<PlacedStage>> {
+    fn values(stage: &Stage) -> Vec<String> {
+        (standing(stage).0 == Standing::Failed).then(|| "failed".to_owned()).into_iter().collect()
+    }
+    const BY_STANDING: Index<Stage> =
+        Index::new("standing", |stage| Stage::deserialize(stage).as_ref().map(values).unwrap_or_default())
+            .typed(values);
+
+    let mut failed = Vec::new();
+    for (landscape, namespace) in readable_namespaces(call, project).await? {
+        let listed = call.service.store.list(&Query::within(namespace).by(BY_STANDING, "failed")).await?;
+        failed.extend(listed.items.into_iter().map(|stage| PlacedStage { landscape: landscape.clone(), stage }));
+    }
+    Ok(failed)
+}
+
 pub(crate) async fn stage_count(call: &Call, project: &str) -> Answer<Option<usize>> {
     let namespaces = readable_namespaces(call, project).await?;
     if namespaces.is_empty() {
@@ -72,18 +88,6 @@ pub(crate) async fn gates(call: &Call, project: &str, landscape: &str, stage: &S
     }
     let gates = Box::pin(call.service.policies().gates(&StageName::new(project, landscape, stage.name_any()))).await;
     gates.map(Some).map_err(|refusal| Problem::of(&refusal))
-}
-
-/// Returns the history of a Stage, or without a landscape of an Order, if the user may read it.
-pub(crate) async fn history(call: &Call, landscape: Option<&str>, name: &str) -> Answer<Option<Arc<StageHistory>>> {
-    if call.service.changes.number(&call.project, &Resource::of::<StageHistory>()) == 0
-        || !call.may_list::<StageHistory>(&call.project).await?
-    {
-        return Ok(None);
-    }
-    let unit = landscape
-        .map_or_else(|| Unit::order(&call.project, name), |landscape| Unit::stage(&call.project, landscape, name));
-    Ok(call.service.store.get(&unit.key()).await?)
 }
 
 /// Like [`shown_vector`], but empty while the first vector is on its way or has failed.

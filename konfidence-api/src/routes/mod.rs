@@ -2,6 +2,7 @@
 
 mod events;
 mod general;
+mod history;
 mod openapi;
 mod pipeline;
 mod policy;
@@ -16,7 +17,6 @@ use http::Method;
 use http::request::Parts;
 use hyper::body::Incoming;
 use konfidence_sdk::BoxFuture;
-use konfidence_sdk::types::history::StageHistory;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -39,13 +39,7 @@ static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         (Some(Area::Pipeline), pipeline::routes()),
         (Some(Area::Pipeline), policy::of_environments()),
         (Some(Area::Policy), policy::routes()),
-        (
-            Some(Area::History),
-            vec![
-                Route::get("/projects/{project}/histories", "The history of each stage", shapes::list::<StageHistory>)
-                    .paged(),
-            ],
-        ),
+        (Some(Area::History), history::routes()),
         (Some(Area::Upgrade), upgrade::routes()),
     ];
     areas.into_iter().flat_map(|(area, routes)| routes.into_iter().map(move |route| Route { area, ..route })).collect()

@@ -23,7 +23,7 @@ const MAX_LIMIT: usize = 500;
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "{T}List")]
 pub(super) struct List<T> {
-    items: Vec<T>,
+    pub(super) items: Vec<T>,
     /// The number of items on all pages.
     total: usize,
     /// The `cursor` of the next page; null on the last.

@@ -77,6 +77,7 @@ async fn a_queued_promotion_is_shown_everywhere(tour: &Tour) {
     browser.confirm("Withdraw").await;
     browser.click("[data-key=next]", "Not promoted", "Promote").await;
     browser.sees("dialog", &["Upstream", "ends at", "Checks", "Approvals", "It is queued"]).await;
+    browser.sees("dialog [data-key=manifests]", &["ConfigMap storefront", "- version:", "+ version:"]).await;
     tour.audit().await;
     browser.confirm("Queue the promotion").await;
     browser.sees("[data-key=next]", &next).await;

@@ -49,6 +49,23 @@ async fn w11_paging_neither_repeats_nor_skips() {
     project.api.until(&project.route("/flows"), "/total", 2).await;
 }
 
+#[tokio::test]
+async fn w136_old_releases_are_read_when_they_are_asked_for() {
+    let project = Project::with_candidates(Server::shared().await, "annals").await;
+    let release = |it| json!({"stageUid": "a", "generation": it, "vector": format!("menu:0.{it}")});
+    for stage in ["test", "deleted"] {
+        let spec = json!({"stage": format!("lab/{stage}"), "releases": (1..=21).rev().map(release).collect::<Value>()});
+        let history = json!({"apiVersion": "konfidence.cloud/v1alpha1", "kind": "StageHistory", "metadata": {"name": format!("stage.lab.{stage}")}, "spec": spec});
+        project.server.kube("POST", &objects("annals", "stagehistories"), &history).await;
+    }
+    project.api.until(&project.route("/histories"), "/items/0/object/spec/releases/20/vector", "menu:0.1").await;
+    let page = async |rest| project.api.send("GET", &format!("/p/annals{rest}"), "").await.text();
+    assert!(page("/stages/lab/deleted").await.contains("Timeline"));
+    let (recent, older) = (page("/vector?name=menu:0.1").await, page("/vector?name=menu:0.1&older=true").await);
+    assert!(recent.contains("Search older releases") && !recent.contains("/stages/lab/test"), "{recent}");
+    assert!(older.contains("/stages/lab/test"), "{older}");
+}
+
 /// W29, W49
 #[tokio::test]
 async fn a_stream_reports_changes_and_a_user_has_twelve() {

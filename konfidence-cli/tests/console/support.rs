@@ -28,7 +28,7 @@ impl Server {
     pub(crate) async fn shared() -> &'static Self {
         static SERVER: OnceCell<Server> = OnceCell::const_new();
         let arguments = "dev --listen 127.0.0.1:0 --console 127.0.0.1:0 --accept-hosts desk.example \
-                         --domains promotion,landscape,upgrade";
+                         --domains promotion,landscape,upgrade,history";
         SERVER.get_or_init(|| Self::start(arguments)).await
     }
 

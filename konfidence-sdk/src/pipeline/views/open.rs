@@ -56,6 +56,9 @@ pub struct OpenPromotion {
     pub preparation: String,
     /// Its Product revision.
     pub revision: String,
+    /// The Product's version, if it names one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
     /// When it was rendered.
     pub since: Timestamp,
     /// What it needs, such as `2 approvals from head-bakers, then promote`.
@@ -110,6 +113,7 @@ impl Pipelines {
             environment: stage.order.spec.environment_ref.name.clone(),
             preparation: preparation.name_any(),
             revision: preparation.spec.product_revision.clone(),
+            version: preparation.version().map(str::to_owned),
             since: preparation.creation_timestamp().map_or(Timestamp::UNIX_EPOCH, |time| time.0),
             waits_for,
             step: review.or((needs_request && viewer.may_promote).then_some(UserStep::Promote)),
