@@ -80,9 +80,12 @@ impl History {
         let cluster = self.cluster.connect().await?;
         let unit = match self.stage.kind {
             Kind::Orders => Unit::order(&cluster.namespace, &self.stage.name),
-            _ => {
-                self.stage.stage(&cluster).await.map(|stage| Unit::stage(stage.project, stage.landscape, stage.name))?
-            }
+            _ => match self.stage.stage(&cluster).await {
+                Err(Failure::NotFound(why)) => {
+                    return Err(Failure::NotFound(format!("{why}; for a deleted Stage, write stage/LANDSCAPE/NAME")));
+                }
+                found => found.map(|stage| Unit::stage(stage.project, stage.landscape, stage.name))?,
+            },
         };
         let history = match cluster.store.get(&unit.key()).await {
             Err(StoreError::NotServed { .. }) => None,

@@ -78,6 +78,13 @@ impl Status {
         }
         for stage in overview.chains.iter_mut().flat_map(|chain| &mut chain.stages) {
             stage.serving.take_if(|serving| is_unused(serving));
+            // The facts of an aborted rollout say what `Ready` says, and more.
+            let own = policies.iter().find(|it| it.stage.to_string() == stage_name(stage));
+            if own.and_then(|it| it.rollout.as_ref()).is_some_and(|rollout| rollout.is_aborted)
+                && let Some(serving) = &mut stage.serving
+            {
+                serving.conditions.retain(|it| it.reason != StageReason::ActivationFailed.as_str());
+            }
         }
         overview.problems.iter().for_each(|problem| complain(format!("warning: {problem}")));
         if overview.chains.is_empty() {

@@ -15,6 +15,9 @@ fn gates_on_a_config_are_refused() {
 fn a_policy_with_an_unknown_server_is_invalid() {
     let dev = Dev::with_three_stages();
     dev.kubectl(&["apply", "-f", concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/policies/production.yaml")]).ok();
+    eventually("its gates are explained", || {
+        dev.konfidence(&["explain", "stagepolicy/production"]).stdout.contains("gate ")
+    });
     let patch =
         "spec: {rollout: {steps: [{traffic: 10, checks: [up]}], checks: [{name: up, http: {server: edge, path: /}}]}}";
     dev.kubectl(&["patch", "stagepolicy", "production", "-n", "bakery", "--type=merge", "-p", patch]).ok();

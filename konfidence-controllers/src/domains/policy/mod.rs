@@ -64,6 +64,7 @@ impl Assemble for Flags {
             target if target.stages.is_empty() => format!("covers the landscape {}", target.landscape),
             target => format!("covers {} in the landscape {}", target.stages.join(", "), target.landscape),
         });
+        parts.explain(gates_of_policy);
         parts.explain(record);
         parts.explain(stage);
         parts.explain(config);
@@ -86,6 +87,17 @@ async fn record(store: KubeStore, _: Arc<dyn Clock>, key: Key<GateRecord>) -> Ex
 
 fn below_root(facts: impl IntoIterator<Item = Fact>) -> Fact {
     Fact::new("policies", FactState::Note, "policies").with(facts)
+}
+
+/// Shows the gates of a policy as the first of its Stages has them.
+async fn gates_of_policy(store: KubeStore, clock: Arc<dyn Clock>, key: Key<StagePolicy>) -> Explained {
+    let stages = Policies::over(store).with_clock(clock).overview(key.namespace()).await?;
+    Ok(stages.into_iter().find(|it| it.policies.iter().any(|name| name == key.name())).map(|mut stage| {
+        stage.gates.retain(|gate| gate.policy == key.name());
+        (stage.promotions, stage.holding_traffic, stage.rollout) = Default::default();
+        stage.policies = vec![key.name().into()];
+        below_root(stage.facts())
+    }))
 }
 
 async fn stage(store: KubeStore, clock: Arc<dyn Clock>, key: Key<Stage>) -> Explained {
