@@ -22,8 +22,8 @@ const EXCEPTIONS: [(&str, usize); 10] = [
     // They keep the stored text of a refusal that repeats. Another wording costs one write.
     ("sdk/src/landscape/decide.rs", 1),
     ("sdk/src/promotion/memory.rs", 1),
-    // The status of a run has no field for the Promise that it waits for, so U72 fixes this message.
-    ("sdk/src/upgrade/run.rs", 1),
+    // The status of a run has no field for its Promise, or for being at rest once superseded, so U59 and U72 fix these messages.
+    ("sdk/src/upgrade/run.rs", 2),
 ];
 
 /// Returns the files that search messages more or less often than they may.
@@ -55,7 +55,7 @@ fn searches() -> regex::Regex {
     let apart = r"(starts_with|ends_with|strip_prefix|strip_suffix|r?split|r?split_once|r?find)\(";
     let fixed = r#"(&?format!|"[^"]*[a-z]{2}|[A-Z_]{3})"#;
     regex::Regex::new(&format!(
-        r#"\bmessage\s*\.{apart}|(\bmessage|\bwhy|\bremedy|\.text|\.detail)\s*(\.({apart}|contains\(){fixed}| [=!]= "[a-z])"#
+        r#"\bmessage\s*\.{apart}|\bmessage [=!]= \w+_message\(|(\bmessage|\bwhy|\bremedy|\.text|\.detail)\s*(\.({apart}|contains\(){fixed}| [=!]= "[a-z])"#
     )).expect("the pattern is valid")
 }
 
