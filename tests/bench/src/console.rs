@@ -18,6 +18,7 @@ use konfidence_api::Development;
 use konfidence_apiserver::ApiServer;
 use konfidence_controllers::domains;
 use konfidence_sdk::store::{Key, MemoryStore, Namespace, ObjectStore, Patch, Version};
+use konfidence_types::history::StageHistory;
 use konfidence_types::{
     Landscape, SourceRef, Stage, TargetRef, VectorPromotion, VectorPromotionConfig, VectorTemplate,
 };
@@ -109,11 +110,30 @@ fn fill(store: &MemoryStore, flows: usize, promotions: usize) -> BenchResult {
     Ok(())
 }
 
+/// Gives every Stage a history of 200 releases.
+fn fill_histories(store: &MemoryStore, flows: usize) -> BenchResult {
+    let (time, numbers) = ("2026-01-01T00:00:00Z", (1..=200).rev());
+    let releases: Vec<_> = numbers
+        .map(|it| json!({"stageUid": "a", "generation": it, "vector": vector(it), "previous": vector(it - 1), "promotedAt": time, "servedAt": time, "approvedBy": ["anna"]}))
+        .collect();
+    for name in (0..flows).map(|flow| format!("app-{:04}-{}", flow / CHAIN.len(), CHAIN[flow % CHAIN.len()])) {
+        let metadata = json!({"namespace": "bakery", "name": format!("stage.eu.{name}")});
+        store.insert_raw::<StageHistory>(
+            json!({"metadata": metadata, "spec": {"stage": format!("eu/{name}"), "releases": releases}}),
+        )?;
+    }
+    Ok(())
+}
+
 impl Console {
     async fn start(flows: usize, promotions: usize) -> BenchResult<Self> {
         let server = ApiServer::builder().our_kinds().build()?;
         let (store, watches) = (MemoryStore::over(server.engine().clone()), Arc::new(AtomicUsize::new(0)));
         fill(&store, flows, promotions)?;
+        if promotions > 1 {
+            fill_histories(&store, flows)?;
+        }
+        let served = ["promotion", "history"].into_iter().filter_map(domains::named);
         let counted = watches.clone();
         let service = server.service().map_request(move |request: http::Request<kube::client::Body>| {
             let is_watch = request.uri().query().is_some_and(|query| query.contains("watch=true"));
@@ -122,12 +142,12 @@ impl Console {
         });
         let (listener, mut tasks) = (TcpListener::bind("127.0.0.1:0").await?, JoinSet::new());
         let api = Api::new(&format!("http://{}", listener.local_addr()?)).with("accept-encoding", "gzip");
-        tasks.spawn(
-            Development::new(kube::Client::new(service, "default"), domains::named("promotion"), "anna")
-                .serve(listener),
-        );
+        tasks.spawn(Development::new(kube::Client::new(service, "default"), served, "anna").serve(listener));
         Api::new(api.origin())
             .until("/projects/bakery/flows?state=InSync&limit=1", "/total", flows - (flows + 16) / 20)
+            .await;
+        Api::new(api.origin())
+            .until("/projects/bakery/histories?limit=1", "/total", if promotions > 1 { flows } else { 0 })
             .await;
         Ok(Self { api, store, watches, tasks })
     }

@@ -34,6 +34,9 @@ pub(crate) async fn run(options: &Options) -> BenchResult {
     })
     .await?;
     figures.add("memory added for full histories, MB", memory(&cluster, WITH).await? - before).must(AtMost(60.0));
+    let all = start(&cluster, "promotion,history,notification", &[]).await?;
+    figures.add("the same with notifications, at its peak", all.megabytes("VmHWM:")? - before).must(AtMost(60.0));
+    all.stop().await?;
     options.report("history", &figures)
 }
 

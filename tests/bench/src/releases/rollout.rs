@@ -21,6 +21,8 @@ use crate::routing::fleet::Fleet;
 use crate::routing::pattern::{ACTIVATIONS, LANDSCAPES, Stage, VECTORS};
 
 const WITH: &str = "delivery,policy";
+/// Time between two samples. Forty of them span the minute in which each rollout stores its readings once.
+const PAUSE: Duration = Duration::from_millis(1500);
 
 /// While it is set, the next query gets a bad value. It is told the number of that stage, and the time of the answer.
 type Trap = Arc<Mutex<Option<oneshot::Sender<(usize, Instant)>>>>;
@@ -41,11 +43,13 @@ async fn prometheus(trap: Trap) -> BenchResult<String> {
     .await
 }
 
-/// Takes a stage to its second vector, until the activation says `text`.
-async fn release(api: &mut Connection, stage: &Stage, text: &str) -> BenchResult {
+/// Takes a stage to its second vector, until the activation says `text`. The deployer and the Gateway each take `pause`.
+async fn release(api: &mut Connection, stage: &Stage, text: &str, pause: Duration) -> BenchResult {
     api.patch(&stage.path((STAGES, 2)), &json!({"spec": {"vector": VECTORS[1]}})).await?;
+    sleep(pause).await;
     until("the vector is deployed", async || Ok(stage.report_ready(api, 2).await.is_ok())).await?;
     until(text, async || {
+        sleep(pause).await;
         let route = stage.read(api, (ROUTES, 1)).await?;
         if route["status"]["parents"][0]["conditions"][0]["observedGeneration"] != route["metadata"]["generation"] {
             stage.report_programmed(api, &route).await?;
@@ -65,13 +69,14 @@ pub(crate) async fn run(options: &Options) -> BenchResult {
     for (domains, number) in ["delivery", WITH].into_iter().zip(count..) {
         let mut controllers = start(&fleet.0, domains, &[proxy.variable(), ("KONFIDENCE_WARM_UP", "0")]).await?;
         proxy.take();
-        release(&mut api, &Stage::numbered(number), "Succeeded").await?;
+        // An instant answer would sometimes save the write that says what the Stage waits for.
+        release(&mut api, &Stage::numbered(number), "Succeeded", PAUSE).await?;
         until_quiet(&mut controllers).await?;
         requests.push(proxy.take().calls.len() as f64);
         controllers.stop().await?;
     }
     figures.add("requests of a flip without the domain", requests[0]);
-    figures.add("the same with the domain, and no policy", requests[1]);
+    figures.add("the same with the domain, and no policy", requests[1]).must(AtMost(requests[0]));
 
     let checks = json!([{"name": "errors", "prometheus": {"server": "main", "query": "${stage}", "max": 0.01}}]);
     let spec = json!({"target": {"landscape": "eu"}, "rollout": {"checks": checks, "steps": [{"traffic": 10, "duration": "1h", "checks": ["errors"]}]}});
@@ -81,7 +86,7 @@ pub(crate) async fn run(options: &Options) -> BenchResult {
     let mut controllers = fleet.spawn(&settings[1..]).await?;
     until_quiet(&mut controllers).await?;
     for number in 0..count {
-        release(&mut api, &Stage::numbered(number), "with 10%").await?;
+        release(&mut api, &Stage::numbered(number), "with 10%", Duration::ZERO).await?;
     }
     sleep(Duration::from_secs(20)).await;
     let before = controllers.metric(WRITES).await?;
@@ -93,7 +98,7 @@ pub(crate) async fn run(options: &Options) -> BenchResult {
     let (mut routes, mut left, mut times) =
         (Watch::open(address, ROUTES).await?, (0..count).collect::<BTreeSet<_>>(), [Vec::new(), Vec::new()]);
     let mut fail_one = async || -> BenchResult<(Stage, f64)> {
-        sleep(Duration::from_millis(200)).await;
+        sleep(PAUSE).await;
         let (sender, sprung) = oneshot::channel();
         *trap.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
         let (number, begin) = sprung.await?;
@@ -114,10 +119,11 @@ pub(crate) async fn run(options: &Options) -> BenchResult {
 
     let names =
         |it: &Stage| [it.name((ACTIVATIONS, 1)), it.name((ACTIVATIONS, 2)), it.name((STAGES, 1)), it.namespace()];
-    let mut stages = Watch::open(address, STAGES).await?;
+    // The server has closed the first connection, which was idle.
+    let (mut api, mut stages) = (fleet.connect().await?, Watch::open(address, STAGES).await?);
     for stage in left.into_iter().take(count / 5).map(Stage::numbered) {
         let (requests, name) = (recording.renamed(&names(&model), &names(&stage)), stage.name((STAGES, 1)));
-        sleep(Duration::from_millis(200)).await;
+        sleep(PAUSE).await;
         let (begin, replaying) =
             (Instant::now(), replay::send(&mut api, requests, &mut stages, &name, "konfidence.cloud/aborted"));
         times[1].push(
@@ -127,6 +133,11 @@ pub(crate) async fn run(options: &Options) -> BenchResult {
                 * 1e3,
         );
     }
+    figures.compare(
+        "a failed check's answer to the write of the route, p90",
+        "ms",
+        times.each_ref().map(|it| percentile(it, 90)),
+    );
     figures
         .compare("a failed check's answer to the write of the route, p50", "ms", times.map(|it| percentile(&it, 50)))
         .must(AtMost(1.5));
