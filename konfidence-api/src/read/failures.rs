@@ -37,13 +37,10 @@ pub(crate) async fn failures(call: &Call, projects: &[String]) -> Answer<Vec<Fai
             add("Stage", format!("{name} in {landscape}"), message.unwrap_or_default(), page);
         }
         if has_promotion && count::<VectorPromotionConfig>(call, project).await?.is_some_and(|number| number > 0) {
-            for flow in &Board::of(&call.service, project).await?.flows {
-                let message = match flow.summary.state {
-                    FlowState::NotReady => "the flow is not ready",
-                    FlowState::Blocked => "a promotion cannot reach its target",
-                    FlowState::Failed => "the newest promotion has failed",
-                    _ => continue,
-                };
+            let board = Board::of(&call.service, project).await?;
+            let has_failures = board.counts.keys().any(|(state, ..)| failure_of(*state).is_some());
+            for flow in if has_failures { &*board.flows } else { &[] } {
+                let Some(message) = failure_of(flow.summary.state) else { continue };
                 add("Flow", flow.name.clone(), message, format!("flows/{}", encode(&flow.name)));
             }
         }
@@ -58,6 +55,15 @@ pub(crate) async fn failures(call: &Call, projects: &[String]) -> Answer<Vec<Fai
         }
     }
     Ok(failures)
+}
+
+fn failure_of(state: FlowState) -> Option<&'static str> {
+    match state {
+        FlowState::NotReady => Some("the flow is not ready"),
+        FlowState::Blocked => Some("a promotion cannot reach its target"),
+        FlowState::Failed => Some("the newest promotion has failed"),
+        _ => None,
+    }
 }
 
 fn complaint(conditions: &[Condition]) -> Option<&str> {

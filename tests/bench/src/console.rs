@@ -133,7 +133,7 @@ impl Console {
         if promotions > 1 {
             fill_histories(&store, flows)?;
         }
-        let served = ["promotion", "history"].into_iter().filter_map(domains::named);
+        let areas = ["promotion", "history"].into_iter().filter_map(domains::named);
         let counted = watches.clone();
         let service = server.service().map_request(move |request: http::Request<kube::client::Body>| {
             let is_watch = request.uri().query().is_some_and(|query| query.contains("watch=true"));
@@ -142,7 +142,7 @@ impl Console {
         });
         let (listener, mut tasks) = (TcpListener::bind("127.0.0.1:0").await?, JoinSet::new());
         let api = Api::new(&format!("http://{}", listener.local_addr()?)).with("accept-encoding", "gzip");
-        tasks.spawn(Development::new(kube::Client::new(service, "default"), served, "anna").serve(listener));
+        tasks.spawn(Development::new(kube::Client::new(service, "default"), areas, "anna").serve(listener));
         Api::new(api.origin())
             .until("/projects/bakery/flows?state=InSync&limit=1", "/total", flows - (flows + 16) / 20)
             .await;
