@@ -62,6 +62,12 @@ pub(in crate::policy) struct Evidence {
     probes: BTreeMap<String, (Timestamp, Attempt<Reading, Lost>)>,
 }
 
+impl Evidence {
+    pub(in crate::policy) fn is_probing(&self) -> bool {
+        self.probes.values().any(|(_, probe)| probe.is_running())
+    }
+}
+
 impl Checks {
     pub(in crate::policy) async fn evidence<S: ObjectStore<Job> + ObjectStore<ConfigMap> + ?Sized>(
         &self,

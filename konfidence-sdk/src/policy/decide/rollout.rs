@@ -256,7 +256,10 @@ impl Rules<'_> {
         let outcomes = |all: &[Reading]| {
             all.iter().map(|it| (it.outcome, it.measured.is_some(), it.points.is_empty())).collect::<Vec<_>>()
         };
-        let is_due = self.now >= after(progress.read_at, READINGS_PACE) && readings != progress.readings;
+        // A write during a probe would store what its answer outdates, and would delay the abort that it may cause.
+        let is_probing = self.view.evidence.is_probing() || self.plan.steps.iter().any(|it| it.action == Action::Probe);
+        let pace = READINGS_PACE.saturating_mul(if is_probing { 2 } else { 1 });
+        let is_due = self.now >= after(progress.read_at, pace) && readings != progress.readings;
         if is_due || outcomes(&readings) != outcomes(&progress.readings) {
             (progress.readings, progress.read_at) = (readings.clone(), self.now);
         }
