@@ -127,7 +127,12 @@ impl ArgoCd {
         let processes = vec![
             start("redis", &programs.redis, "--bind 127.0.0.1 --port 6379 --save ")?,
             start("repo-server", &argocd, &format!("{repo_server} --redis=127.0.0.1:6379"))?,
-            start("application-controller", &argocd, &format!("{controller} --redis=127.0.0.1:6379"))?,
+            // On the node, Traefik has the default port of the metrics.
+            start(
+                "application-controller",
+                &argocd,
+                &format!("{controller} --redis=127.0.0.1:6379 --metrics-port=8182"),
+            )?,
         ];
         Ok(Self { _processes: processes })
     }
