@@ -24,6 +24,8 @@ pub(crate) enum Part {
     Simulations,
     /// The fault tests at their full sizes
     Faults,
+    /// The rollouts of `cluster` again, with a kill of the controllers between any two writes
+    Kills,
     /// Pipelines with the real Argo CD, without pods
     Argocd,
     /// The real image on a real node: an upgrade under traffic, the console, and Argo CD with pods
@@ -39,6 +41,7 @@ impl Part {
             Self::Searches => search(root),
             Self::Simulations => surveys(root),
             Self::Faults => faults(root),
+            Self::Kills => succeed(&mut on_a_node(root, "rollouts_survive_kills_on_real_pods")?),
             Self::Argocd => argocd(root),
             Self::Image => image(root),
             Self::Packages => packages::install(root),

@@ -8,6 +8,7 @@ mod clients;
 mod flux;
 mod guide;
 mod image;
+mod killer;
 mod project;
 mod rollouts;
 mod shell;
@@ -29,6 +30,12 @@ fn the_chain_runs_on_real_pods() {
 #[ignore = "needs root and the image; `cargo xtask test --only image` runs it"]
 fn the_image_runs_on_real_pods() {
     on_a_node(&["image::"]);
+}
+
+#[test]
+#[ignore = "needs root; `cargo xtask test --only kills` runs it"]
+fn rollouts_survive_kills_on_real_pods() {
+    on_a_node(&["rollouts::they_end"]);
 }
 
 #[test]

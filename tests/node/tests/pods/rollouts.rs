@@ -1,12 +1,13 @@
 //! The rollout of `examples/two-services`, with the real Flux, Traefik and Prometheus.
 
+use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::clients::{BROKEN, Clients, browser_on, until_served};
-use crate::guide;
 use crate::project::Project;
 use crate::shell::{attempt, run, until};
+use crate::{guide, killer};
 
 pub(crate) const VALUES: &str = "domains.policy.enabled=true,domains.history.enabled=true,\
     domains.policy.servers.main=http://10.99.0.1:9090,domains.policy.servers.gateway=http://10.99.0.1:8009";
@@ -39,7 +40,21 @@ fn start_prometheus() {
 #[test]
 #[ignore = "runs on a node"]
 fn a_good_vector_earns_the_traffic_and_a_bad_one_loses_it() {
+    release_good_and_bad(&serving_project());
+}
+
+#[test]
+#[ignore = "runs on a node"]
+fn they_end_the_same_way_with_a_kill_between_any_two_writes() {
     let it = serving_project();
+    let kills = killer::take_over();
+    release_good_and_bad(&it);
+    let kills = kills.load(Ordering::SeqCst);
+    eprintln!("the controllers were killed {kills} times");
+    assert!(kills > 50);
+}
+
+fn release_good_and_bad(it: &Project) {
     run(
         r#"sed "s|image: .*|image: $BUSYBOX|; s|gateway.example|10.99.0.1:8009|" examples/two-services/smoke-test.yaml | kubectl apply -f -"#,
     );
