@@ -1,4 +1,4 @@
-//! The histories of Stages and Orders. The cache has only their recent releases, which is a tenth of a full one (W136).
+//! The histories of Stages and Orders. The cache has only their recent releases, to save memory (W136).
 
 use std::sync::Arc;
 

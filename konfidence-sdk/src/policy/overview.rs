@@ -85,7 +85,7 @@ pub struct RolloutState {
     pub deadline: Option<Timestamp>,
     /// Whether the step is programmed, and an approver has yet to continue it.
     pub awaits_approval: bool,
-    /// The checks of the step. Their values are up to a minute old.
+    /// The checks of the step. Their values are about a minute old at most, or two while a server is slow.
     pub checks: Vec<Reading>,
     /// What delivery waits for, while the step is not programmed.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -127,7 +127,7 @@ impl ArgoCd {
         let processes = vec![
             start("redis", &programs.redis, "--bind 127.0.0.1 --port 6379 --save ")?,
             start("repo-server", &argocd, &format!("{repo_server} --redis=127.0.0.1:6379"))?,
-            // On the node, Traefik has the default port of the metrics.
+            // Argo CD's default port for metrics is 8082, which Traefik uses on the node.
             start(
                 "application-controller",
                 &argocd,

@@ -122,7 +122,7 @@ impl Run {
     ) -> Reading {
         let (now, last) = (facts.now, evidence.probes.get(&check.name));
         let interval = check.prometheus.as_ref().map_or(HTTP_INTERVAL, |query| prometheus::interval(self, query));
-        // A query starts at a whole second. If the probes of many rollouts did, an abort would queue behind the others' writes.
+        // Probes are spread over the second. If all rollouts probed at once, an abort would wait for the others' writes.
         let phase = SignedDuration::from_nanos(self.since.subsec_nanosecond().into());
         let first = check.prometheus.as_ref().map_or(self.since, |query| after(prometheus::start(self, query), phase));
         let due = last.map_or(first, |(at, _)| {
