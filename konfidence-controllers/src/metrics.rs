@@ -3,6 +3,7 @@
 //! Names of objects or namespaces are never labels: their number has no bound.
 
 mod promotion;
+mod series;
 mod upgrade;
 
 use std::fmt;
@@ -22,6 +23,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
 use promotion::PromotionMetrics;
+pub(crate) use series::{By, Labels, metric, seconds, sides};
 use upgrade::UpgradeMetrics;
 
 pub use crate::deprecated::metrics::*;
@@ -32,17 +34,6 @@ pub(crate) const WAIT: [f64; 12] =
 
 /// Bucket bounds in seconds, from an in-process reconcile to one that waits for an unreachable server.
 const RECONCILE: [f64; 10] = [0.001, 0.005, 0.02, 0.1, 0.5, 1.0, 5.0, 15.0, 30.0, 60.0];
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct DomainLabel {
-    domain: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ReconcileLabels {
-    domain: &'static str,
-    outcome: &'static str,
-}
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct WriteLabels {
@@ -80,10 +71,10 @@ impl SharedRegistry {
 #[derive(Clone)]
 pub struct Metrics {
     pub(crate) registry: SharedRegistry,
-    reconciles: Family<ReconcileLabels, Counter>,
-    durations: Family<DomainLabel, Histogram, Buckets>,
+    reconciles: Family<Labels<2>, Counter>,
+    durations: Family<Labels<1>, Histogram, Buckets>,
     writes: Family<WriteLabels, Counter>,
-    leader: Family<DomainLabel, Gauge>,
+    leader: By<Gauge>,
     checks: Family<CheckLabels, Gauge>,
     promotion: PromotionMetrics,
     upgrade: UpgradeMetrics,
@@ -92,16 +83,12 @@ pub struct Metrics {
 impl Default for Metrics {
     fn default() -> Self {
         let mut registry = Registry::with_prefix("konfidence");
-        let reconciles = Family::default();
-        registry.register("reconciles", "Reconciles by how they ended", reconciles.clone());
+        let reconciles = metric(&mut registry, "reconciles", "Reconciles by how they ended");
         let durations = Family::new_with_constructor(Buckets(&RECONCILE));
         registry.register_with_unit("reconcile_duration", "How long reconciles take", Unit::Seconds, durations.clone());
-        let writes = Family::default();
-        registry.register("write_requests", "Write requests to the API server, events apart", writes.clone());
-        let leader = Family::default();
-        registry.register("leader", "1 while this process leads the domain", leader.clone());
-        let checks = Family::default();
-        registry.register("check_failing", "1 while a check of /healthz or /readyz fails", checks.clone());
+        let writes = metric(&mut registry, "write_requests", "Write requests to the API server, events apart");
+        let leader = By::new(&mut registry, "leader", "domain", "1 while this process leads the domain");
+        let checks = metric(&mut registry, "check_failing", "1 while a check of /healthz or /readyz fails");
         let registry = SharedRegistry(Arc::new(RwLock::new(registry)));
         let (promotion, upgrade) = (registry.add(PromotionMetrics::register), registry.add(UpgradeMetrics::register));
         Self { registry, reconciles, durations, writes, leader, checks, promotion, upgrade }
@@ -110,13 +97,12 @@ impl Default for Metrics {
 
 impl Telemetry for Metrics {
     fn reconciled(&self, domain: &'static str, ended: PassResult, took: Duration) {
-        let outcome = ended.as_str();
-        self.reconciles.get_or_create_owned(&ReconcileLabels { domain, outcome }).inc();
-        self.durations.get_or_create_owned(&DomainLabel { domain }).observe(took.as_secs_f64());
+        self.reconciles.get_or_create_owned(&[("domain", domain), ("outcome", ended.as_str())]).inc();
+        self.durations.get_or_create_owned(&[("domain", domain)]).observe(took.as_secs_f64());
     }
 
     fn leads(&self, domain: &'static str, leads: bool) {
-        self.leader.get_or_create(&DomainLabel { domain }).set(leads.into());
+        self.leader.of(domain).set(leads.into());
     }
 
     fn wrote(&self, kind: &str, verb: &'static str) {
@@ -133,8 +119,7 @@ impl Metrics {
 
     /// Returns a controller of `upgrades` that records the domain's own metrics here.
     pub fn instrument_upgrades(&self, upgrades: Upgrades) -> Controller<Upgrades> {
-        let metrics = Arc::new(self.upgrade.clone());
-        metrics.start();
+        let metrics = Arc::new(self.upgrade.clone().started());
         Controller::new(upgrades).observed_by(metrics.clone()).on_change(move |change| metrics.count_runs(change))
     }
 

@@ -13,6 +13,7 @@ use konfidence_sdk::types::notification::Notifier;
 use prometheus_client::metrics::counter::Counter;
 
 use super::{Assemble, Context, Entry, Parts};
+use crate::metrics::metric;
 
 pub(super) const ENTRY: Entry =
     Entry::new::<Flags>("notification", "Sends messages to Slack, Teams and webhooks").on_in_dev();
@@ -47,7 +48,6 @@ fn console_url(text: &str) -> Result<String, &'static str> {
         .ok_or("a URL of at most 150 characters is expected, such as https://konfidence.example.com")
 }
 
-#[derive(Default)]
 struct Requests {
     delivered: Counter,
     undelivered: Counter,
@@ -65,19 +65,10 @@ impl Observer<Notifications> for Requests {
 
 impl Assemble for Flags {
     fn assemble(&self, context: &Context, parts: &mut Parts) {
-        let requests = Arc::<Requests>::default();
-        context.metrics.registry.add(|registry| {
-            registry.register(
-                "notifications_delivered",
-                "Messages that a receiver accepted",
-                requests.delivered.clone(),
-            );
-            registry.register(
-                "notifications_failed",
-                "Attempts to send a message that failed",
-                requests.undelivered.clone(),
-            );
-        });
+        let requests = Arc::new(context.metrics.registry.add(|registry| Requests {
+            delivered: metric(registry, "notifications_delivered", "Messages that a receiver accepted"),
+            undelivered: metric(registry, "notifications_failed", "Attempts to send a message that failed"),
+        }));
         let outgoing = Arc::new(HttpOutgoing::new(Vec::new(), self.hosts.clone(), self.notify_credentials.clone()));
         parts.run(
             Controller::new(Notifications::new(outgoing, self.notify_console_url.as_deref())).observed_by(requests),

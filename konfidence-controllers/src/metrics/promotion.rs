@@ -16,33 +16,22 @@ use konfidence_sdk::types::{
     condition_type,
 };
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet};
+use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
-use prometheus_client::registry::{Registry, Unit};
+use prometheus_client::registry::Registry;
 
-use super::WAIT;
+use super::{By, WAIT, seconds};
 
 /// Upper bounds of queue lengths.
 const LENGTH: [u64; 8] = [0, 1, 2, 3, 5, 10, 50, 100];
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct StateLabel {
-    state: &'static str,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ReasonLabel {
-    reason: &'static str,
-}
-
 #[derive(Clone)]
 pub(super) struct PromotionMetrics {
-    promotions: Family<StateLabel, Gauge>,
-    transitions: Family<ReasonLabel, Counter>,
+    promotions: By<Gauge>,
+    transitions: By<Counter>,
     drift_to_stage: Histogram,
     approval_wait: Histogram,
     live: Live,
@@ -50,36 +39,15 @@ pub(super) struct PromotionMetrics {
 
 impl PromotionMetrics {
     pub(super) fn register(registry: &mut Registry) -> Self {
-        let promotions = Family::default();
-        registry.register("promotions", "Promotions that exist, by state", promotions.clone());
-        for state in PromotionState::ALL {
-            // Every series exists from the start: an absent one looks like a failed scrape.
-            promotions.get_or_create_owned(&StateLabel { state: state.as_str() });
-        }
-        let transitions = Family::<ReasonLabel, Counter>::default();
-        for reason in [SucceededReason::PromotionFailed, SucceededReason::PromotionTimedOut] {
-            // A series that begins at 1 shows no increase, so the first failure would raise no alert.
-            transitions.get_or_create_owned(&ReasonLabel { reason: reason.as_str() });
-        }
-        registry.register(
-            "promotion_transitions",
-            "Transitions of promotions that this process made, by reason",
-            transitions.clone(),
-        );
-        let drift_to_stage = Histogram::new(WAIT);
-        registry.register_with_unit(
-            "drift_to_stage",
-            "From the creation of a promotion to its success",
-            Unit::Seconds,
-            drift_to_stage.clone(),
-        );
-        let approval_wait = Histogram::new(WAIT);
-        registry.register_with_unit(
-            "approval_wait",
-            "From the creation of a promotion to its approval",
-            Unit::Seconds,
-            approval_wait.clone(),
-        );
+        let promotions =
+            By::new(registry, "promotions", "state", "Promotions that exist, by state").with(PromotionState::ALL);
+        let help = "Transitions of promotions that this process made, by reason";
+        let transitions = By::new(registry, "promotion_transitions", "reason", help)
+            .with(&[SucceededReason::PromotionFailed, SucceededReason::PromotionTimedOut]);
+        let drift_to_stage =
+            seconds(registry, "drift_to_stage", "From the creation of a promotion to its success", &WAIT);
+        let approval_wait =
+            seconds(registry, "approval_wait", "From the creation of a promotion to its approval", &WAIT);
         let live = Live::default();
         registry.register_collector(Box::new(live.clone()));
         Self { promotions, transitions, drift_to_stage, approval_wait, live }
@@ -104,7 +72,7 @@ impl PromotionMetrics {
         if before == after {
             return;
         }
-        let gauge = |state: PromotionState| self.promotions.get_or_create_owned(&StateLabel { state: state.as_str() });
+        let gauge = |state: PromotionState| self.promotions.of(state.as_str());
         if let Some(state) = before {
             gauge(state).dec();
         }
@@ -142,7 +110,7 @@ impl PromotionMetrics {
     }
 
     fn transition(&self, reason: &'static str) {
-        self.transitions.get_or_create_owned(&ReasonLabel { reason }).inc();
+        self.transitions.of(reason).inc();
     }
 }
 

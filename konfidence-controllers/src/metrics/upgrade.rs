@@ -11,9 +11,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
-use super::{Buckets, WAIT};
-
-type Labels<const N: usize> = [(&'static str, &'static str); N];
+use super::{Buckets, By, Labels, WAIT, metric, sides};
 
 /// Label of a run that has no state yet, or an unknown one.
 const NO_STATE: &str = "None";
@@ -21,9 +19,9 @@ const OUTCOMES: [&str; 4] = ["succeeded", "failed", "skipped", "pending"];
 
 #[derive(Clone)]
 pub(super) struct UpgradeMetrics {
-    runs: Family<Labels<1>, Gauge>,
-    waiting: Family<Labels<1>, Gauge>,
-    resources: Family<Labels<1>, Gauge>,
+    runs: By<Gauge>,
+    waiting: By<Gauge>,
+    resources: By<Gauge>,
     patches: Family<Labels<2>, Counter>,
     triggers: Counter,
     durations: Family<Labels<1>, Histogram, Buckets>,
@@ -31,31 +29,22 @@ pub(super) struct UpgradeMetrics {
 
 impl UpgradeMetrics {
     pub(super) fn register(registry: &mut Registry) -> Self {
-        let (runs, waiting, resources, patches, triggers) = Default::default();
-        let durations = Family::new_with_constructor(Buckets(&WAIT));
-        let all = Self { runs, waiting, resources, patches, triggers, durations };
         let registry = registry.sub_registry_with_prefix("upgrade");
-        registry.register("runs", "Runs that exist, by state", all.runs.clone());
-        registry.register("runs_waiting", "Runs that wait, by reason", all.waiting.clone());
-        registry.register("resources", "Resources of the runs in progress, by outcome", all.resources.clone());
-        registry.register("binding_patches", "Starts, retries and fences, by result", all.patches.clone());
-        registry.register("triggers", "Runs that this process created on schedule", all.triggers.clone());
+        let all = Self {
+            runs: By::new(registry, "runs", "state", "Runs that exist, by state"),
+            waiting: By::new(registry, "runs_waiting", "reason", "Runs that wait, by reason"),
+            resources: By::new(registry, "resources", "outcome", "Resources of the runs in progress, by outcome"),
+            patches: metric(registry, "binding_patches", "Starts, retries and fences, by result"),
+            triggers: metric(registry, "triggers", "Runs that this process created on schedule"),
+            durations: Family::new_with_constructor(Buckets(&WAIT)),
+        };
         let help = "From the creation of a run to its end, by reason";
         registry.register_with_unit("run_duration", help, Unit::Seconds, all.durations.clone());
         all
     }
 
-    /// Creates every series: an absent gauge looks like a failed scrape, and `increase` misses a counter's first step.
-    pub(super) fn start(&self) {
-        for state in RunState::ALL.iter().map(|state| state.as_str()).chain([NO_STATE]) {
-            self.runs.get_or_create_owned(&[("state", state)]);
-        }
-        for reason in WaitReason::ALL {
-            self.waiting.get_or_create_owned(&[("reason", reason.as_str())]);
-        }
-        for outcome in OUTCOMES {
-            self.resources.get_or_create_owned(&[("outcome", outcome)]);
-        }
+    /// Creates every series, once the domain runs.
+    pub(super) fn started(self) -> Self {
         for reason in RunReason::ALL {
             self.durations.get_or_create_owned(&[("reason", reason.as_str())]);
         }
@@ -64,21 +53,19 @@ impl UpgradeMetrics {
                 self.patches.get_or_create_owned(&[("action", action), ("result", result)]);
             }
         }
+        let runs = self.runs.with(RunState::ALL).with(&[NO_STATE]);
+        Self { runs, waiting: self.waiting.with(WaitReason::ALL), resources: self.resources.with(&OUTCOMES), ..self }
     }
 
     pub(super) fn count_runs(&self, change: &Change<UpgradeRun>) {
-        for (side, sign) in [(&change.after, 1), (&change.before, -1)] {
-            if let Some(Ok(run)) = side {
-                self.add(run, sign);
-            }
-        }
+        sides(change).for_each(|(run, sign)| self.add(run, sign));
     }
 
     /// Adds a run to the gauges, or with a negative `sign` removes it. Labels are parsed, since users can write a status.
     fn add(&self, run: &UpgradeRun, sign: i64) {
-        self.runs.get_or_create(&[("state", run.state().map_or(NO_STATE, RunState::as_str))]).inc_by(sign);
+        self.runs.of(run.state().map_or(NO_STATE, RunState::as_str)).inc_by(sign);
         if let Some(Ok(reason)) = run.condition(UpgradeCondition::Waiting).map(|it| it.reason.parse::<WaitReason>()) {
-            self.waiting.get_or_create(&[("reason", reason.as_str())]).inc_by(sign);
+            self.waiting.of(reason).inc_by(sign);
         }
         // The successor of a superseded run counts the same resources.
         if run.state() != Some(RunState::InProgress) || run.superseded_by().is_some() {
@@ -87,7 +74,7 @@ impl UpgradeMetrics {
         for group in run.status.iter().flat_map(|status| &status.rollout_groups) {
             let counts = [group.succeeded, group.failed, group.skipped, group.total.saturating_sub(group.accounted())];
             for (outcome, count) in OUTCOMES.into_iter().zip(counts) {
-                self.resources.get_or_create(&[("outcome", outcome)]).inc_by(sign * count.max(0));
+                self.resources.of(outcome).inc_by(sign * count.max(0));
             }
         }
     }

@@ -6,14 +6,11 @@ use konfidence_sdk::kernel::{Failure, Observer, Report};
 use konfidence_sdk::types::delivery::{ActivationPhase, ActivationReason, DeliveredStage, VectorActivation};
 use konfidence_sdk::types::{ServingReason, condition, condition_type};
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
-use prometheus_client::registry::{self, Registry};
+use prometheus_client::registry::Registry;
 
-use crate::metrics::WAIT;
-
-type Label = [(&'static str, &'static str); 1];
+use crate::metrics::{By, WAIT, metric, seconds};
 
 const RESULTS: [(ActivationPhase, &str); 3] = [
     (ActivationPhase::Succeeded, "succeeded"),
@@ -23,73 +20,48 @@ const RESULTS: [(ActivationPhase, &str); 3] = [
 
 #[derive(Clone)]
 pub(super) struct DeliveryMetrics {
-    activations: Family<Label, Counter>,
+    activations: By<Counter>,
     duration: Histogram,
-    waiting: Family<Label, Gauge>,
-    route_writes: Family<Label, Counter>,
+    waiting: By<Gauge>,
+    route_writes: By<Counter>,
     route_conflicts: Counter,
-    stages: Family<Label, Gauge>,
+    stages: By<Gauge>,
     retired: Counter,
 }
 
 impl DeliveryMetrics {
-    /// Creates every series: an absent gauge looks like a failed scrape, and `increase` misses a counter's first step.
     pub(super) fn register(registry: &mut Registry) -> Self {
-        let (activations, waiting, route_writes, route_conflicts, stages, retired) = Default::default();
-        let duration = Histogram::new(WAIT);
-        let all = Self { activations, duration, waiting, route_writes, route_conflicts, stages, retired };
-        registry.register("activations", "Activations that this process ended, by result", all.activations.clone());
-        let help = "From the creation of an activation to its commit";
-        registry.register_with_unit("activation_duration", help, registry::Unit::Seconds, all.duration.clone());
-        registry.register("activation_waiting", "Activations in progress, by reason", all.waiting.clone());
-        registry.register("route_writes", "Writes of routes, by purpose", all.route_writes.clone());
-        registry.register("route_conflicts", "Writes of routes that met a newer version", all.route_conflicts.clone());
-        registry.register("stages", "Stages, by the reason of Serving", all.stages.clone());
-        registry.register("stage_versions_retired", "StageVersions that this process deleted", all.retired.clone());
-
-        for (_, result) in RESULTS {
-            all.activations.get_or_create_owned(&[("result", result)]);
+        Self {
+            activations: By::new(registry, "activations", "result", "Activations that this process ended, by result")
+                .with(&RESULTS.map(|(_, result)| result)),
+            duration: seconds(
+                registry,
+                "activation_duration",
+                "From the creation of an activation to its commit",
+                &WAIT,
+            ),
+            waiting: By::new(registry, "activation_waiting", "reason", "Activations in progress, by reason")
+                .with(ActivationReason::ALL.split(|it| *it == ActivationReason::Activated).next().unwrap_or_default()),
+            route_writes: By::new(registry, "route_writes", "action", "Writes of routes, by purpose")
+                .with(&["flip", "repair", "other"]),
+            route_conflicts: metric(registry, "route_conflicts", "Writes of routes that met a newer version"),
+            stages: By::new(registry, "stages", "serving_reason", "Stages, by the reason of Serving")
+                .with(ServingReason::ALL),
+            retired: metric(registry, "stage_versions_retired", "StageVersions that this process deleted"),
         }
-        for action in ["flip", "repair", "other"] {
-            all.route_writes.get_or_create_owned(&[("action", action)]);
-        }
-        for reason in ActivationReason::ALL.iter().take_while(|reason| **reason != ActivationReason::Activated) {
-            all.waiting.get_or_create_owned(&[("reason", reason.as_str())]);
-        }
-        for reason in ServingReason::ALL {
-            all.stages.get_or_create_owned(&[("serving_reason", reason.as_str())]);
-        }
-        all
     }
 
     pub(super) fn count_stages(&self, change: &Change<DeliveredStage>) {
-        count(&self.stages, "serving_reason", change, |stage| {
-            let serving = condition(&stage.status.as_ref()?.conditions, condition_type::SERVING)?;
-            serving.reason.parse().ok().map(ServingReason::as_str)
+        self.stages.follow(change, |stage| {
+            condition(&stage.status.as_ref()?.conditions, condition_type::SERVING)?.reason.parse::<ServingReason>().ok()
         });
     }
 
     pub(super) fn count_activations(&self, change: &Change<VectorActivation>) {
-        count(&self.waiting, "reason", change, |activation| {
+        self.waiting.follow(change, |activation| {
             let (_, waiting) = activation.phase().filter(|(phase, _)| *phase == ActivationPhase::InProgress)?;
-            waiting.reason.parse().ok().map(ActivationReason::as_str)
+            waiting.reason.parse::<ActivationReason>().ok()
         });
-    }
-}
-
-/// Moves a changed object from one series of `gauges` to another. `value` parses the label, since others can write a status.
-fn count<K>(
-    gauges: &Family<Label, Gauge>,
-    label: &'static str,
-    change: &Change<K>,
-    value: fn(&K) -> Option<&'static str>,
-) {
-    for (side, sign) in [(&change.after, 1), (&change.before, -1)] {
-        if let Some(Ok(object)) = side
-            && let Some(value) = value(object)
-        {
-            gauges.get_or_create(&[(label, value)]).inc_by(sign);
-        }
     }
 }
 
@@ -105,11 +77,11 @@ impl Observer<Delivery> for DeliveryMetrics {
                     Action::Route(RouteWrite::Repair) => "repair",
                     _ => "other",
                 };
-                self.route_writes.get_or_create(&[("action", purpose)]).inc();
+                self.route_writes.of(purpose).inc();
             }
             (Action::Finish(phase), None) => {
                 if let Some((_, result)) = RESULTS.into_iter().find(|(ended, _)| ended == phase) {
-                    self.activations.get_or_create(&[("result", result)]).inc();
+                    self.activations.of(result).inc();
                 }
             }
             (Action::Commit { took }, None) => self.duration.observe(took.as_secs_f64()),

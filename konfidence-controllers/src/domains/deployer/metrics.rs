@@ -12,23 +12,20 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-#[derive(Clone, Default)]
+use crate::metrics::{By, metric};
+
+#[derive(Clone)]
 pub(super) struct DeployerMetrics {
-    deployments: Family<[(&'static str, &'static str); 1], Gauge>,
+    deployments: By<Gauge>,
     created: Family<[(&'static str, String); 1], Counter>,
 }
 
 impl DeployerMetrics {
-    /// Creates every series: an absent gauge looks like a failed scrape, and `increase` misses a counter's first step.
     pub(super) fn register(registry: &mut Registry) -> Self {
-        let all = Self::default();
         let help = "VectorDeployments, by the reason of VectorDeployed";
-        registry.register("vector_deployments", help, all.deployments.clone());
+        let deployments = By::new(registry, "vector_deployments", "reason", help).with(DeployerReason::ALL);
         let help = "Objects of Flux and Argo CD that this process created";
-        registry.register("deployer_objects_created", help, all.created.clone());
-        for reason in DeployerReason::ALL {
-            all.deployments.get_or_create_owned(&[("reason", reason.as_str())]);
-        }
+        let all = Self { deployments, created: metric(registry, "deployer_objects_created", help) };
         for kind in WorkloadKind::ALL {
             all.created.get_or_create_owned(&[("kind", kind.to_string())]);
         }
@@ -37,15 +34,10 @@ impl DeployerMetrics {
 
     /// Moves a changed VectorDeployment from one series to another. The reasons of other deployers have none.
     pub(super) fn count_deployments(&self, change: &Change<VectorDeployment>) {
-        for (side, sign) in [(&change.after, 1), (&change.before, -1)] {
-            if let Some(Ok(deployment)) = side
-                && let Some(status) = &deployment.status
-                && let Some(deployed) = condition(&status.conditions, condition_type::VECTOR_DEPLOYED)
-                && let Ok(reason) = deployed.reason.parse::<DeployerReason>()
-            {
-                self.deployments.get_or_create(&[("reason", reason.as_str())]).inc_by(sign);
-            }
-        }
+        self.deployments.follow(change, |deployment| {
+            let deployed = condition(&deployment.status.as_ref()?.conditions, condition_type::VECTOR_DEPLOYED)?;
+            deployed.reason.parse::<DeployerReason>().ok()
+        });
     }
 }
 

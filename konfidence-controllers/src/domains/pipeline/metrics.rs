@@ -14,11 +14,9 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
-use prometheus_client::registry::{Registry, Unit};
+use prometheus_client::registry::Registry;
 
-use crate::metrics::WAIT;
-
-type Labels<const N: usize> = [(&'static str, &'static str); N];
+use crate::metrics::{By, Labels, WAIT, metric, seconds, sides};
 
 /// Each reason of `Queued`, with the label of its gate, the condition that explains it, and a usual reason of that.
 const GATES: [(QueuedReason, &str, &str, &str); 8] = [
@@ -37,8 +35,8 @@ pub(super) struct PipelineMetrics {
     waiting: Family<Labels<2>, Gauge>,
     starved: Gauge,
     unrecorded: Gauge,
-    renders: Family<Labels<1>, Counter>,
-    promotions: Family<Labels<1>, Counter>,
+    renders: By<Counter>,
+    promotions: By<Counter>,
     degradations: Counter,
     queue_time: Histogram,
     lead_time: Histogram,
@@ -47,38 +45,28 @@ pub(super) struct PipelineMetrics {
 impl PipelineMetrics {
     /// Creates a series for each gate and for each counter: `increase` misses a counter's first step.
     pub(super) fn register(registry: &mut Registry) -> Self {
-        let (waiting, starved, unrecorded, renders, promotions, degradations) = Default::default();
-        let (queue_time, lead_time) = (Histogram::new(WAIT), Histogram::new(WAIT));
-        let all = Self { waiting, starved, unrecorded, renders, promotions, degradations, queue_time, lead_time };
         let registry = registry.sub_registry_with_prefix("pipeline");
-        registry.register("stages_waiting", "Stages whose candidate waits, by gate and reason", all.waiting.clone());
-        registry.register("stages_starved", "Stages whose upstream stage outpaces its soak", all.starved.clone());
-        registry.register(
-            "stages_unrecorded",
-            "Stages with a signed record that is outstanding",
-            all.unrecorded.clone(),
-        );
-        registry.register("renders", "Preparations that this process created, and new failures", all.renders.clone());
-        registry.register("promotions", "Promotions by this process, by mode", all.promotions.clone());
-        registry.register("degradations", "Degradations that this process recorded", all.degradations.clone());
-        let help = "From becoming the candidate to the promotion";
-        registry.register_with_unit("queue_time", help, Unit::Seconds, all.queue_time.clone());
-        let help = "From the creation of a Preparation to its first healthy deployment";
-        registry.register_with_unit("lead_time", help, Unit::Seconds, all.lead_time.clone());
-
+        let from_creation = "From the creation of a Preparation to its first healthy deployment";
+        let all = Self {
+            waiting: metric(registry, "stages_waiting", "Stages whose candidate waits, by gate and reason"),
+            starved: metric(registry, "stages_starved", "Stages whose upstream stage outpaces its soak"),
+            unrecorded: metric(registry, "stages_unrecorded", "Stages with a signed record that is outstanding"),
+            renders: By::new(registry, "renders", "result", "Preparations that this process created, and new failures")
+                .with(&["succeeded", "failed"]),
+            promotions: By::new(registry, "promotions", "mode", "Promotions by this process, by mode")
+                .with(&["automatic", "manual"]),
+            degradations: metric(registry, "degradations", "Degradations that this process recorded"),
+            queue_time: seconds(registry, "queue_time", "From becoming the candidate to the promotion", &WAIT),
+            lead_time: seconds(registry, "lead_time", from_creation, &WAIT),
+        };
         for (_, gate, _, reason) in GATES {
             all.waiting.get_or_create_owned(&[("gate", gate), ("reason", reason)]);
-        }
-        for (result, mode) in [("succeeded", "automatic"), ("failed", "manual")] {
-            all.renders.get_or_create_owned(&[("result", result)]);
-            all.promotions.get_or_create_owned(&[("mode", mode)]);
         }
         all
     }
 
     pub(super) fn count_stages(&self, change: &Change<Serving>) {
-        for (side, sign) in [(&change.after, 1), (&change.before, -1)] {
-            let Some(Ok(serving)) = side else { continue };
+        for (serving, sign) in sides(change) {
             if let Some(labels) = waiting(serving) {
                 self.waiting.get_or_create(&labels).inc_by(sign);
             }
@@ -116,7 +104,7 @@ impl Observer<Orders> for PipelineMetrics {
             (orders::Action::ReportFailure, None) => "failed",
             _ => return,
         };
-        self.renders.get_or_create(&[("result", result)]).inc();
+        self.renders.of(result).inc();
     }
 }
 
@@ -127,7 +115,7 @@ impl Observer<Servings> for PipelineMetrics {
             match transition {
                 Transition::Promoted { mode, queued } => {
                     let mode = if *mode == Mode::Automatic { "automatic" } else { "manual" };
-                    self.promotions.get_or_create(&[("mode", mode)]).inc();
+                    self.promotions.of(mode).inc();
                     self.queue_time.observe(queued.as_secs_f64());
                 }
                 Transition::Healthy { since_rendering: Some(age) } => self.lead_time.observe(age.as_secs_f64()),

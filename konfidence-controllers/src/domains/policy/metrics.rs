@@ -7,13 +7,14 @@ use konfidence_sdk::types::Conditions;
 use konfidence_sdk::types::condition_type::READY;
 use konfidence_sdk::types::policy::{Outcome, PolicyReason, StagePolicy};
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-#[derive(Clone, Default)]
+use crate::metrics::{By, metric};
+
+#[derive(Clone)]
 pub(super) struct PolicyMetrics {
-    policies: Family<[(&'static str, &'static str); 1], Gauge>,
+    policies: By<Gauge>,
     clearances: Counter,
     overrides: Counter,
     aborts: Counter,
@@ -21,27 +22,17 @@ pub(super) struct PolicyMetrics {
 
 impl PolicyMetrics {
     pub(super) fn register(registry: &mut Registry) -> Self {
-        let all = Self::default();
-        registry.register("stage_policies", "StagePolicies, by the reason of Ready", all.policies.clone());
-        registry.register(
-            "gate_clearances",
-            "Clearances for promotions whose gates were all open",
-            all.clearances.clone(),
-        );
-        registry.register(
-            "gate_overrides",
-            "Clearances and allowances that rested on an override",
-            all.overrides.clone(),
-        );
-        registry.register(
-            "verifications_failed",
-            "Rollouts and deployments of pipelines that a check or a timeout ended",
-            all.aborts.clone(),
-        );
-        for reason in PolicyReason::ALL {
-            all.policies.get_or_create_owned(&[("reason", reason.as_str())]);
+        Self {
+            policies: By::new(registry, "stage_policies", "reason", "StagePolicies, by the reason of Ready")
+                .with(PolicyReason::ALL),
+            clearances: metric(registry, "gate_clearances", "Clearances for promotions whose gates were all open"),
+            overrides: metric(registry, "gate_overrides", "Clearances and allowances that rested on an override"),
+            aborts: metric(
+                registry,
+                "verifications_failed",
+                "Rollouts and deployments of pipelines that a check or a timeout ended",
+            ),
         }
-        all
     }
 
     pub(super) fn count_policies(&self, change: &Change<StagePolicy>) {
@@ -53,7 +44,7 @@ impl PolicyMetrics {
                 Some(Err(_)) => PolicyReason::InvalidPolicy,
                 None => continue,
             };
-            self.policies.get_or_create(&[("reason", reason.as_str())]).inc_by(sign);
+            self.policies.of(reason).inc_by(sign);
         }
     }
 }
