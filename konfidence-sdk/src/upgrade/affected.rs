@@ -9,7 +9,8 @@ use kube::core::{PartialObjectMeta, ResourceExt};
 use serde_json::{Map, Value};
 
 use super::fleet::{Binding, promise_of};
-use super::run::{RunExt, promise_in, revision_name};
+use super::legacy;
+use super::run::{RunExt, promise_in};
 use super::snapshot::shards;
 use super::{Read, Upgrades};
 use crate::kernel::ApiVerb::{Create, Delete, Get, Patch};
@@ -27,11 +28,12 @@ pub(super) const REVISIONS_BY_PROMISE: Index<PromiseRevision> = Index::new("prom
 pub(super) const RUNS_BY_PLAN: Index<UpgradeRun> =
     Index::new("plan", |run| run["spec"]["upgradePlanRef"]["name"].as_str().map(Into::into).into_iter().collect())
         .selectable("spec.upgradePlanRef.name");
-/// The plan may have changed its Promise since the snapshot; the run itself names the frozen one only in a condition.
+/// The plan may have changed its Promise since the snapshot, so the run names its own.
 const RUNS_BY_PROMISE: Index<UpgradeRun> = Index::new("promise", |run| {
     let conditions = run["status"]["conditions"].as_array().into_iter().flatten();
     let ready = conditions.filter(|condition| condition["type"] == UpgradeCondition::TargetRevisionReady.as_str());
-    ready.filter_map(|condition| condition["message"].as_str()).map(promise_in).collect()
+    let stored = run["metadata"]["annotations"][annotation::CHECKPOINT].as_str().and_then(promise_in);
+    stored.into_iter().chain(ready.filter_map(|it| legacy::promise(it["message"].as_str()?))).take(1).collect()
 });
 
 fn promise(object: &Value) -> Vec<String> {
@@ -92,7 +94,7 @@ async fn by_plan(read: &Read<'_>, plan: &Changed<UpgradePlan>) -> Keys {
 }
 
 async fn by_promise(read: &Read<'_>, promise: String, is_affected: fn(&UpgradeRun) -> bool) -> Keys {
-    let runs = read.list(&Query::all().by(RUNS_BY_PROMISE, promise_in(&revision_name(&promise, "")))).await?.items;
+    let runs = read.list(&Query::all().by(RUNS_BY_PROMISE, promise)).await?.items;
     Ok(runs.iter().filter(|run| is_affected(run) && !run.is_at_rest()).map(|run| run.plan_key()).collect())
 }
 

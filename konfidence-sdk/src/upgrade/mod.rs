@@ -54,6 +54,7 @@ mod evaluate;
 mod explain;
 mod fleet;
 mod labels;
+mod legacy;
 mod memory;
 mod operations;
 mod plan;

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use konfidence_types::upgrade::{UpgradeCondition, UpgradePlan, UpgradeRun, UpgradeRunStatus, annotation};
 use kube::core::{Resource, ResourceExt};
 
+use super::legacy;
 use crate::store::Key;
 use crate::text::OneLine;
 
@@ -35,7 +36,7 @@ pub(super) trait RunExt {
     fn plan_key(&self) -> Key<UpgradePlan>;
     /// Returns the stored status, which is empty if there is none.
     fn stored(&self) -> &UpgradeRunStatus;
-    /// Returns the Promise that the status names, for when the snapshot cannot be read.
+    /// Returns the Promise that the run has resolved, for when the snapshot cannot be read.
     fn promise(&self) -> Option<String>;
     /// Returns the trigger of a scheduled run; `None` for a manual one (U16).
     fn trigger(&self) -> Option<Timestamp>;
@@ -63,7 +64,8 @@ impl RunExt for UpgradeRun {
     }
 
     fn promise(&self) -> Option<String> {
-        Some(promise_in(&self.condition(UpgradeCondition::TargetRevisionReady)?.message))
+        let stored = self.annotations().get(annotation::CHECKPOINT).and_then(|it| promise_in(it));
+        stored.or_else(|| legacy::promise(&self.condition(UpgradeCondition::TargetRevisionReady)?.message))
     }
 
     fn trigger(&self) -> Option<Timestamp> {
@@ -94,8 +96,9 @@ impl RunExt for UpgradeRun {
     }
 
     fn is_at_rest(&self) -> bool {
-        let waiting = self.superseded_by().zip(self.condition(UpgradeCondition::Waiting));
-        waiting.is_some_and(|(by, waiting)| waiting.message == superseded_message(by)) && !self.lists_entries()
+        let Some(by) = self.superseded_by().filter(|_| !self.lists_entries()) else { return false };
+        self.condition(UpgradeCondition::AtRest).is_some()
+            || self.condition(UpgradeCondition::Waiting).is_some_and(|waiting| legacy::is_at_rest(waiting, by))
     }
 }
 
@@ -108,11 +111,12 @@ pub(super) fn superseded_message(by: &str) -> String {
     format!("Superseded by run \"{by}\"")
 }
 
-/// Returns the beginning of the messages about a revision (U72). [`promise_in`] reads it back.
+/// Returns the beginning of the messages about a revision (U72).
 pub(super) fn revision_name(promise: &str, version: &str) -> String {
     format!("PromiseRevision for promise \"{}\" version \"{version}\"", OneLine(promise))
 }
 
-pub(super) fn promise_in(message: &str) -> String {
-    message.split('"').nth(1).unwrap_or_default().to_owned()
+/// Returns the Promise in the annotation `checkpoint` (U111).
+pub(super) fn promise_in(checkpoint: &str) -> Option<String> {
+    serde_json::from_str::<serde_json::Value>(checkpoint).ok()?["promise"].as_str().map(Into::into)
 }

@@ -149,8 +149,12 @@ fn u58_u59_u86_a_superseded_run_comes_to_rest_for_good() {
     assert_eq!(shop.finish("a1"), None);
     assert_eq!([old.state(), old.counts(0), shop.started()], ["InProgress/Superseded", "1 succeeded", "a1"]);
     assert_eq!(shop.plan().status("phase"), "Available");
-    shop.new_controller().finish("a2");
-    assert_eq!(shop.requests(&["get map", "status"]), NOTHING);
+    // Either suffices: the condition, or the message that 8397d8f stored in its place.
+    for condition in ["AtRest", "Waiting"].map(|type_| old.raw_condition(type_).unwrap()) {
+        old.set("/status/conditions", json!([condition]));
+        shop.new_controller().finish("a2");
+        assert_eq!(shop.requests(&["get map", "status"]), NOTHING);
+    }
 }
 
 #[test]
@@ -167,6 +171,12 @@ fn u82_changes_reach_the_plans_that_they_concern() {
     assert_eq!(affected(), [true, true, true, true, false]);
     shop.plan().set("/spec/promiseRef/name", "mixer");
     shop.pass();
+    assert_eq!(affected(), [true; 5]);
+    // Either names the Promise: the checkpoint, or the message that 8397d8f stored in its place.
+    let conditions = run.status("conditions");
+    run.set("/status/conditions", json!([]));
+    assert_eq!(affected(), [true; 5]);
+    run.set("/status/conditions", conditions).annotate("checkpoint", "{}");
     assert_eq!(affected(), [true; 5]);
 }
 

@@ -58,6 +58,8 @@ vocabulary! {
         Ready,
         /// Run, only True: it has not ended, and is neither stalled nor superseded.
         Reconciling,
+        /// Run, only True: it is superseded, and has nothing left to observe.
+        AtRest,
     }
 }
 

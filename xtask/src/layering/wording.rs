@@ -17,13 +17,12 @@ const EXCEPTIONS: [(&str, usize); 10] = [
     // They lay a message out in lines.
     ("cli/src/upgrade/draw.rs", 1),
     ("sdk/src/assembly/explain.rs", 1),
-    // It reads the comments that 8397d8f stored.
+    // They read what 8397d8f stored.
+    ("sdk/src/upgrade/legacy.rs", 2),
     ("sdk/src/promotion/operations/approve.rs", 1),
     // They keep the stored text of a refusal that repeats. Another wording costs one write.
     ("sdk/src/landscape/decide.rs", 1),
     ("sdk/src/promotion/memory.rs", 1),
-    // The status of a run has no field for its Promise, or for being at rest once superseded, so U59 and U72 fix these messages.
-    ("sdk/src/upgrade/run.rs", 2),
 ];
 
 /// Returns the files that search messages more or less often than they may.

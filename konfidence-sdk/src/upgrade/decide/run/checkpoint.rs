@@ -20,6 +20,9 @@ use crate::upgrade::{UpgradeAction, steps};
 pub(super) struct Checkpoint {
     snapshot_hash: Option<String>,
     reached: Option<Milestone>,
+    /// The Promise of the snapshot, and before that of the plan.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    promise: Option<String>,
 }
 
 /// The last group that is settled or closed. A greater one permits more.
@@ -40,7 +43,7 @@ impl Checkpoint {
             closed: it.is_closed(),
             settled_at: it.settled_at.clone().map(Reverse),
         });
-        Self { snapshot_hash: status.snapshot_hash.clone(), reached }
+        Self { snapshot_hash: status.snapshot_hash.clone(), reached, promise: None }
     }
 
     pub(super) fn read(run: &UpgradeRun) -> Option<Self> {
@@ -63,6 +66,19 @@ impl Checkpoint {
 }
 
 impl RunDraft<'_, '_> {
+    /// Returns the checkpoint for a run that has none of its own.
+    pub(super) fn first_checkpoint(&self) -> Checkpoint {
+        Checkpoint { promise: self.promise(), ..Checkpoint::of(&self.status) }
+    }
+
+    /// Returns the Promise that the run works on, unless its snapshot or its plan cannot be read.
+    fn promise(&self) -> Option<String> {
+        if self.run.stored().snapshot_hash.is_some() {
+            return Some(self.view.snapshot(self.run)?.plan.promise.clone());
+        }
+        Some(self.view.plan_of(self.run)?.spec.promise_ref.name.clone())
+    }
+
     /// Moves the checkpoint if the status that is about to be written needs that.
     pub(super) fn advance_checkpoint(&mut self) {
         let Some(before) = Checkpoint::read(self.run) else { return };
@@ -77,6 +93,7 @@ impl RunDraft<'_, '_> {
             // Not the hash of the draft: until that is stored, the snapshot may be taken again (U28).
             next.snapshot_hash = next.snapshot_hash.or(stored.snapshot_hash);
         }
+        next.promise = self.promise().or(next.promise);
         if next != before {
             let write = Write::edit(self.run, |run| next.store(&mut run.metadata));
             self.deciding

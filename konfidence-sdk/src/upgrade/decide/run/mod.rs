@@ -140,7 +140,7 @@ impl<'a> RunDraft<'a, '_> {
         let earlier = metadata.annotations.get_or_insert_default().insert(annotation::RUN.into(), identity.clone());
         // A copy under another name brings the checkpoint of its original.
         if earlier != Some(identity) || Checkpoint::read(self.run).is_none() {
-            Checkpoint::of(&self.status).store(&mut metadata);
+            self.first_checkpoint().store(&mut metadata);
         }
         let owners = self.run.owner_references();
         let plan = self.view.plan_of(self.run).filter(|plan| !plan.is_deleting());

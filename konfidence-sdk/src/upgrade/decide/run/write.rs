@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use konfidence_types::Time;
-use konfidence_types::upgrade::UpgradeCondition::{Ready, Reconciling, RunSucceeded, Stalled, Waiting};
+use konfidence_types::upgrade::UpgradeCondition::{AtRest, Ready, Reconciling, RunSucceeded, Stalled, Waiting};
 use konfidence_types::upgrade::{GroupStatus, RunReason, RunState, UpgradeReason, WaitReason};
 use serde_json::Value;
 
@@ -137,9 +137,13 @@ impl RunDraft<'_, '_> {
     fn report_waiting(&mut self) {
         use WaitReason::{FenceFailed, InFlight, KindNotServed, Queued, Superseded, WriteRefused};
         if let Some(by) = self.run.superseded_by() {
-            // The plain message marks the run as at rest (U59).
             let open =
                 [KindNotServed, WriteRefused, FenceFailed, InFlight].iter().find_map(|reason| self.waits.get(reason));
+            if open.is_none() && !self.has_ended() {
+                self.notes.set(AtRest, true, Superseded, "Nothing is in flight");
+            } else {
+                self.notes.remove(AtRest);
+            }
             self.wait(Superseded, superseded_message(by) + &open.map(|open| format!("; {open}")).unwrap_or_default());
         }
         let Some((reason, message)) = self.waits.pop_first().filter(|_| !self.has_ended()) else {
