@@ -107,7 +107,7 @@ impl Service {
             domains,
             namespaces,
         });
-        read::watch(&service);
+        read::watch::watch(&service);
         service
     }
 
