@@ -74,7 +74,8 @@ async fn places(call: &Call, stages: &[PlacedStage], vector: &str) -> Answer<Mar
         let mut history = histories::recent(call, Some(&placed.landscape), &placed.stage.name_any()).await?;
         if let Some(recent) = &mut history
             && histories::may_be_cut(recent)
-            && recent.spec.releases.iter().any(|release| is_related(&release.vector))
+            // In a large project, the reads are kept for the Stages that run this application.
+&& (stages.len() <= MAX_LISTED || recent.spec.releases.iter().any(|release| is_related(&release.vector)))
             && recent.spec.releases.iter().all(|release| release.vector != vector)
         {
             if reads_left == 0 {
