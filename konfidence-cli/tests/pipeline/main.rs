@@ -3,6 +3,7 @@
 
 mod argocd;
 mod bad_input;
+mod checks;
 mod guide;
 mod records;
 #[path = "../support/mod.rs"]
