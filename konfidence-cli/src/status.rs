@@ -3,7 +3,7 @@
 use clap::Args;
 use konfidence_sdk::policy::StageGates;
 use konfidence_sdk::promotion::{
-    Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, split_vector,
+    Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, WaitOverview, split_vector,
 };
 use konfidence_sdk::store::{ObjectStore, Query, StoreError};
 use konfidence_types::delivery::condition_type::GATEWAY_PENDING;
@@ -95,7 +95,7 @@ impl Status {
             return Ok(());
         }
         say_lines(&table(&overview))?;
-        let notes: Vec<_> = overview.chains.iter().flat_map(|chain| notes(chain, &overview.project)).collect();
+        let notes: Vec<_> = overview.chains.iter().flat_map(notes).collect();
         if !notes.is_empty() {
             say("")?;
         }
@@ -183,12 +183,13 @@ fn shown(flow: &FlowOverview) -> impl Iterator<Item = &PromotionOverview> {
         .map(|(_, it)| it)
 }
 
-fn needs_approval(promotion: &PromotionOverview) -> bool {
-    promotion.waits.iter().any(|wait| wait.reason == "Approval")
+/// Returns the command that ends a wait, to be appended to its text.
+fn command(wait: &WaitOverview) -> Option<String> {
+    Some(format!(": {}", wait.remedy.as_ref()?.command()))
 }
 
 /// Returns a line for each thing that waits or is wrong, which begins with its template or stage.
-fn notes(chain: &Chain, project: &str) -> Vec<String> {
+fn notes(chain: &Chain) -> Vec<String> {
     let (usual, mut notes) = (component(chain), Vec::new());
     notes
         .extend(chain.template.iter().filter_map(|it| Some(format!("template {}: {}", it.name, it.problem.as_ref()?))));
@@ -196,11 +197,13 @@ fn notes(chain: &Chain, project: &str) -> Vec<String> {
         let mut note = |text: String| notes.push(format!("{}: {text}", stage_name(stage)));
         stage.serving.iter().flat_map(serving_notes).for_each(&mut note);
         for flow in &stage.flows {
-            flow.waits.iter().for_each(|wait| note(format!("config {}: {}", flow.config, wait.text)));
-            for promotion @ PromotionOverview { name, vector, state, waits, .. } in shown(flow) {
+            for wait in &flow.waits {
+                note(format!("config {}: {}{}", flow.config, wait.text, command(wait).unwrap_or_default()));
+            }
+            for PromotionOverview { name, vector, state, waits, .. } in shown(flow) {
+                let command = waits.iter().find_map(command);
                 let waits: Vec<_> = waits.iter().map(|wait| wait.text.as_str()).collect();
                 let waits = if waits.is_empty() { format!("is {state}") } else { waits.join(", and ") };
-                let command = needs_approval(promotion).then(|| format!(": konfidence approve {name} -n {project}"));
                 note(format!("{} {waits}{}", version(vector, usual), command.unwrap_or_else(|| format!(" ({name})"))));
             }
         }
@@ -281,7 +284,7 @@ mod tests {
     /// Returns the column SERVING and the notes of such a stage.
     async fn shown(ready: &str, serving: &str) -> (String, Vec<String>) {
         let overview = overview(&[("Ready", ready), ("Serving", serving)]).await;
-        (rows_of(&overview.chains[0])[0][SERVING].clone(), notes(&overview.chains[0], "bakery"))
+        (rows_of(&overview.chains[0])[0][SERVING].clone(), notes(&overview.chains[0]))
     }
 
     const TIME: &str = "2027-01-01T00:00:00Z";
@@ -310,7 +313,7 @@ mod tests {
             ("Serving", "True RouteProgrammed a"),
             ("GatewayPending", "True A activations wait; agree"),
         ];
-        assert_eq!(super::notes(&overview(&pending).await.chains[0], "bakery"), ["eu/dev: activations wait; agree"]);
+        assert_eq!(super::notes(&overview(&pending).await.chains[0]), ["eu/dev: activations wait; agree"]);
         let (_, notes) = shown("False Activating GatewayNotFound: create it", "False GatewayNotFound create it").await;
         assert_eq!(notes, ["eu/dev: Ready is False (Activating): GatewayNotFound: create it"]);
         assert!(shown("False VectorEmpty promote", "False NeverActivated not yet").await.1.is_empty());

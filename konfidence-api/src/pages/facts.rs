@@ -60,6 +60,10 @@ fn button(remedy: &Remedy) -> Markup {
         Remedy::PromoteOrder { namespace, order, preparation, .. } => {
             ("Promote", page(namespace, "orders", order), "promote", &**preparation)
         }
+        Remedy::ResumeConfig { namespace, config, .. } => ("Resume", page(namespace, "flows", config), "resume", ""),
+        Remedy::RetryPromotion { namespace, config, promotion, .. } => {
+            ("Retry", page(namespace, "flows", config), "retry", &**promotion)
+        }
         Remedy::ApproveGroup { run, group, .. } => ("Approve", of_run(run), "approve", &**group),
         Remedy::ResumeRun { run, .. } => ("Resume", of_run(run), "resume", ""),
         Remedy::CancelRun { run, .. } => ("Cancel run", of_run(run), "cancel", ""),

@@ -245,12 +245,14 @@ fn a_hold_is_released_and_a_rejection_retried() {
         explanation.contains("dev-to-test-2") && explanation.contains("konfidence-dev"),
         "the user who holds it: {explanation}"
     );
+    assert!(explanation.contains("`konfidence release dev-to-test -n bakery`"), "{explanation}");
     dev.konfidence(&["release", "dev-to-test"]).ok();
     // The source is followed again.
     dev.until_promotion_is("dev-to-test-3", "Waiting");
     assert_eq!(dev.object("bakery", "vp", "dev-to-test-3")["spec"]["vector"], vector("1.0.0"));
 
     dev.konfidence(&["reject", "dev-to-test-3", "--reason", "not yet"]).ok();
+    assert!(dev.konfidence(&["status"]).ok().contains(": konfidence retry dev-to-test-3 -n bakery"));
     let output = dev.konfidence(&["retry", "dev-to-test-3"]).ok();
     assert!(output.contains("dev-to-test-4 created") && output.contains("has to be approved"), "{output}");
     dev.konfidence(&["approve", "dev-to-test-4", "--wait"]).ok();
@@ -264,7 +266,7 @@ fn a_suspended_flow_creates_nothing_until_it_is_resumed() {
     assert_eq!(dev.konfidence(&["suspend", "menu-to-dev"]).ok(), "config bakery/menu-to-dev was suspended already\n");
     dev.publish("1.0.0");
     let explanation = dev.konfidence(&["explain", "menu-to-dev"]).ok();
-    assert!(explanation.contains("suspended"), "{explanation}");
+    assert!(explanation.contains("`konfidence resume menu-to-dev -n bakery`"), "{explanation}");
     assert_eq!(dev.konfidence(&["resume", "menu-to-dev"]).ok(), "config bakery/menu-to-dev resumed\n");
     dev.until_promotion_is("menu-to-dev-1", "Succeeded");
     assert_eq!(dev.konfidence(&["resume", "menu-to-dev"]).ok(), "config bakery/menu-to-dev was not suspended\n");

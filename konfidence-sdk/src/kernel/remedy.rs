@@ -38,6 +38,15 @@ pub enum Remedy {
     /// Starts an aborted rollout again.
     #[non_exhaustive]
     RetryRollout { namespace: String, stage: String },
+    /// Continues a suspended flow.
+    #[non_exhaustive]
+    ResumeConfig { namespace: String, config: String },
+    /// Ends the hold of a flow.
+    #[non_exhaustive]
+    ReleaseConfig { namespace: String, config: String },
+    /// Promotes the vector of an ended promotion again.
+    #[non_exhaustive]
+    RetryPromotion { namespace: String, config: String, promotion: String },
 }
 
 impl Remedy {
@@ -63,6 +72,9 @@ impl Remedy {
                 format!("konfidence continue stage/{stage} --step {step} -n {namespace}")
             }
             Self::RetryRollout { namespace, stage } => format!("konfidence retry stage/{stage} -n {namespace}"),
+            Self::ResumeConfig { namespace, config } => format!("konfidence resume {config} -n {namespace}"),
+            Self::ReleaseConfig { namespace, config } => format!("konfidence release {config} -n {namespace}"),
+            Self::RetryPromotion { namespace, promotion, .. } => format!("konfidence retry {promotion} -n {namespace}"),
             Self::ResumeRun { run } => format!("konfidence upgrade resume {run}"),
             Self::CancelRun { run } => format!("kubectl delete upgraderun {run}"),
         }

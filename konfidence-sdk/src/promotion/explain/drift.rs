@@ -3,8 +3,8 @@
 use kube::core::ResourceExt;
 
 use super::{Explainer, REMEDY};
-use crate::kernel::Fact;
 use crate::kernel::FactState::{self, Active, Blocked, Done, Note, Waiting};
+use crate::kernel::{Fact, Remedy};
 use crate::promotion::decide::Creation;
 use crate::promotion::decide::exhausted::exhausted;
 use crate::promotion::snapshot::Snapshot;
@@ -29,7 +29,19 @@ impl Explainer<'_> {
             }
             creation => creation,
         };
-        describe(creation, snapshot)
+        describe(creation, snapshot).remedied(remedy(creation, snapshot))
+    }
+}
+
+fn remedy(creation: &Creation, snapshot: &Snapshot) -> Option<Remedy> {
+    let (namespace, config) = (snapshot.key.namespace().to_owned(), snapshot.key.name().to_owned());
+    match creation {
+        Creation::Suspended => Some(Remedy::ResumeConfig { namespace, config }),
+        Creation::Held { .. } => Some(Remedy::ReleaseConfig { namespace, config }),
+        Creation::Rejected { promotion } => {
+            Some(Remedy::RetryPromotion { namespace, config, promotion: promotion.clone() })
+        }
+        _ => None,
     }
 }
 
@@ -71,7 +83,7 @@ fn describe(creation: &Creation, snapshot: &Snapshot) -> Fact {
         Creation::Rejected { promotion } => {
             let by = rejecter(snapshot, promotion);
             let text = format!(
-                "the source's vector was rejected with {promotion}{}; retry that promotion, or wait for a new vector",
+                "the source's vector was rejected with {promotion}{}; wait for a new vector, or retry that promotion",
                 by.map_or_else(String::new, |by| format!(" by {by}"))
             );
             drift(Blocked, "Rejected", text).detail("promotion", &**promotion).detail("by", by)
@@ -79,8 +91,8 @@ fn describe(creation: &Creation, snapshot: &Snapshot) -> Fact {
         Creation::Held { promotion, overrules } => {
             let (by, vector) = (&*overrules.by, &*overrules.vector);
             let text = format!(
-                "held by {by} with {promotion} against vector {vector}, until it is released or the source has a new \
-                 vector"
+                "held by {by} with {promotion} against vector {vector}, until the source has a new vector or it is \
+                 released"
             );
             drift(Blocked, "Held", text).detail("promotion", &**promotion).detail("by", by).detail("vector", vector)
         }

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use super::{Explainer, REMEDY, phrases};
 use crate::kernel::FactState::{self, Blocked, Note, Waiting};
 use crate::kernel::gate::Verdict;
-use crate::kernel::{Fact, Seen};
+use crate::kernel::{Fact, Remedy, Seen};
 use crate::promotion::decide::{member::Member, off_target_message};
 use crate::promotion::objects::state::Phase;
 use crate::promotion::snapshot::missing::Missing;
@@ -48,7 +48,8 @@ impl Explainer<'_> {
         let now = self.facts.now;
         let mut waits = Vec::new();
         if !member.approval_is_open() {
-            waits.push(wait(Blocked, "Approval", "waits for approval"));
+            let approve = Remedy::Approve { namespace: self.facts.key.namespace().into(), promotion: member.name() };
+            waits.push(wait(Blocked, "Approval", "waits for approval").remedied([approve]));
         }
         waits.extend(self.source_wait(index));
         let stage = self.facts.snapshot.target_stage(&member.stored.spec.target);

@@ -3,7 +3,7 @@
 use konfidence_types::{Condition, SourceRef};
 use serde::Serialize;
 
-use crate::kernel::FactState;
+use crate::kernel::{FactState, Remedy};
 
 /// The state of a project, as [`overview`](crate::kernel::Reconciler::overview) returns it and `konfidence status -o json`
 /// prints it. Its texts are not escaped.
@@ -119,4 +119,7 @@ pub struct WaitOverview {
     pub state: FactState,
     /// The statement for users.
     pub text: String,
+    /// The operation that ends the wait, if a user has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<Remedy>,
 }

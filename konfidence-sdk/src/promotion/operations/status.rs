@@ -75,7 +75,8 @@ impl Reconciler<Promotions> {
 
 fn wait(fact: &Fact) -> WaitOverview {
     let text = if fact.topic == "drift" { fact.statement() } else { &fact.text }.to_owned();
-    WaitOverview { reason: if fact.reason.is_empty() { "Refused" } else { fact.reason }, state: fact.state, text }
+    let reason = if fact.reason.is_empty() { "Refused" } else { fact.reason };
+    WaitOverview { reason, state: fact.state, text, remedy: fact.remedies.first().cloned() }
 }
 
 /// Orders the templates and Stages that exist or that a config names into chains.
