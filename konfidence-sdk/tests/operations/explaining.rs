@@ -41,7 +41,7 @@ async fn p48_a_config_is_explained_as_text_without_a_write() {
         "config bakery/dev-to-test promotes from Stage eu/dev (vector menu:1) to Stage eu/test (no vector) after approval
   drift: dev-to-test-1 carries the source's vector
   promotion bakery/dev-to-test-1 (vector menu:1 to Stage eu/test) is Waiting
-    waits for approval
+    waits for approval: `konfidence approve dev-to-test-1 -n bakery`
   next: nothing, until something changes"
     );
     fixture.stage_has("dev", "menu:2").await;
@@ -61,8 +61,9 @@ async fn p48_a_suspended_config_is_explained_as_data() {
     assert_eq!(data["details"], flow);
     assert_eq!(data["facts"][0]["reason"], "Suspended");
     assert_eq!(data["facts"][1]["object"]["apiVersion"], "konfidence.cloud/v1alpha1");
+    let approve = json!({"operation": "Approve", "namespace": "bakery", "promotion": "dev-to-test-1"});
     let waits = json!([
-        {"topic": "wait", "state": "Blocked", "reason": "Approval", "text": "waits for approval"},
+        {"topic": "wait", "state": "Blocked", "reason": "Approval", "text": "waits for approval", "remedies": [approve]},
         {"topic": "wait", "state": "Blocked", "reason": "Resume", "text": "waits until the config is resumed"},
     ]);
     assert_eq!(data["facts"][1]["facts"], waits);
@@ -77,7 +78,8 @@ async fn p48_queue_place_next_steps_and_successor_are_reported() {
     assert_eq!(
         newer.to_string(),
         "promotion bakery/dev-to-test-2 (vector menu:2 to Stage eu/test) is Waiting\n  \
-         waits for approval\n  place 1 of 2, newest first\n  its start supersedes dev-to-test-1"
+         waits for approval: `konfidence approve dev-to-test-2 -n bakery`\n  \
+         place 1 of 2, newest first\n  its start supersedes dev-to-test-1"
     );
     assert_eq!(json!(first(&newer, "place").details), json!({"position": 1, "length": 2}));
     let flow = fixture.explain("dev-to-test").await;

@@ -23,16 +23,18 @@ async fn it_shows_each_vector_and_what_waits_and_writes_nothing() {
     fixture.client().suspend(&config("menu-to-dev")).await.unwrap();
     fixture.forget();
 
+    let resume = json!({"operation": "ResumeConfig", "namespace": "bakery", "config": "menu-to-dev"});
+    let approve = json!({"operation": "Approve", "namespace": "bakery", "promotion": "dev-to-test-1"});
     let suspended = "suspended; nothing is created or started until it is resumed";
     let dev = json!({"landscape": "eu", "name": "dev", "found": true, "vector": "menu:1", "flows": [{
         "config": "menu-to-dev", "source": {"kind": "VectorTemplate", "name": "menu"}, "requiresApproval": false,
-        "waits": [{"reason": "Suspended", "state": "Blocked", "text": suspended}], "promotions": [], "live": 0,
+        "waits": [{"reason": "Suspended", "state": "Blocked", "text": suspended, "remedy": resume}], "promotions": [], "live": 0,
     }]});
     let test = json!({"landscape": "eu", "name": "test", "found": true, "flows": [{
         "config": "dev-to-test", "source": {"kind": "Stage", "landscape": "eu", "name": "dev"}, "requiresApproval": true,
         "waits": [], "live": 1, "promotions": [{
             "name": "dev-to-test-1", "vector": "menu:1", "state": "Waiting",
-            "waits": [{"reason": "Approval", "state": "Blocked", "text": "waits for approval"}],
+            "waits": [{"reason": "Approval", "state": "Blocked", "text": "waits for approval", "remedy": approve}],
         }],
     }]});
     let chain = json!({"template": {"name": "menu", "found": true, "vector": "menu:1"}, "stages": [dev, test]});

@@ -280,7 +280,7 @@ impl Script {
                 .flat_map(|it| {
                     let name = it.object.as_ref().map_or("", |object| &object.name);
                     let vector = it.details.get("vector").and_then(|vector| vector.as_str()).unwrap_or_default();
-                    it.about("wait").map(move |wait| format!("{name} ({vector}) {wait}"))
+                    it.about("wait").map(move |wait| format!("{name} ({vector}) {}", crate::text::OneLine(&wait.text)))
                 })
                 .collect();
             let waits = waits.join("; ");
