@@ -75,7 +75,7 @@ async fn places(call: &Call, stages: &[PlacedStage], vector: &str) -> Answer<Mar
         if let Some(recent) = &mut history
             && histories::may_be_cut(recent)
             // In a large project, the reads are kept for the Stages that run this application.
-&& (stages.len() <= MAX_LISTED || recent.spec.releases.iter().any(|release| is_related(&release.vector)))
+            && (stages.len() <= MAX_LISTED || recent.spec.releases.iter().any(|release| is_related(&release.vector)))
             && recent.spec.releases.iter().all(|release| release.vector != vector)
         {
             if reads_left == 0 {

@@ -1,4 +1,4 @@
-//! What releases up to 8397d8f stored only in the messages of a run. These words are theirs, and do not follow ours.
+//! What releases up to 8397d8f stored only in the messages of a run. Keep these patterns when the messages change.
 
 use konfidence_types::Condition;
 

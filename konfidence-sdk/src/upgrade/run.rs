@@ -97,7 +97,7 @@ impl RunExt for UpgradeRun {
 
     fn is_at_rest(&self) -> bool {
         let Some(by) = self.superseded_by().filter(|_| !self.lists_entries()) else { return false };
-        self.condition(UpgradeCondition::AtRest).is_some()
+        self.condition(UpgradeCondition::AtRest).is_some_and(|it| it.status == "True")
             || self.condition(UpgradeCondition::Waiting).is_some_and(|waiting| legacy::is_at_rest(waiting, by))
     }
 }

@@ -20,7 +20,7 @@ use crate::upgrade::{UpgradeAction, steps};
 pub(super) struct Checkpoint {
     snapshot_hash: Option<String>,
     reached: Option<Milestone>,
-    /// The Promise of the snapshot, and before that of the plan.
+    /// The Promise in the run's snapshot, or in its plan while it has no snapshot.
     #[serde(skip_serializing_if = "Option::is_none")]
     promise: Option<String>,
 }
