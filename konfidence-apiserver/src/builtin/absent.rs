@@ -1,4 +1,4 @@
-//! Standard kinds that are always empty: workloads, nodes, roles and others. Clients can read them (`kubectl get all`)
+//! Standard kinds that are always empty: workloads, nodes, cluster roles and others. Clients can read them (`kubectl get all`)
 //! as on an empty cluster, but cannot create them.
 
 use std::sync::Arc;
@@ -34,8 +34,6 @@ const NAMESPACED: &[Row] = &[
     ("networking.k8s.io", "v1", "Ingress", "ingresses", &["ing"], ""),
     ("networking.k8s.io", "v1", "NetworkPolicy", "networkpolicies", &["netpol"], ""),
     ("policy", "v1", "PodDisruptionBudget", "poddisruptionbudgets", &["pdb"], ""),
-    ("rbac.authorization.k8s.io", "v1", "Role", "roles", &[], ""),
-    ("rbac.authorization.k8s.io", "v1", "RoleBinding", "rolebindings", &[], ""),
     ("resource.k8s.io", "v1", "ResourceClaim", "resourceclaims", &[], ""),
     ("resource.k8s.io", "v1", "ResourceClaimTemplate", "resourceclaimtemplates", &[], ""),
     ("storage.k8s.io", "v1", "CSIStorageCapacity", "csistoragecapacities", &[], ""),

@@ -16,6 +16,7 @@ use k8s_openapi::api::core::v1::{
     Binding, ConfigMap, Event, LimitRange, Namespace, ResourceQuota, Secret, ServiceAccount,
 };
 use k8s_openapi::api::events::v1::Event as EventsV1Event;
+use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::store::engine::{Engine, ResourceType};
 use schemars::JsonSchema;
@@ -110,6 +111,11 @@ pub(crate) fn serve(served: &mut Served, engine: &Engine) {
         &Names { short: &["limits"], verbs: ABSENT, ..Names::core("LimitRange", "limitranges") },
         &[column("Created At", "string", ".metadata.creationTimestamp")],
     ));
+    // They have no effect here, and are stored so that the manifests of a project apply as they do on a cluster.
+    let rbac = |kind, plural| Names { group: "rbac.authorization.k8s.io", ..Names::core(kind, plural) };
+    let created = [column("Created At", "date", ".metadata.creationTimestamp")];
+    served.add(stored::<Role>(engine, &rbac("Role", "roles"), &created));
+    served.add(stored::<RoleBinding>(engine, &rbac("RoleBinding", "rolebindings"), &created));
     services::serve(served, engine);
     absent::serve(served, engine);
     let authentication = |kind, plural| Names { group: "authentication.k8s.io", ..Names::asked(kind, plural) };

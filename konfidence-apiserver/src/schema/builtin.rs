@@ -13,6 +13,7 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::events::v1::Event as EventsV1Event;
+use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{DeleteOptions, ListMeta, ObjectMeta, Status};
 use schemars::JsonSchema;
@@ -108,6 +109,8 @@ pub(crate) fn definitions() -> &'static Map<String, Value> {
         generator.subschema_for::<Event>();
         generator.subschema_for::<EventsV1Event>();
         generator.subschema_for::<Lease>();
+        generator.subschema_for::<Role>();
+        generator.subschema_for::<RoleBinding>();
         generator.subschema_for::<LimitRange>();
         generator.subschema_for::<ResourceQuota>();
         generator.subschema_for::<CustomResourceDefinition>();
