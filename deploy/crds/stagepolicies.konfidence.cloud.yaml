@@ -249,10 +249,21 @@ spec:
                               maxLength: 1024
                               pattern: ^/[!-~]*$
                               type: string
+                            port:
+                              description: "The port of that Service. Absent: 80."
+                              format: int32
+                              maximum: 65535.0
+                              minimum: 1.0
+                              type: integer
                             server:
                               description: >-
-                                A server that the cluster's admin has named. In a rollout that is the Gateway
-                                of the Stage.
+                                A server that the cluster's admin has named. In a rollout through a route, that
+                                is the Gateway of the Stage.
+                              maxLength: 63
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                              type: string
+                            service:
+                              description: "In place of a server: a Service of an application that is updated in place."
                               maxLength: 63
                               pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                               type: string
@@ -264,8 +275,10 @@ spec:
                               type: integer
                           required:
                           - path
-                          - server
                           type: object
+                          x-kubernetes-validations:
+                          - message: write either a server or a service
+                            rule: has(self.server) != has(self.service)
                         job:
                           description: A Job that must complete.
                           properties:

@@ -126,7 +126,7 @@ pub(crate) struct Cleared {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Allowance {
-    /// Its uid.
+    /// Its uid. An update in place has users before it has an activation, so the vector id allows it to begin (D41).
     pub(crate) activation: String,
     /// The number of the step, from 1. `None`: it may take all traffic and become active.
     #[serde(default, skip_serializing_if = "Option::is_none")]

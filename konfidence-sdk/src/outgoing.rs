@@ -19,12 +19,15 @@ pub enum Destination {
     Server(String, String),
     /// A whole URL, whose host the admin has to allow. It may be a secret.
     Url(String),
+    /// A Service of the cluster as `NAME.NAMESPACE.svc:PORT`, and a path. It is called without TLS.
+    Service(String, String),
 }
 
 impl fmt::Debug for Destination {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Server(name, path) => write!(f, "{path} of server {name}"),
+            Self::Service(host, path) => write!(f, "{path} of {host}"),
             Self::Url(_) => f.write_str("a URL"),
         }
     }
@@ -82,6 +85,11 @@ pub trait Outgoing: Send + Sync + 'static {
 
     /// Returns whether a [`Destination::Server`] of this name can exist.
     fn has_server(&self, _name: &str) -> bool {
+        true
+    }
+
+    /// Returns whether a request may go to a [`Destination::Service`].
+    fn reaches_services(&self) -> bool {
         true
     }
 }

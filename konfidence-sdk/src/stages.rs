@@ -1,12 +1,13 @@
 //! What several domains read about a Stage: the namespace that it is in, and the vector that it serves.
 
 use jiff::Timestamp;
+use konfidence_types::delivery::{APPLICATION_TYPE, ASSISTED_TYPE, DeploymentTarget};
 use konfidence_types::{Landscape, ServingReason, Stage, condition, condition_type, label};
 use kube::ResourceExt;
 
 use crate::condition::foreign;
 use crate::kernel::{Reader, Seen};
-use crate::store::{Key, Namespace, ObjectStore, StoreError};
+use crate::store::{Key, Listed, Namespace, ObjectStore, StoreError};
 
 /// Returns a Landscape's `status.namespace`, unless it contradicts the immutable `spec.namespace` and so was set by
 /// another writer (P1).
@@ -23,6 +24,17 @@ pub(crate) fn is_labelled_for(namespace: &Seen<Namespace>, parent: &str, landsca
         let is_label = |name: &str, value: &str| namespace.labels().get(name).is_some_and(|label| label == value);
         is_label(label::LANDSCAPE, landscape) && is_label(label::PARENT, parent)
     })
+}
+
+/// Returns the target that has the Stages of its namespace updated in place (D22). Beside one in assisted mode it does not
+/// count, because two deployers would report on each vector.
+#[allow(dead_code, reason = "all domains that use it are features")]
+pub(crate) fn application_target(targets: &Listed<DeploymentTarget>) -> Option<&DeploymentTarget> {
+    let of_type = |type_: &'static str| {
+        targets.items.iter().filter(move |it| it.spec.type_ == type_ && it.metadata.deletion_timestamp.is_none())
+    };
+    let oldest = of_type(APPLICATION_TYPE).min_by_key(|target| (target.creation_timestamp(), target.name_any()))?;
+    (oldest.is_local() && of_type(ASSISTED_TYPE).next().is_none()).then_some(&**oldest)
 }
 
 /// The active vector of a Stage that is ready.

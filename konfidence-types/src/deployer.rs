@@ -19,6 +19,13 @@ pub const TEMPLATE_KEY: &str = "objects.yaml";
 /// Maximum number of objects in a template (R80).
 pub const MAX_OBJECTS: usize = 8;
 
+/// The service account of a landscape as which Flux fetches and applies an application (D36).
+pub const APPLICATION_ACCOUNT: &str = "konfidence-deployer";
+/// Name of the `HelmRelease` or `Kustomization` of an application. The names of its other objects of Flux begin with it.
+pub const APPLICATION_OBJECT: &str = "konfidence";
+/// Value of the label `konfidence.cloud/managed-by` on those objects.
+pub const APPLICATION_MANAGER: &str = "application-controller";
+
 /// Returns the entries of the [catalogue](crate::catalogue) that the deployer adds.
 pub(crate) fn kinds() -> Vec<Kind> {
     vec![
@@ -54,11 +61,27 @@ vocabulary! {
         DeploymentStalled,
         /// `False`: the Stage asked for another vector before this one was ready (R94).
         Superseded,
+        /// `False`: the landscape cannot hold this Stage's application (D22).
+        InvalidLandscape,
+        /// `False`: the cluster does not serve the kinds of Flux that an application needs.
+        FluxMissing,
+        /// `False`: a window or a freeze holds the update of an application (D41).
+        WaitingForPolicy,
+        /// `False`: the stores of an application are being created, or a migration runs.
+        Migrating,
+        /// `False`: the application is being updated to this vector.
+        Updating,
+        /// `False`: this is the active vector, and a newer one has taken its place.
+        Replaced,
+        /// `False`: this is the active vector, and the application is being returned to it.
+        Returning,
+        /// `False`: the update to this vector was aborted.
+        UpdateFailed,
     }
 }
 
 vocabulary! {
-    /// Reasons of the deployer's events. All but one are about a VectorDeployment.
+    /// Reasons of the deployer's events. They are about a VectorDeployment unless they say otherwise.
     DeployerEvent {
         /// An object of the template was created.
         ObjectCreated,
@@ -74,6 +97,14 @@ vocabulary! {
         ObjectSuspended,
         /// Warning, about the Stage: a vector was retired while an object was suspended (R93).
         WorkloadsLeftBehind,
+        /// About the Stage: a migration of an application has succeeded.
+        MigrationSucceeded,
+        /// Warning, about the Stage: an update in place has failed.
+        RolloutAborted,
+        /// Warning, about the Stage: the application no longer has these objects, which may hold data and stay.
+        ObjectsKept,
+        /// Warning, about the Stage: it was deleted, and its application keeps running.
+        ApplicationLeftRunning,
     }
 }
 
@@ -105,6 +136,18 @@ pub struct WorkloadStatus {
     /// Flux: the generation that it has reconciled last.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
+    /// Flux: the revision of the source that a `Kustomization` has tried last.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_attempted_revision: Option<Box<str>>,
+    /// Flux: the digest of the chart that a `HelmRelease` has tried last.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_attempted_revision_digest: Option<Box<str>>,
+    /// Flux: the generation of a `HelmRelease` that it has tried last.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_attempted_generation: Option<i64>,
+    /// Flux: the number of failed actions of Helm for that generation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failures: Option<i64>,
     /// Argo CD: whether the cluster has the wanted manifests.
     pub sync: Assessment,
     /// Argo CD: the health of the deployed objects.

@@ -28,6 +28,9 @@ pub const REQUIRE_SOURCE_ACTIVE: Extension<GoDuration> = Extension::new(annotati
 /// Stage: how long a replaced vector keeps running, in place of the controllers' `--drain-period` (G51).
 pub const DRAIN_PERIOD: Extension<GoDuration> = Extension::new("konfidence.cloud/drain-period");
 
+/// Stage: its application was running before its first release, so its stores are not restarted only to pin their images (D24).
+pub const ADOPTED: Extension<bool> = Extension::new("konfidence.cloud/adopted");
+
 /// The values of [`MODE`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

@@ -17,3 +17,9 @@ pub const PROJECT: &str = "konfidence.cloud/project";
 
 /// Managed namespace: the namespace of its Landscape (R61). A namespace's name is unique, a project's is not.
 pub const PARENT: &str = "konfidence.cloud/parent";
+
+/// Namespace: the namespace of the project whose Landscapes may adopt it (D20).
+pub const ADOPTABLE_BY: &str = "konfidence.cloud/adoptable-by";
+
+/// Namespace: it may hold the data of an application, so Konfidence never deletes it (D21).
+pub const KEEP: &str = "konfidence.cloud/keep";

@@ -128,6 +128,10 @@ vocabulary! {
     ServingReason {
         /// `True`: the Gateway programmed the route.
         RouteProgrammed,
+        /// `True`: the application runs in place, with one vector.
+        InPlace,
+        /// `True`: the application is being updated in place, so two vectors serve.
+        Updating,
         /// `Unknown`: the route was written, and the Gateway has not reported on it yet.
         RouteUpdating,
         /// `False`: no vector was ever active.

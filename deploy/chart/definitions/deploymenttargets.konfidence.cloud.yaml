@@ -92,6 +92,13 @@ spec:
                         type: string
                     type: object
                 type: object
+              registryCaSecret:
+                description: |-
+                  Name of a Secret in the namespace whose key `ca.crt` has the authority of the registry, for Flux. It is read only
+                  from a target of the type `konfidence.cloud/application`.
+                maxLength: 253
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                type: string
               template:
                 description: |-
                   Name of the template from which the domain `deployer` creates objects of Flux or Argo CD for each vector. It is
@@ -102,7 +109,7 @@ spec:
               type:
                 description: |-
                   The kind of deployer, as `<domain>/<name>`. With `konfidence.cloud/services`, Konfidence finds the results among
-                  the Services of the namespace.
+                  the Services of the namespace. With `konfidence.cloud/application`, it updates a pushed application in place.
                 maxLength: 253
                 pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?/[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$
                 type: string

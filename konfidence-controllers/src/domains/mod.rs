@@ -16,6 +16,7 @@
 //! assert_eq!(parts.leases(), ["konfidence-promotion", "konfidence-landscape", "konfidence-upgrade"]);
 //! ```
 
+mod application;
 mod assembly;
 mod delivery;
 mod deployer;
@@ -46,6 +47,7 @@ pub const ALL: &[Entry] = &[
     policy::ENTRY,
     history::ENTRY,
     notification::ENTRY,
+    application::ENTRY,
 ];
 
 /// Returns the domains that `konfidence-controllers` runs without `--domains`.

@@ -36,6 +36,7 @@ pub struct HttpOutgoing {
     servers: Vec<NamedServer>,
     hosts: Vec<HostPattern>,
     credentials: Option<PathBuf>,
+    reaches_services: bool,
     connections: Connections,
 }
 
@@ -43,7 +44,13 @@ impl HttpOutgoing {
     /// Lets requests name `servers`, and have URLs on `hosts`. The folder `credentials` may have a `ca.crt`, and for each server
     /// a file of its name with a bearer token or with lines of headers. They are read for each request, so they can be rotated.
     pub fn new(servers: Vec<NamedServer>, hosts: Vec<HostPattern>, credentials: Option<PathBuf>) -> Self {
-        Self { servers, hosts, credentials, connections: Connections::default() }
+        Self { servers, hosts, credentials, ..Self::default() }
+    }
+
+    /// Sets whether requests may go to the Services of the cluster.
+    #[must_use]
+    pub fn reaching_services(self, reaches_services: bool) -> Self {
+        Self { reaches_services, ..self }
     }
 
     fn file(&self, name: &str) -> Option<String> {
@@ -78,6 +85,14 @@ impl HttpOutgoing {
                     .map(|()| url)
                     .map_err(|_| format!("{host} is outside the cluster, so its URL has to begin with https://"))
             }
+            Destination::Service(service, path) if self.reaches_services => {
+                Url::parse(&format!("http://{service}{path}"))
+                    .ok()
+                    .filter(|url| {
+                        host(url) == *service && url.host_str().is_some_and(|it| it.rsplit('.').next() == Some("svc"))
+                    })
+                    .ok_or_else(|| "the name of the Service or the path is invalid; correct the check".to_owned())
+            }
             _ => Err("this destination is not supported".into()),
         }
     }
@@ -91,6 +106,10 @@ fn host(url: &Url) -> String {
 impl Outgoing for HttpOutgoing {
     fn has_server(&self, name: &str) -> bool {
         self.servers.iter().any(|server| server.0 == name)
+    }
+
+    fn reaches_services(&self) -> bool {
+        self.reaches_services
     }
 
     async fn send(&self, request: &Request) -> Result<Response, String> {
@@ -108,6 +127,10 @@ impl Outgoing for HttpOutgoing {
         };
         for (name, value) in &request.headers {
             builder = builder.header(*name, value);
+        }
+        if let Destination::Service(..) = &request.destination {
+            // A connection that was kept open could still lead to a pod of the previous vector.
+            builder = builder.header("connection", "close");
         }
         if let Destination::Server(name, _) = &request.destination {
             for line in self.file(name).unwrap_or_default().lines().map(str::trim).filter(|line| !line.is_empty()) {

@@ -73,8 +73,8 @@ fn planned_route(rules: &Rules<'_>) -> Option<serde_json::Value> {
 fn serving(rules: &Rules<'_>) -> Fact {
     let (reason, message) = rules.serving(rules.record);
     let (state, text) = match reason {
-        ServingReason::RouteProgrammed => (Done, message),
-        ServingReason::RouteUpdating => (Active, message),
+        ServingReason::RouteProgrammed | ServingReason::InPlace => (Done, message),
+        ServingReason::RouteUpdating | ServingReason::Updating => (Active, message),
         ServingReason::NeverActivated | ServingReason::NoExposedResults => (Note, format!("not serving: {message}")),
         // The fact about the wait has the message.
         _ if rules.wait.as_ref().is_some_and(|wait| wait.message == message) => {

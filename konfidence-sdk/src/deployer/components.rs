@@ -70,18 +70,26 @@ pub struct ReadVector {
 
 impl ReadVector {
     pub(super) async fn run(self, source: Option<VectorSource>) -> Outcome {
-        let (reference, repository) = (&self.reference, self.reference.repository());
-        let is_allowed = |source: &VectorSource| source.prefixes.iter().any(|it| it.admits(&repository, &self.project));
-        let Some(source) = source.filter(is_allowed) else {
-            let remedy = "the cluster's admin can add one to the controllers";
-            return Err(format!("{repository} is below no prefix of --registry for this project; {remedy}"));
-        };
-        source.hosts.admit(reference).map_err(|error| error.to_string())?;
-        let keyring = (source.keyrings)(self.deployment.namespace())?;
-        let stored =
-            vector::read(&*source.registry, &keyring, reference).await.map_err(|it| foreign(&it.with_flag_remedy()))?;
-        Ok(stored.vector.content.into())
+        let (registry, keyring) = open(source.as_ref(), &self.reference, &self.project, self.deployment.namespace())?;
+        let stored = vector::read(registry, &keyring, &self.reference).await;
+        Ok(stored.map_err(|it| foreign(&it.with_flag_remedy()))?.vector.content.into())
     }
+}
+
+/// Returns the registry and the credentials with which a Stage in `namespace` reads `reference`, or why it may not.
+pub(super) fn open<'a>(
+    source: Option<&'a VectorSource>,
+    reference: &Reference,
+    project: &str,
+    namespace: &str,
+) -> Result<(&'a dyn Registry, Keyring), String> {
+    let repository = reference.repository();
+    let Some(source) = source.filter(|source| source.prefixes.iter().any(|it| it.admits(&repository, project))) else {
+        let remedy = "the cluster's admin can add one to the controllers";
+        return Err(format!("{repository} is below no prefix of --registry for this project; {remedy}"));
+    };
+    source.hosts.admit(reference).map_err(|error| error.to_string())?;
+    Ok((&*source.registry, (source.keyrings)(namespace)?))
 }
 
 impl Interrupted for String {

@@ -15,6 +15,8 @@
 //!
 //! Objects are never deleted here: they go with their VectorDeployment. The rules are in section 10 of
 //! `docs/spec/routing.md`. A pass decides for one VectorDeployment.
+//!
+//! A team's own application needs no template: [`InPlace`] updates it under its own names.
 
 use std::sync::Arc;
 
@@ -30,6 +32,7 @@ mod components;
 mod decide;
 mod domain;
 mod explain;
+mod in_place;
 mod load;
 mod memory;
 mod placeholders;
@@ -47,6 +50,7 @@ mod workload;
 pub use components::ReadVector;
 pub use components::VectorSource;
 pub use domain::DeployerStore;
+pub use in_place::{InPlace, InPlaceStore};
 #[doc(hidden)]
 pub use memory::Memory;
 #[doc(hidden)]
@@ -61,7 +65,7 @@ pub const MANAGER: &str = "deployer-controller";
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Settings {
-    /// The namespace of the templates, which tenants must not be able to write to. `konfidence-system` by default.
+    /// The namespace of the templates and the records, which tenants must not be able to write to. `konfidence-system` by default.
     pub namespace: String,
 }
 

@@ -56,7 +56,7 @@ fn one_line(text: &str) -> String {
     foreign(text.split_whitespace().collect::<Vec<_>>().join(" ").trim_matches([':', ' ']))
 }
 
-fn quote(condition: &Reported) -> String {
+pub(super) fn quote(condition: &Reported) -> String {
     one_line(&format!("{}: {}", condition.reason, condition.message))
 }
 

@@ -65,7 +65,7 @@ impl fmt::Display for Action {
 }
 
 /// Identifies a write, apart from the times in which its attempts differ.
-pub(super) fn write_id(write: &Write) -> WriteId {
+pub(super) fn write_id<S: ?Sized>(write: &kernel::Write<S>) -> WriteId {
     WriteId::of(write, &["lastTransitionTime", REQUESTED_AT])
 }
 

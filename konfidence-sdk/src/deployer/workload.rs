@@ -7,9 +7,7 @@ use konfidence_types::deployer::{Application, HelmRelease, Kustomization, OciRep
 use kube::core::ApiResource;
 
 use super::DeployerStore;
-use super::load::Read;
-use super::steps::Write;
-use crate::kernel::Seen;
+use crate::kernel::{Reader, Seen, Write};
 use crate::store::{Key, Object, ObjectRef, ObjectStore, Query, StoreError};
 
 /// The type of a kind whose objects are [`Workload`]s.
@@ -58,25 +56,38 @@ impl WorkloadKind {
         typed!(self, K => ObjectRef::named(&Key::<K>::new(namespace, name)))
     }
 
-    pub(super) fn create(self, object: Workload) -> Write {
+    pub(super) fn create<S: DeployerStore + ?Sized>(self, object: Workload) -> Write<S> {
         typed!(self, K => Write::create(&K::from(object)))
     }
 
-    pub(super) fn edit(self, stored: &Workload, change: impl FnOnce(&mut Workload)) -> Write {
+    pub(super) fn edit<S: DeployerStore + ?Sized>(
+        self,
+        stored: &Workload,
+        change: impl FnOnce(&mut Workload),
+    ) -> Write<S> {
         typed!(self, K => Write::edit(&K::from(stored.clone()), |object| change(object.as_mut())))
     }
 
     /// Returns the objects of a namespace, each with its kind, which the items of a list may lack.
-    pub(super) async fn list(self, read: &Read<'_>, namespace: &str) -> Result<Vec<Workload>, StoreError> {
-        let mut objects = typed!(self, K => list::<K>(read, namespace).await?);
+    pub(super) async fn list<S: DeployerStore + ?Sized>(
+        self,
+        read: &Reader<'_, S>,
+        namespace: &str,
+    ) -> Result<Vec<Workload>, StoreError> {
+        let mut objects = typed!(self, K => list::<K, S>(read, namespace).await?);
         for object in &mut objects {
             ApiResource { api_version: object.api_version, kind: object.kind, .. } = self.resource();
         }
         Ok(objects)
     }
 
-    pub(super) async fn get(self, read: &Read<'_>, namespace: &str, name: &str) -> Result<Seen<Workload>, StoreError> {
-        typed!(self, K => get::<K>(read, Key::new(namespace, name)).await)
+    pub(super) async fn get<S: DeployerStore + ?Sized>(
+        self,
+        read: &Reader<'_, S>,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Seen<Workload>, StoreError> {
+        typed!(self, K => get::<K, S>(read, Key::new(namespace, name)).await)
     }
 
     /// Returns the name of the tool that defines the kind.
@@ -92,10 +103,10 @@ impl fmt::Display for WorkloadKind {
     }
 }
 
-async fn get<K: Tool>(read: &Read<'_>, key: Key<K>) -> Result<Seen<Workload>, StoreError>
-where
-    dyn DeployerStore: ObjectStore<K>,
-{
+async fn get<K: Tool, S: ObjectStore<K> + ?Sized>(
+    read: &Reader<'_, S>,
+    key: Key<K>,
+) -> Result<Seen<Workload>, StoreError> {
     Ok(match read.optional().get(&key).await? {
         Seen::Found(object) => Seen::Found(Arc::new(K::as_ref(&object).clone())),
         Seen::Unreadable(unreadable) => Seen::Unreadable(unreadable),
@@ -104,10 +115,10 @@ where
     })
 }
 
-async fn list<K: Tool>(read: &Read<'_>, namespace: &str) -> Result<Vec<Workload>, StoreError>
-where
-    dyn DeployerStore: ObjectStore<K>,
-{
+async fn list<K: Tool, S: ObjectStore<K> + ?Sized>(
+    read: &Reader<'_, S>,
+    namespace: &str,
+) -> Result<Vec<Workload>, StoreError> {
     let listed = read.optional().list(&Query::<K>::within(namespace)).await?;
     Ok(listed.items.iter().map(|object| K::as_ref(object).clone()).collect())
 }

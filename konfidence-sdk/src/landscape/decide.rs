@@ -1,14 +1,15 @@
 //! The decision for a Landscape: R60 to R63 as one pure function.
 
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Namespace;
 use konfidence_types::{Condition, LANDSCAPE_FINALIZER, LandscapeReason, condition, condition_type, label};
 use kube::ResourceExt;
 use serde_json::{Map, Value, json};
 
-use super::proof::{Proof, labels_of};
+use super::proof::{Proof, is_kept, is_offered, labels_of};
 use super::steps::{
     LandscapeAction, STYLE, Step, add_finalizer, create_namespace, delete_namespace, describe, label_namespace,
-    remove_finalizer, write_status,
+    release_namespace, remove_finalizer, write_status,
 };
 use super::{LandscapeCheck, LandscapeSnapshot, LandscapeView, Landscapes, Rival, unreadable};
 use crate::condition::foreign;
@@ -119,7 +120,7 @@ fn judge_present(snapshot: &LandscapeSnapshot, now: Timestamp) -> Judgement {
             return waits(LandscapeReason::NamespaceConflict, message, Record::Removed);
         }
         Ownership::Absent => Some(create_namespace(snapshot, labels_of(&snapshot.landscape, &snapshot.project))),
-        Ownership::Ours => label_step(snapshot),
+        Ownership::Ours | Ownership::Offered => label_step(snapshot),
         Ownership::Illegal(_) => None,
     };
     let reason = LandscapeReason::LandscapeReconciled;
@@ -145,11 +146,16 @@ fn judge_deleting(snapshot: &LandscapeSnapshot, now: Timestamp) -> Judgement {
         return Judgement { reason, message, steps: status.into_iter().collect() };
     }
     let namespace = match (ownership(snapshot), &snapshot.namespace) {
+        (Ownership::Ours, Some(namespace)) if is_kept(namespace) => {
+            let message = format!("namespace {wanted} may hold data, so it stays without its landscape");
+            return Judgement { reason, message, steps: vec![release_namespace(snapshot, namespace)] };
+        }
         (Ownership::Ours, Some(namespace)) => namespace,
         (ownership, _) => {
             let why = match ownership {
                 Ownership::Illegal(why) => format!("cannot be a landscape's: {why}"),
                 Ownership::Foreign(why) => format!("is not this landscape's: {why}"),
+                Ownership::Offered => "stays".to_owned(),
                 Ownership::Absent | Ownership::Ours => "is gone".to_owned(),
             };
             let message = format!("namespace {wanted} {why}; the landscape can be removed");
@@ -182,6 +188,8 @@ enum Ownership {
     Absent,
     /// It belongs to another owner.
     Foreign(String),
+    /// It belongs to no Landscape, and this one may adopt it.
+    Offered,
     /// It belongs to this Landscape.
     Ours,
 }
@@ -202,6 +210,12 @@ fn ownership(snapshot: &LandscapeSnapshot) -> Ownership {
     };
     match snapshot.proof(namespace) {
         Proof::Ours => Ownership::Ours,
+        Proof::Foreign(_) if is_free(namespace) && is_offered(namespace, &snapshot.landscape) => Ownership::Offered,
+        Proof::Foreign(why) if is_free(namespace) => Ownership::Foreign(format!(
+            "{why}; to let the landscape adopt it, label it {}={}",
+            label::ADOPTABLE_BY,
+            snapshot.landscape.namespace().unwrap_or_default()
+        )),
         Proof::Foreign(why) => Ownership::Foreign(why),
         // Two Landscapes of the same name and project have equal claims. The status cannot settle this: a writer of the
         // status could forge it and take another project's namespace.
@@ -214,6 +228,11 @@ fn ownership(snapshot: &LandscapeSnapshot) -> Ownership {
             )),
         },
     }
+}
+
+/// Returns whether no controller and no Landscape claims `namespace`.
+fn is_free(namespace: &Namespace) -> bool {
+    [label::MANAGED_BY, label::LANDSCAPE, label::PARENT].iter().all(|name| !namespace.labels().contains_key(*name))
 }
 
 /// Returns why R60 forbids the wanted namespace, if it does.
@@ -239,6 +258,10 @@ fn is_terminating(snapshot: &LandscapeSnapshot) -> bool {
 fn label_step(snapshot: &LandscapeSnapshot) -> Option<Step> {
     let namespace = snapshot.namespace.as_ref()?;
     let mut labels = labels_of(&snapshot.landscape, &snapshot.project);
+    if is_kept(namespace) {
+        // The namespace then stays even if the admin withdraws the offer.
+        labels.insert(label::KEEP.into(), "true".into());
+    }
     labels.retain(|name, value| namespace.labels().get(name) != Some(value));
     (!labels.is_empty()).then(|| label_namespace(snapshot, namespace, &labels))
 }

@@ -50,6 +50,23 @@ impl Proof {
     }
 }
 
+/// Returns whether the admin has offered `namespace` to the project of `landscape` (D20).
+pub(super) fn is_offered(namespace: &Namespace, landscape: &Landscape) -> bool {
+    namespace
+        .labels()
+        .get(label::ADOPTABLE_BY)
+        .is_some_and(|project| Some(project) == landscape.metadata.namespace.as_ref())
+}
+
+/// Returns whether `namespace` outlasts its Landscape (D21).
+pub(super) fn is_kept(namespace: &Namespace) -> bool {
+    [label::ADOPTABLE_BY, label::KEEP].iter().any(|name| namespace.labels().contains_key(*name))
+}
+
+/// The labels that make a namespace a landscape's.
+pub(super) const OWNERSHIP: [&str; 5] =
+    [label::MANAGED_BY, label::TYPE, label::LANDSCAPE, label::PROJECT, label::PARENT];
+
 /// Returns the desired labels of the namespace of `landscape` in `project`.
 pub(super) fn labels_of(landscape: &Landscape, project: &str) -> BTreeMap<String, String> {
     let labels = [

@@ -7,6 +7,7 @@ use konfidence_types::{Landscape, LandscapeReason};
 use kube::core::ObjectMeta;
 use serde_json::{Map, Value, json};
 
+use super::proof::OWNERSHIP;
 use super::{LandscapeSnapshot, LandscapeView, Landscapes};
 use crate::condition::{Moves, foreign};
 use crate::event::{Event, Severity};
@@ -37,6 +38,8 @@ pub enum LandscapeAction {
     RemoveFinalizer,
     /// Reports in the conditions that an object does not parse.
     ReportUnreadable,
+    /// Removes the ownership labels from a namespace that outlasts its Landscape (D21).
+    ReleaseNamespace,
 }
 
 /// Builds a step whose refusal the next decision reports in the status (R63).
@@ -76,6 +79,15 @@ pub(super) fn label_namespace(
     );
     let note = format!("did {}", describe(&step));
     step.event(event(snapshot, Severity::Normal, "NamespaceRepaired", note))
+}
+
+pub(super) fn release_namespace(snapshot: &LandscapeSnapshot, namespace: &Namespace) -> Step {
+    let labels: Map<_, _> = OWNERSHIP.iter().map(|name| ((*name).to_owned(), Value::Null)).collect();
+    let merge = json!({ "metadata": { "labels": labels } });
+    let write = Write::patch(&Key::<Namespace>::of(namespace), Version::of(namespace), merge);
+    let name = &snapshot.wanted;
+    let note = format!("namespace {name} stays with all that is in it; `kubectl delete namespace {name}` deletes that");
+    refusable(LandscapeAction::ReleaseNamespace, write).event(event(snapshot, Severity::Normal, "NamespaceKept", note))
 }
 
 pub(super) fn delete_namespace(snapshot: &LandscapeSnapshot, namespace: &Namespace) -> Step {
@@ -133,6 +145,7 @@ pub(super) fn describe(step: &Step) -> String {
         }
         LandscapeAction::WriteStatus | LandscapeAction::ReportUnreadable => "write the status".to_owned(),
         LandscapeAction::DeleteNamespace => format!("delete namespace {name}"),
+        LandscapeAction::ReleaseNamespace => format!("remove the ownership labels of namespace {name}"),
         LandscapeAction::RemoveFinalizer => "remove the finalizer".to_owned(),
     }
 }

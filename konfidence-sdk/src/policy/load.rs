@@ -161,6 +161,7 @@ pub(super) async fn stage_view(read: &Read<'_>, name: &StageName) -> Result<Opti
     let (cached, project, mut policies) = (read.not_live(), &*name.project, policies_of(read, name).await?);
     for policy in &mut policies {
         mistakes::examine(&cached, project, policy).await?;
+        mistakes::examine_for(&stage, policy);
     }
     let downstream =
         Policy::all(&cached.list(&Query::within(project).by(POLICIES_BY_UPSTREAM, name.to_string())).await?);
@@ -241,5 +242,7 @@ async fn policy_view(read: &Read<'_>, project: &str, object: &Arc<StagePolicy>) 
         }
     }
     let guarded = guarded(read, project).await?.remove(&policy.name);
-    Ok(PolicyView { stages: stages_of(read, project, &policy.target).await?, guarded, policy, missing_upstream })
+    let stages = stages_of(read, project, &policy.target).await?;
+    stages.iter().flatten().for_each(|stage| mistakes::examine_for(stage, &mut policy));
+    Ok(PolicyView { stages, guarded, policy, missing_upstream })
 }

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use konfidence_types::Stage;
 use konfidence_types::policy::{Gate, PolicyTarget, Rollout};
 use kube::ResourceExt;
 
 use super::affected::POLICIES_BY_LANDSCAPE;
 use super::load::{Read, policies_of};
-use super::snapshot::Policy;
+use super::snapshot::{Policy, is_in_place};
 use super::{StageName, checks};
 use crate::calendar::Calendar;
 use crate::store::{Query, StoreError};
@@ -19,6 +20,30 @@ pub(super) async fn examine(read: &Read<'_>, project: &str, policy: &mut Policy)
     let shared = cycle(read, project, policy).await?.or(second_rollout(read, project, policy).await?);
     policy.mistake = policy.mistake.take().or(own).or(shared);
     Ok(())
+}
+
+/// Notes a mistake that depends on how `stage` is updated (D42). That is known once delivery has reported on it.
+pub(super) fn examine_for(stage: &Stage, policy: &mut Policy) {
+    let is_reported = stage.status.as_ref().is_some_and(|status| !status.conditions.is_empty());
+    let mistake = policy.rollout().filter(|_| is_reported).and_then(|rollout| {
+        let (name, checks) = (stage.name_any(), || rollout.checks.iter());
+        if !is_in_place(stage) {
+            let check = &checks().find(|it| it.http.as_ref().is_some_and(|http| http.service.is_some()))?.name;
+            return Some(format!(
+                "check {check} names a Service, but Stage {name} is not updated in place; name its Gateway as the server"
+            ));
+        }
+        if let Some((number, step)) = (1..).zip(&rollout.steps).find(|(_, step)| step.traffic != 100) {
+            return Some(format!(
+                "step {number} has the traffic {}, but Stage {name} is updated in place, where a vector gets all users \
+                 at once; write 100",
+                step.traffic
+            ));
+        }
+        let check = &checks().find(|it| it.prometheus.as_ref().is_some_and(|query| query.preset.is_some()))?.name;
+        Some(format!("check {check} has a preset, but Stage {name} is updated in place and has no route; write a query"))
+    });
+    policy.mistake = policy.mistake.take().or(mistake);
 }
 
 /// A store without a schema accepts these too.

@@ -101,7 +101,11 @@ impl StageGates {
     pub(super) fn of(view: &StageView, now: Timestamp) -> Self {
         let (gates, mark) = (Gates::new(view, now), view.mark());
         let promotions = view.pending().into_iter();
-        let is_before_traffic = view.candidate().is_some() && view.routed().is_none_or(|routed| routed.traffic == 0);
+        let is_before_traffic = if super::snapshot::is_in_place(&view.stage) {
+            view.is_changing() && view.activation.is_none() && !view.has_failed()
+        } else {
+            view.candidate().is_some() && !view.has_users()
+        };
         Self {
             stage: view.name.clone(),
             is_enforced: view.stage.value(&MARK) == mark,

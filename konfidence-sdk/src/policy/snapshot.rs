@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use konfidence_types::delivery::condition_type::IN_PLACE;
 use konfidence_types::delivery::{ActivationPhase, ActivationReason, VectorActivation};
 use konfidence_types::extension::Extension;
 use konfidence_types::policy::{Gate, PolicyTarget, Rollout, RolloutStep, ServedIn, StagePolicy};
@@ -232,6 +233,11 @@ impl StageView {
         };
         self.promotions.iter().filter(|it| is_pending(it) && it.metadata.deletion_timestamp.is_none()).collect()
     }
+}
+
+/// Returns whether delivery reports that `stage` is updated in place (D40).
+pub(super) fn is_in_place(stage: &Stage) -> bool {
+    stage.status.as_ref().is_some_and(|status| condition(&status.conditions, IN_PLACE).is_some())
 }
 
 pub(super) fn promotion_condition<'a>(promotion: &'a VectorPromotion, type_: &str) -> Option<&'a Condition> {

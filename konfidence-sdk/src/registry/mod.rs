@@ -23,6 +23,8 @@
 //! ```
 
 mod access;
+#[doc(hidden)]
+pub mod application;
 #[cfg(any(test, feature = "test-util"))]
 pub mod conformance;
 pub mod cosign;

@@ -43,8 +43,8 @@ pub use record::{
 pub use service::{Endpoint, EndpointConditions, EndpointSlice, Service, ServicePort, ServiceSpec};
 pub use stage_version::{StageRef, StageVersion, StageVersionSpec, StageVersionStatus};
 pub use target::{
-    ASSISTED_TYPE, Connection, ConnectionRef, DEFAULT_GATEWAY, DeploymentTarget, DeploymentTargetSpec,
-    DeploymentTargetStatus, LOCAL_CONNECTION, TargetGatewayRef, TargetIngress,
+    APPLICATION_TYPE, ASSISTED_TYPE, Connection, ConnectionRef, DEFAULT_GATEWAY, DeploymentTarget,
+    DeploymentTargetSpec, DeploymentTargetStatus, LOCAL_CONNECTION, TargetGatewayRef, TargetIngress,
 };
 
 conditions!(DeliveredStage, StageVersion, VectorDeployment, VectorActivation, DeploymentTarget);
@@ -78,6 +78,8 @@ pub mod condition_type {
     pub const OVERDUE: &str = "Overdue";
     /// Stage: its Gateway is to change, and cannot yet (R64).
     pub const GATEWAY_PENDING: &str = "GatewayPending";
+    /// Stage: its vectors replace each other in place, and it has no route (D40).
+    pub const IN_PLACE: &str = "InPlace";
     /// StageVersion: its vector became the Stage's active one.
     pub const VECTOR_ACTIVATED: &str = "VectorActivated";
     /// VectorDeployment: the workloads are running.

@@ -11,6 +11,8 @@ use crate::{Condition, schema};
 pub const DEFAULT_GATEWAY: &str = "konfidence-router";
 /// Type of the target that puts its namespace into assisted mode (R7).
 pub const ASSISTED_TYPE: &str = "konfidence.cloud/services";
+/// Type of the target whose namespace has a team's own application, which is updated in place (D22).
+pub const APPLICATION_TYPE: &str = "konfidence.cloud/application";
 /// The only supported type of connection: this cluster (R23).
 pub const LOCAL_CONNECTION: &str = "local";
 
@@ -40,7 +42,7 @@ const DNS_NAME: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-
 #[non_exhaustive]
 pub struct DeploymentTargetSpec {
     /// The kind of deployer, as `<domain>/<name>`. With `konfidence.cloud/services`, Konfidence finds the results among
-    /// the Services of the namespace.
+    /// the Services of the namespace. With `konfidence.cloud/application`, it updates a pushed application in place.
     #[serde(rename = "type")]
     #[schemars(
         length(max = 253),
@@ -57,13 +59,18 @@ pub struct DeploymentTargetSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253), regex(pattern = DNS_NAME))]
     pub template: Option<String>,
+    /// Name of a Secret in the namespace whose key `ca.crt` has the authority of the registry, for Flux. It is read only
+    /// from a target of the type `konfidence.cloud/application`.
+    #[serde(rename = "registryCaSecret", default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253), regex(pattern = DNS_NAME))]
+    pub registry_ca_secret: Option<String>,
 }
 
 impl DeploymentTargetSpec {
     /// Describes a target of `type_` in this cluster.
     pub fn local(type_: impl Into<String>) -> Self {
         let connection = Connection { type_: LOCAL_CONNECTION.into(), reference: None };
-        Self { type_: type_.into(), connection, ingress: None, template: None }
+        Self { type_: type_.into(), connection, ingress: None, template: None, registry_ca_secret: None }
     }
 }
 

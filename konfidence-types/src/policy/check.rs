@@ -82,15 +82,25 @@ pub enum Preset {
     TraefikLatencyP99,
 }
 
-/// A series of GET requests. In a rollout they have the stage header and the preview header.
+/// A series of GET requests. In a rollout through a route they have the stage header and the preview header.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(transform = schema::strict)]
 #[non_exhaustive]
+#[x_kube(validation = ("has(self.server) != has(self.service)", "write either a server or a service"))]
 pub struct HttpCheck {
-    /// A server that the cluster's admin has named. In a rollout that is the Gateway of the Stage.
+    /// A server that the cluster's admin has named. In a rollout through a route, that is the Gateway of the Stage.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 63), regex(pattern = LABEL))]
     pub server: String,
+    /// In place of a server: a Service of an application that is updated in place.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63), regex(pattern = LABEL))]
+    pub service: Option<String>,
+    /// The port of that Service. Absent: 80.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 65535))]
+    pub port: Option<i32>,
     /// The path, with a query if needed. It has the placeholders of a query of Prometheus.
     #[schemars(length(max = 1024), regex(pattern = r"^/[!-~]*$"))]
     pub path: String,

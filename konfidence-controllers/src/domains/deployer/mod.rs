@@ -21,18 +21,20 @@ struct Flags {
     template_namespace: Option<String>,
 }
 
+/// Returns where vectors may be read, if anywhere.
+pub(super) fn vectors(context: &Context) -> Option<VectorSource> {
+    let (prefixes, context) = (Some(context.prefixes()).filter(|it| !it.is_empty())?, context.clone());
+    let source = VectorSource::new(context.registry(), prefixes).with_hosts(context.hosts());
+    Some(source.with_credentials(move |namespace| context.keyring(namespace)))
+}
+
 impl Assemble for Flags {
     fn assemble(&self, context: &Context, parts: &mut Parts) {
         let mut settings = Settings::default();
         if let Some(namespace) = self.template_namespace.as_ref().or(context.namespace.as_ref()) {
             settings.namespace.clone_from(namespace);
         }
-        let (mut deployer, prefixes) = (Deployer::new(settings), context.prefixes());
-        if !prefixes.is_empty() {
-            let (source, context) = (VectorSource::new(context.registry(), prefixes), context.clone());
-            let source = source.with_hosts(context.hosts());
-            deployer = deployer.with_vectors(source.with_credentials(move |namespace| context.keyring(namespace)));
-        }
+        let deployer = vectors(context).into_iter().fold(Deployer::new(settings), Deployer::with_vectors);
         let metrics = Arc::new(context.metrics.registry.add(DeployerMetrics::register));
         let controller = Controller::new(deployer.clone()).observed_by(metrics.clone());
         parts.run(controller.on_change(move |change| metrics.count_deployments(change)));

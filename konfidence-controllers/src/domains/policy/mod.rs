@@ -32,6 +32,11 @@ struct Flags {
     #[arg(long, env = "KONFIDENCE_CHECK_SERVERS", value_name = "NAME=URL", value_delimiter = ',')]
     check_servers: Vec<NamedServer>,
 
+    /// Policy: let checks call the Services of applications that are updated in place
+    #[arg(long, env = "KONFIDENCE_CHECK_SERVICES", value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_value = "false", default_missing_value = "true", action = clap::ArgAction::Set)]
+    check_services: bool,
+
     /// Policy: a folder with ca.crt, and for each server a file of its name with a bearer token or with headers
     #[arg(long, env = "KONFIDENCE_CHECK_CREDENTIALS", value_name = "PATH", value_parser = folder)]
     check_credentials: Option<PathBuf>,
@@ -48,7 +53,8 @@ pub(super) fn folder(text: &str) -> Result<PathBuf, &'static str> {
 impl Assemble for Flags {
     fn assemble(&self, context: &Context, parts: &mut Parts) {
         let namespace = self.check_namespace.as_deref().or(context.namespace.as_deref()).unwrap_or("konfidence-system");
-        let outgoing = HttpOutgoing::new(self.check_servers.clone(), Vec::new(), self.check_credentials.clone());
+        let outgoing = HttpOutgoing::new(self.check_servers.clone(), Vec::new(), self.check_credentials.clone())
+            .reaching_services(self.check_services);
         let (checks, metrics) = (
             Checks::new(Arc::new(outgoing), namespace),
             Arc::new(context.metrics.registry.add(PolicyMetrics::register)),

@@ -15,7 +15,7 @@ use super::course::{Goal, Progress};
 use super::{Checked, Rules, Wait};
 use crate::delivery::route::{Verdict, names};
 use crate::delivery::snapshot::Generation;
-use crate::delivery::steps::{self, STYLE, Step, Write, confirm_stage};
+use crate::delivery::steps::{self, STYLE, Step, Write, confirm_deployment, confirm_stage};
 use crate::delivery::{Action, content};
 use crate::kernel::Notes;
 
@@ -183,7 +183,9 @@ impl<'a> Rules<'a> {
         });
         let created = activation.creation_timestamp().map_or(self.draft.now(), |time| time.0.min(self.draft.now()));
         let action = Action::Commit { took: self.draft.now().duration_since(created) };
-        self.draft.propose([], steps::write(action, write).with_events(notes.events))
+        // After an abort and a retry, an old report would vouch for a vector that has been taken back since.
+        let deployment = self.current.as_ref().and_then(Generation::ready_deployment).filter(|_| self.is_in_place());
+        self.draft.propose(deployment.map(confirm_deployment), steps::write(action, write).with_events(notes.events))
     }
 
     /// R47: this write comes first, because it makes the commit of a process with an older view conflict.

@@ -40,7 +40,8 @@ impl<'a> Rules<'a> {
             return Allowed::Everything;
         }
         let Some(mark) = stage.value(&MARK) else { return Allowed::Nothing };
-        let has_begun = self.view.own_route().is_some_and(|route| has_users(route, id));
+        // In place, a vector has its users as soon as it is deployed.
+        let has_begun = self.is_in_place() || self.view.own_route().is_some_and(|route| has_users(route, id));
         if has_begun && !mark.rollout {
             return Allowed::Everything;
         }

@@ -13,7 +13,7 @@
 //! | `route` | the write that makes the stored route the wanted one (R17, R52, R75, R77) |
 //! | `activation` | the commit or the refusal (R47, R49) |
 //! | `retire` | the deletion of StageVersions (R56 to R58) |
-//! | `activation`, `report`, `versions` | conditions |
+//! | `activation`, `report`, `in_place`, `versions` | conditions |
 //!
 //! Conditions come last, so they never hold up a repair, and states that last for one write are not reported at all.
 //! `results` and `targets` decide for the other two units.
@@ -25,6 +25,7 @@ mod course;
 mod draft;
 mod gateway;
 mod health;
+mod in_place;
 mod kept;
 mod migration;
 mod preflight;

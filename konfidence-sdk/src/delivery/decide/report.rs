@@ -189,8 +189,10 @@ impl Rules<'_> {
         if reason == ServingReason::RouteContested && !notes.has_reason(SERVING, reason) {
             notes.warn(DeliveryEvent::RouteContested, &message);
         }
-        let status = (reason != ServingReason::RouteUpdating).then_some(reason == ServingReason::RouteProgrammed);
-        notes.set(SERVING, status, reason, message);
+        let serves =
+            matches!(reason, ServingReason::RouteProgrammed | ServingReason::InPlace | ServingReason::Updating);
+        notes.set(SERVING, (reason != ServingReason::RouteUpdating).then_some(serves), reason, message);
+        self.note_in_place(notes);
         match self.gateway_pending() {
             Some((reason, message)) => _ = notes.set(GATEWAY_PENDING, true, reason, message),
             None => notes.remove(GATEWAY_PENDING),
@@ -199,6 +201,9 @@ impl Rules<'_> {
 
     /// R64
     pub(in crate::delivery) fn serving(&self, record: Option<&ActiveVector>) -> Serving {
+        if self.is_in_place() && record.is_none_or(|record| record.rules.is_empty()) {
+            return self.serving_in_place(record);
+        }
         let (reason, message) = match (self.view.standing(), record) {
             (Standing::Ours(route), _) => self.held_up(Some(route)).unwrap_or_else(|| self.serving_through(route)),
             (Standing::Terminating, _) if let Some(wait) = self.name_obstacle() => because_of(wait),

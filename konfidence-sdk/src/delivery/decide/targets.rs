@@ -1,7 +1,7 @@
 //! The condition `Ready` of the DeploymentTargets of a namespace (R23).
 
 use konfidence_types::condition_type::READY;
-use konfidence_types::delivery::{DeploymentTarget, TargetReason};
+use konfidence_types::delivery::{APPLICATION_TYPE, ASSISTED_TYPE, DeploymentTarget, TargetReason};
 use kube::core::ResourceExt;
 
 use super::Reference;
@@ -36,6 +36,10 @@ pub(in crate::delivery) fn judge(
     let age = |target: &DeploymentTarget| (target.creation_timestamp(), target.name_any());
     if let Some(older) = present(targets).find(|it| it.spec.type_ == target.spec.type_ && age(it) < age(target)) {
         let message = format!("the older DeploymentTarget {} has the same type; delete one of them", older.name_any());
+        (TargetReason::DuplicateType, message)
+    } else if target.spec.type_ == APPLICATION_TYPE && present(targets).any(|it| it.spec.type_ == ASSISTED_TYPE) {
+        let message =
+            format!("a target of the type {ASSISTED_TYPE} deploys this landscape already; delete one of them");
         (TargetReason::DuplicateType, message)
     } else if !target.is_local() {
         let message =

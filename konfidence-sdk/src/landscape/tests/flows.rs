@@ -486,3 +486,24 @@ async fn explain_reports_obstacle_and_next_steps_without_writing() {
     assert_eq!(ready.reason, "NamespaceConflict");
     assert!(ready.text.contains("label konfidence.cloud/managed-by is absent"), "{blocked}");
 }
+
+#[tokio::test]
+async fn d20_d21_an_offered_namespace_is_adopted_and_outlasts_its_landscape() {
+    let (mut fixture, live) = (Fixture::new(), Key::<Namespace>::cluster("live"));
+    let offer = |project: Value| json!({ "labels": { "konfidence.cloud/adoptable-by": project } });
+    fixture.create_namespace("live", offer("confectionery".into())["labels"].clone()).await;
+    fixture.create_landscape("bakery", "eu", Some("live")).await;
+    fixture.settle().await;
+    assert_eq!(fixture.ready(&eu()).await, "False/NamespaceConflict");
+
+    fixture.edit(&live, offer("bakery".into())).await;
+    fixture.settle().await;
+    assert_eq!(fixture.ready(&eu()).await, "True/LandscapeReconciled");
+
+    fixture.edit(&live, offer(Value::Null)).await;
+    fixture.delete(&eu()).await;
+    fixture.settle().await;
+    assert!(fixture.landscape(&eu()).await.is_none());
+    let labels = fixture.namespace("live").await.unwrap().metadata.labels.clone().unwrap();
+    assert_eq!(Vec::from_iter(labels.keys().filter(|it| it.starts_with("konfidence"))), ["konfidence.cloud/keep"]);
+}

@@ -147,6 +147,7 @@ fn step_name(step: &Step) -> &'static str {
         LandscapeAction::LabelNamespace => "label",
         LandscapeAction::WriteStatus | LandscapeAction::ReportUnreadable => "status",
         LandscapeAction::DeleteNamespace => "delete",
+        LandscapeAction::ReleaseNamespace => "keep",
         LandscapeAction::RemoveFinalizer => "release",
     }
 }

@@ -41,14 +41,14 @@ impl Checks {
 
     /// Notes as the mistake of `policy` that it names an unknown server, so that no user meets a vector that nothing can judge.
     pub(super) fn examine(&self, policy: &mut super::snapshot::Policy) {
-        let checks = policy.rollout().into_iter().flat_map(|rollout| &rollout.checks);
-        let mut servers = checks
-            .filter_map(|it| it.prometheus.as_ref().map(|it| &it.server).or(it.http.as_ref().map(|it| &it.server)));
-        let unknown = servers.find(|name| !self.outgoing.has_server(name));
-        let mistake = unknown.map(|name| {
-            format!(
-                "there is no server {name}; correct the name, or have the cluster's admin add it to --check-servers"
-            )
+        let mistake = policy.rollout().into_iter().flat_map(|rollout| &rollout.checks).find_map(|check| {
+            if check.http.as_ref().is_some_and(|http| http.service.is_some()) {
+                let remedy = "have the cluster's admin turn on the domain application, or pass --check-services";
+                return (!self.outgoing.reaches_services()).then(|| format!("checks may not call Services; {remedy}"));
+            }
+            let name = check.prometheus.as_ref().map(|it| &it.server).or(check.http.as_ref().map(|it| &it.server))?;
+            let remedy = "correct the name, or have the cluster's admin add it to --check-servers";
+            (!self.outgoing.has_server(name)).then(|| format!("there is no server {name}; {remedy}"))
         });
         policy.mistake = policy.mistake.take().or(mistake);
     }
@@ -124,7 +124,7 @@ pub(super) struct Run {
     pub(super) id: String,
     pub(super) stage: String,
     pub(super) namespace: String,
-    /// The exposed Services. `None` in a pipeline, which has no route and no preview.
+    /// The exposed Services. `None` in a pipeline and in place, where there is no route and no preview.
     pub(super) services: Option<Vec<String>>,
     /// The namespace and the owner of its Jobs.
     pub(super) owner: (String, OwnerReference),

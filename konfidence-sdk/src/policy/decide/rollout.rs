@@ -22,7 +22,7 @@ use crate::kernel::{Step, Write, controller_reference};
 use crate::marks::{ABORTED, ALLOWANCE, Abort, Allowance, Marked};
 use crate::policy::checks::{Run, timeout};
 use crate::policy::gates::STEPS;
-use crate::policy::snapshot::{PROGRESS, Progress, StageView, VERIFIED};
+use crate::policy::snapshot::{PROGRESS, Progress, StageView, VERIFIED, is_in_place};
 use crate::policy::steps::STYLE;
 use crate::policy::{Action, GateState, Live, Reading};
 use crate::store::ObjectRef;
@@ -73,10 +73,17 @@ impl StageView {
             vector: self.vector().into(),
             id: progress.id,
             stage: self.name.name.clone(),
-            services: Some(activation.plan()?.rules.iter().map(|rule| rule.service.clone()).collect()),
+            services: Some(activation.plan()?.rules.iter().map(|rule| rule.service.clone()).collect())
+                .filter(|_| !is_in_place(&self.stage)),
             owner: (namespace.clone(), controller_reference(activation)),
             namespace,
         })
+    }
+
+    /// Returns whether users reach the vector that the Stage asks for. In place they do as soon as it is deployed.
+    pub(in crate::policy) fn has_users(&self) -> bool {
+        self.routed().is_some_and(|routed| routed.traffic > 0)
+            || (is_in_place(&self.stage) && self.candidate().is_some())
     }
 
     pub(in crate::policy) fn awaits_continue(&self, progress: &Progress) -> bool {
@@ -130,7 +137,7 @@ impl Rules<'_> {
             } else {
                 allowance = self.allowance(progress.as_ref(), is_open.then_some(mark.digest), &gates);
                 if allowance.as_ref().is_some_and(|it| it.traffic > 0) && allowance != stored {
-                    events.extend(warnings(&object, &gates).into_iter().filter(|_| is_open && !self.has_users()));
+                    events.extend(warnings(&object, &gates).into_iter().filter(|_| is_open && !view.has_users()));
                     events.extend(skipped.map(|skipped| warning(&object, STEPS, &skipped)));
                     action = if events.is_empty() { Action::Allow } else { Action::Override };
                 }
@@ -161,10 +168,6 @@ impl Rules<'_> {
         Ok(())
     }
 
-    fn has_users(&self) -> bool {
-        self.view.routed().is_some_and(|routed| routed.traffic > 0)
-    }
-
     /// Returns the progress of this attempt. A new one copies the steps.
     fn current_progress(&self) -> Option<Progress> {
         let view = self.view;
@@ -190,7 +193,9 @@ impl Rules<'_> {
         digest: Option<String>,
         gates: &[GateState],
     ) -> Option<Allowance> {
-        let (activation, step) = (self.view.candidate()?.0.uid()?, progress.and_then(Progress::current_step));
+        let activation = self.view.candidate().and_then(|(activation, _)| activation.uid());
+        let activation = activation.or_else(|| is_in_place(&self.view.stage).then(|| self.view.id()))?;
+        let step = progress.and_then(Progress::current_step);
         let (stored, until) = (self.view.stage.value(&ALLOWANCE), self.gates.next_change(gates));
         if let Some(time) = until {
             self.plan.wake_at(time);
@@ -227,7 +232,9 @@ impl Rules<'_> {
             return Err(view.delivery_says().into());
         }
         let step = progress.current_step().cloned();
-        if !is_open && !self.has_users() && progress.step > 0 && step.as_ref().is_none_or(|step| step.traffic > 0) {
+        let needs_open_gates =
+            (progress.step > 0 || is_in_place(&view.stage)) && step.as_ref().is_none_or(|step| step.traffic > 0);
+        if !is_open && !view.has_users() && needs_open_gates {
             progress.entered = None;
             return Ok(());
         }

@@ -1,6 +1,7 @@
 //! Policies, histories and notifications act only through promotion and delivery, so they are tested together with those.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "what fails in a helper fails its test")]
 
+mod applications;
 mod checks;
 mod faults;
 mod gates;

@@ -15,6 +15,7 @@ pub(super) use serde_json::{Value, json};
 use super::invariants::{Invariants, Killed, share};
 use crate::clock::{Clock, ManualClock};
 use crate::delivery::{Delivery, Settings};
+use crate::deployer::{InPlace, VectorSource};
 use crate::event::NoEvents;
 use crate::history::Histories;
 use crate::kernel::{Domain, Reconciler, Runner, StoreOver, WatchOver};
@@ -46,6 +47,8 @@ pub(super) struct World {
     pub(super) down: Vec<&'static str>,
     /// The `Ingress` of the next deployments.
     pub(super) ingress: Value,
+    /// Where the domain `application` reads vectors. `None`: it does not run.
+    pub(super) vectors: Option<VectorSource>,
     outside: Arc<Mutex<(Answer, Vec<Request>)>>,
     processes: Vec<(&'static str, Process)>,
 }
@@ -103,6 +106,7 @@ impl World {
             invariants: Arc::new(Invariants::new(&store, &namespace)),
             down: Vec::new(),
             ingress: json!({"Enabled": true}),
+            vectors: None,
             outside: Arc::new(Mutex::new((Box::new(|_| Ok(Response::new(200, ""))), Vec::new()))),
             processes: Vec::new(),
             store,
@@ -142,6 +146,7 @@ impl World {
             self.process(Policies::new(Checks::new(outgoing.clone(), "bakery"))),
             self.process(Notifications::new(outgoing, Some("https://console.example"))),
         ];
+        self.processes.extend(self.vectors.clone().map(|it| self.process(InPlace::default().with_vectors(it))));
     }
 
     fn process<D: Domain<Store: StoreOver<MemoryStore> + WatchOver<MemoryStore>>>(
@@ -242,7 +247,10 @@ impl World {
         match &*K::kind(&()) {
             "GatewayClass" | "Namespace" | "UpgradeRun" => Key::new("", name),
             "Stage" | "VectorDeployment" | "VectorActivation" | "Service" | "EndpointSlice" | "Gateway"
-            | "HTTPRoute" | "Job" => Key::new(&self.namespace, name),
+            | "HTTPRoute" | "Job" | "DeploymentTarget" | "OCIRepository" | "Kustomization" | "HelmRelease" => {
+                Key::new(&self.namespace, name)
+            }
+            "ConfigMap" if name.ends_with(".application") => Key::new("konfidence-system", name),
             _ => Key::new("bakery", name),
         }
     }
