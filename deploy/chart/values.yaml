@@ -10,6 +10,12 @@ image:
 
 # One entry for each folder in domains/. A domain that is off installs no definition, role or policy.
 domains:
+  application:
+    # Releases teams' own applications with Flux: see docs/application/guide.md. It also turns on delivery, history,
+    # landscape, policy and promotion. Its records are in the release's namespace, unless `namespace` names another.
+    enabled: false
+    # Where applications are pushed, such as "registry.example/{project}": one prefix, or a list.
+    registry: []
   promotion:
     enabled: true
   landscape:
@@ -81,6 +87,8 @@ registries:
   # A Secret of the type kubernetes.io/dockerconfigjson in the release's namespace, with the controllers' own logins or
   # credential helpers: see docs/assembly/registries.md.
   loginSecret: ""
+  # A Secret in the release's namespace whose key ca.crt has the certificates of the registries' private authorities.
+  caSecret: ""
   # Where projects may pull with it, and where they may also push, such as "registry.example/{project}". Empty: nowhere.
   pull: []
   push: []
@@ -175,7 +183,8 @@ api:
     recheck: ""
     # The page after a sign-out, which has to be registered at the provider. Empty: the provider's own.
     postLogoutUrl: ""
-  # Where vectors and records may be read, such as registry.example.com/{project}. Empty: no differences are shown.
+  # Where vectors and records may be read, such as registry.example.com/{project}, besides
+  # `domains.application.registry`. Empty: no differences are shown.
   registries: []
   # A Secret of the type kubernetes.io/dockerconfigjson in the release's namespace, with the logins for them.
   registrySecret: ""

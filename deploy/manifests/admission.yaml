@@ -125,6 +125,16 @@ spec:
       variables.before[?'konfidence.cloud/managed-by'].orValue('') == 'landscape-controller' && variables.before[?'konfidence.cloud/landscape'].orValue('') != '' && variables.before[?'konfidence.cloud/project'].orValue('') != '' && !('konfidence.cloud/parent' in variables.before) && ['konfidence.cloud/landscape', 'konfidence.cloud/project'].all(label,
         variables.after[?label].orValue('') == variables.before[?label].orValue(''))
     name: isAdopted
+  - expression: variables.isOurs && ['managed-by', 'landscape', 'parent'].all(label,
+      !('konfidence.cloud/' + label in variables.before)) && variables.before[?'konfidence.cloud/adoptable-by'].orValue('')
+      == variables.after['konfidence.cloud/parent']
+    name: takesOffer
+  - expression: '[''adoptable-by'', ''keep''].exists(label, ''konfidence.cloud/'' +
+      label in variables.before)'
+    name: wasKept
+  - expression: variables.wasOurs && variables.wasKept && ['managed-by', 'type', 'landscape',
+      'project', 'parent'].all(label, !('konfidence.cloud/' + label in variables.after))
+    name: isReleased
   validations:
   - expression: variables.onlyListsPolicies || !(variables.name in ['default', variables.ownNamespace])
       && !variables.name.startsWith('kube-')
@@ -139,8 +149,16 @@ spec:
     message: the Konfidence controllers may delete only namespaces of landscapes, labelled
       as such
     reason: Forbidden
+  - expression: '!variables.wasKept || request.operation == ''UPDATE'' && (!(''konfidence.cloud/keep''
+      in variables.before) || ''konfidence.cloud/keep'' in variables.after)'
+    message: this namespace may hold an application's data, so the Konfidence controllers
+      may not delete it
+    reason: Forbidden
+  - expression: variables.after[?'konfidence.cloud/adoptable-by'] == variables.before[?'konfidence.cloud/adoptable-by']
+    message: only an admin offers a namespace to a project
+    reason: Forbidden
   - expression: |-
-      request.operation != 'UPDATE' || variables.onlyListsPolicies || variables.isOurs && (variables.isAdopted || variables.wasOurs && ['konfidence.cloud/landscape', 'konfidence.cloud/parent'].all(label,
+      request.operation != 'UPDATE' || variables.onlyListsPolicies || variables.takesOffer || variables.isReleased || variables.isOurs && (variables.isAdopted || variables.wasOurs && ['konfidence.cloud/landscape', 'konfidence.cloud/parent'].all(label,
         variables.after[label] == variables.before[label]))
     message: the Konfidence controllers may change only namespaces of landscapes, and
       not whose they are

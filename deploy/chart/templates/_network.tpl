@@ -1,5 +1,5 @@
 {{/*
-What one process needs because of its domains' `flags`, `usesRegistries`, `usesScratch` and `hook`, as JSON. Takes (list $ release account).
+What one process needs because of its domains' `flags`, `switches`, `reaches`, `usesRegistries`, `usesScratch` and `hook`, as JSON. Takes (list $ release account).
   arguments, volumes, mounts   for its container and pod
   containers                   its init containers
   registries, hook             the values, if a domain of the process uses them
@@ -17,6 +17,8 @@ What one process needs because of its domains' `flags`, `usesRegistries`, `usesS
         {{- range $given }}{{ $arguments = append $arguments (printf "%s=%s" $flag .) }}{{ end }}
       {{- else if $given }}{{ $arguments = append $arguments (printf "%s=%s" $flag (include "konfidence.text" $given)) }}{{ end }}
     {{- end }}
+    {{- range .switches }}{{ $arguments = append $arguments . }}{{ end }}
+    {{- with .reaches }}{{ $_ := set $network "outgoing" (concat ($network.outgoing | default list) .) }}{{ end }}
     {{- /* With --reuse-values, a release has none of the newer defaults. */}}
     {{- if .usesRegistries }}{{ $_ := set $network "registries" (merge dict ((first $).Values.registries | default dict) (dict "ports" (list 443))) }}{{ end }}
     {{- if or .servers .hosts }}{{ $_ := set $network "outgoing" (append ($network.outgoing | default list) (.egress | default dict)) }}{{ end }}
@@ -44,6 +46,11 @@ What one process needs because of its domains' `flags`, `usesRegistries`, `usesS
   {{- if and (not .loginSecret) (or .pull .push) }}{{ fail "registries.pull and registries.push need registries.loginSecret" }}{{ end }}
   {{- with .pull }}{{ $arguments = append $arguments (printf "--registry-pull=%s" (join "," .)) }}{{ end }}
   {{- with .push }}{{ $arguments = append $arguments (printf "--registry-push=%s" (join "," .)) }}{{ end }}
+  {{- with .caSecret }}
+    {{- $arguments = append $arguments "--registry-ca-file=/var/run/konfidence/registry-ca/ca.crt" }}
+    {{- $_ := set $network "volumes" (append $network.volumes (dict "name" "shared-registry-ca" "secret" (dict "secretName" .))) }}
+    {{- $_ := set $network "mounts" (append $network.mounts (dict "name" "shared-registry-ca" "mountPath" "/var/run/konfidence/registry-ca" "readOnly" true)) }}
+  {{- end }}
   {{- if .loginSecret }}
     {{- $helper := include "konfidence.helper" .helper | fromJson }}
     {{- $arguments = append $arguments "--registry-config=/var/run/konfidence/login/.dockerconfigjson" }}

@@ -7,7 +7,18 @@ The release as JSON, joined from the values and the tables:
 {{- define "konfidence.release" -}}
 {{- $domains := dict }}
 {{- $processes := dict }}
+{{- $wanted := deepCopy .Values.domains }}
 {{- range $name, $values := .Values.domains }}
+  {{- if $values.enabled }}
+    {{- $table := $.Files.Get (printf "domains/%s/domain.yaml" $name) | fromYaml }}
+    {{- range $table.implies }}{{ $_ := set $wanted . (set (get $wanted . | default dict) "enabled" true) }}{{ end }}
+    {{- range $other, $change := $table.changes }}{{ $_ := merge (get $wanted $other) $change }}{{ end }}
+    {{- range $value, $meaning := $table.requires }}
+      {{- if not (get $values $value) }}{{ fail (printf "domains.%s.%s is missing: set it to %s" $name $value $meaning) }}{{ end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- range $name, $values := $wanted }}
   {{- $tables := $.Files.Glob (printf "domains/%s/*.yaml" $name) }}
   {{- if not $tables }}{{ fail (printf "domains.%s: there is no such domain" $name) }}{{ end }}
   {{- if $values.enabled }}
@@ -17,7 +28,7 @@ The release as JSON, joined from the values and the tables:
       {{- with $domain.Error }}{{ fail (printf "%s: %s" $path .) }}{{ end }}
     {{- end }}
     {{- range $domain.needs }}
-      {{- if not (dig . "enabled" false $.Values.domains) }}
+      {{- if not (dig . "enabled" false $wanted) }}
         {{- fail (printf "the domain %s needs %s: set domains.%s.enabled=true" $name . .) }}
       {{- end }}
     {{- end }}

@@ -45,6 +45,12 @@ spec:
   {{- if .limitsControllers }}
   - name: by-the-controllers
     expression: request.userInfo.username == '{{ $account }}'
+  {{- range $other, $expression := .leavesTo }}
+  {{- if eq (dig $other "account" "" $release.domains) $domain.account }}
+  - name: not-for-{{ $other }}
+    expression: {{ printf "!(%s)" $expression | quote }}
+  {{- end }}
+  {{- end }}
   {{- else }}
   - name: by-a-user
     expression: >-

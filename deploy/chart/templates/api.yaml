@@ -10,7 +10,9 @@
 
 {{- $arguments := list "--listen=0.0.0.0:8443" "--ops-listen=0.0.0.0:8080" (printf "--public-url=%s" (required "api.publicUrl is missing" $api.publicUrl)) }}
 {{- $served := list }}
+{{- $registries := $api.registries | default list }}
 {{- range $domain, $_ := $release.domains }}
+  {{- with .registry }}{{ $registries = concat $registries (kindIs "slice" . | ternary . (list .)) | uniq }}{{ end }}
   {{- if .api }}
     {{- $served = append $served $domain }}
     {{- if .namespaceFlag }}{{ $arguments = append $arguments (printf "%s=%s" .namespaceFlag (.namespace | default $.Release.Namespace)) }}{{ end }}
@@ -18,7 +20,7 @@
 {{- end }}
 {{- if not $served }}{{ fail "api.enabled: no enabled domain has pages" }}{{ end }}
 {{- $flags := dict "domains" (join "," $served) "namespaces" (join "," .Values.namespaces) "token-audience" $api.tokenAudience "session-lifetime" $api.sessionLifetime }}
-{{- $_ := merge $flags (dict "registry" (join "," $api.registries) "plain-http" (join "," (.Values.registries).plainHttp)) }}
+{{- $_ := merge $flags (dict "registry" (join "," $registries) "plain-http" (join "," (.Values.registries).plainHttp)) }}
 {{- if $api.registrySecret }}{{ $_ := set $flags "registry-config" "/etc/konfidence/registry/.dockerconfigjson" }}{{ end }}
 {{- if $api.registryCaSecret }}{{ $_ := set $flags "registry-ca-file" "/etc/konfidence/registry-ca/ca.crt" }}{{ end }}
 {{- $secrets := dict "tls" $api.tlsSecret "registry" $api.registrySecret "registry-ca" $api.registryCaSecret }}

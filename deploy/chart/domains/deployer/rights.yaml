@@ -15,6 +15,8 @@ policies:
     resources: [ocirepositories, kustomizations, helmreleases]
     operations: [CREATE, UPDATE]
     limitsControllers: true
+    leavesTo:
+      application: "!object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'VectorDeployment')"
     rules:
     - expression: >-
         namespaceObject.metadata.?labels['konfidence.cloud/type'].orValue('') == 'landscape'

@@ -57,6 +57,19 @@ policies:
         && !('konfidence.cloud/parent' in variables.before)
         && ['konfidence.cloud/landscape', 'konfidence.cloud/project'].all(label,
           variables.after[?label].orValue('') == variables.before[?label].orValue(''))
+    # An admin has offered the namespace to this project, and no landscape has it (D20).
+    - name: takesOffer
+      expression: >-
+        variables.isOurs
+        && ['managed-by', 'landscape', 'parent'].all(label, !('konfidence.cloud/' + label in variables.before))
+        && variables.before[?'konfidence.cloud/adoptable-by'].orValue('') == variables.after['konfidence.cloud/parent']
+    # Such a namespace outlasts its Landscape, and only loses the labels of one (D21).
+    - name: wasKept
+      expression: "['adoptable-by', 'keep'].exists(label, 'konfidence.cloud/' + label in variables.before)"
+    - name: isReleased
+      expression: >-
+        variables.wasOurs && variables.wasKept
+        && ['managed-by', 'type', 'landscape', 'project', 'parent'].all(label, !('konfidence.cloud/' + label in variables.after))
     rules:
     - expression: >-
         variables.onlyListsPolicies || !(variables.name in ['default', variables.ownNamespace]) && !variables.name.startsWith('kube-')
@@ -66,7 +79,14 @@ policies:
     - expression: request.operation != 'DELETE' || variables.wasOurs
       message: the Konfidence controllers may delete only namespaces of landscapes, labelled as such
     - expression: >-
-        request.operation != 'UPDATE' || variables.onlyListsPolicies || variables.isOurs && (variables.isAdopted || variables.wasOurs
+        !variables.wasKept || request.operation == 'UPDATE'
+        && (!('konfidence.cloud/keep' in variables.before) || 'konfidence.cloud/keep' in variables.after)
+      message: this namespace may hold an application's data, so the Konfidence controllers may not delete it
+    - expression: variables.after[?'konfidence.cloud/adoptable-by'] == variables.before[?'konfidence.cloud/adoptable-by']
+      message: only an admin offers a namespace to a project
+    - expression: >-
+        request.operation != 'UPDATE' || variables.onlyListsPolicies || variables.takesOffer || variables.isReleased
+        || variables.isOurs && (variables.isAdopted || variables.wasOurs
         && ['konfidence.cloud/landscape', 'konfidence.cloud/parent'].all(label,
           variables.after[label] == variables.before[label]))
       message: the Konfidence controllers may change only namespaces of landscapes, and not whose they are

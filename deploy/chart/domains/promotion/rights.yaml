@@ -222,7 +222,7 @@ policies:
   stage-marks:
     resources: [stages]
     operations: [CREATE, UPDATE]
-    admits: [policy]
+    admits: [application, policy]
     variables:
     - {name: abort, expression: "variables.new.metadata.?annotations[?'konfidence.cloud/aborted'].orValue('')"}
     - {name: changesAbort, expression: "'konfidence.cloud/aborted' in variables.changedAnnotations"}
