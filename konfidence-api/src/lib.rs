@@ -34,3 +34,5 @@ mod server;
 
 pub use arguments::Arguments;
 pub use development::Development;
+#[doc(hidden)]
+pub use read::manifests::difference;

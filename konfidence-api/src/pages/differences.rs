@@ -1,7 +1,11 @@
 //! What a vector changes. A page never waits for the registry, and says why a difference is not available (W17).
 
+use std::sync::Arc;
+
+use konfidence_sdk::ResourceExt;
 use konfidence_sdk::registry::vector::Difference;
-use konfidence_sdk::types::VectorPromotion;
+use konfidence_sdk::types::delivery::condition_type::IN_PLACE;
+use konfidence_sdk::types::{Stage, VectorPromotion, condition};
 use maud::{Markup, html};
 
 use super::parts::table;
@@ -58,6 +62,16 @@ impl<'a> Differences<'a> {
         } } }
     }
 
+    /// Shows what `to` would change in the objects of `stage`, if that has a pushed application (D14).
+    pub(super) fn of_application(self, stage: &Stage, to: &str) -> Markup {
+        let in_place =
+            stage.status.as_ref().filter(|it| self.is_allowed && condition(&it.conditions, IN_PLACE).is_some());
+        html! { @if let Some(status) = in_place {
+            @let active = status.active.as_ref().map_or("", |it| &it.vector);
+            (manifests(self.call.service.registries.applications(self.call, active, to, &stage.name_any())))
+        } }
+    }
+
     /// Shows the whole difference, for a dialog.
     pub(super) fn section(self, from: &str, to: &str) -> Markup {
         html! { section data-key="changes" { @match self.between(from, to) {
@@ -72,6 +86,24 @@ impl<'a> Differences<'a> {
             },
         } } }
     }
+}
+
+/// Shows the lines of a difference between manifests, or why there are none.
+pub(super) fn manifests(lines: Option<Result<Arc<Vec<String>>, String>>) -> Markup {
+    html! { section data-key="manifests" {
+        h3 { "Changes in the manifests" }
+        @match lines {
+            None => p.dim { "They are being read from the registry." },
+            Some(Err(why)) => p.dim { "They are not available: " (why) },
+            Some(Ok(lines)) if lines.is_empty() => p.dim { "No object differs." },
+            Some(Ok(lines)) => div.lines { @for line in &*lines { @match line.chars().next() {
+                Some('+') => ins { (line) },
+                Some('-') => del { (line) },
+                Some(' ') => span.dim { (line) },
+                _ => b { (line) },
+            } } },
+        }
+    } }
 }
 
 fn changes(difference: &Difference) -> impl Iterator<Item = Change<'_>> {

@@ -64,6 +64,7 @@ async fn vector(call: &Call, flow: &Flow, vector: &str, target: &SourceRef) -> A
             }
         }
         (differences.section(replaced, vector))
+        @if let Some(stage) = flow.stage(target) { (differences.of_application(stage, vector)) }
     })
 }
 

@@ -138,20 +138,7 @@ fn subject(call: &Call, all: &Pipelines, order: &Order, preparation: &Preparatio
             section data-key="gates" { h3 { "Gates" } div.card { (gates(explanation, call.now())) } }
         }
         @let deployed = serving(all, order).and_then(Serving::deployed).map_or("", |entry| &entry.oci_ref);
-        section data-key="manifests" {
-            h3 { "Changes in the manifests" }
-            @match call.service.registries.manifests(call, deployed, &spec.artifact.oci_ref) {
-                None => p.dim { "They are being read from the registry." },
-                Some(Err(why)) => p.dim { "They are not available: " (why) },
-                Some(Ok(lines)) if lines.is_empty() => p.dim { "No object differs." },
-                Some(Ok(lines)) => div.lines { @for line in &*lines { @match line.chars().next() {
-                    Some('+') => ins { (line) },
-                    Some('-') => del { (line) },
-                    Some(' ') => span.dim { (line) },
-                    _ => b { (line) },
-                } } },
-            }
-        }
+        (super::differences::manifests(call.service.registries.manifests(call, deployed, &spec.artifact.oci_ref)))
     };
     (shown, explanation)
 }

@@ -132,6 +132,7 @@ async fn roll_back(call: &Call, stage: &Stage) -> Answer<Dialog> {
         @if let Some(to) = created["spec"]["vector"].as_str() {
             section { h3 { "Back to" } (reference(to)) }
             (differences.section(from, to))
+            (differences.of_application(stage, to))
         }
         (effects([
             (NEXT, html! { "You " b { "approve it and override its gates" } ", as far as you may. The flow shows what is still missing." }),

@@ -1,17 +1,23 @@
-//! The difference between the manifests of two Preparations, for a dialog (W134).
+//! The difference between two sets of manifests, for a dialog and for `konfidence diff` (W134, D14).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use similar::TextDiff;
 
-/// Maximum number of lines of a difference, and of characters of a line.
-const MAX_LINES: usize = 400;
+/// Maximum number of lines of a difference in a dialog.
+pub(super) const MAX_LINES: usize = 400;
+/// Maximum number of characters of a line in a dialog.
 const MAX_WIDTH: usize = 300;
 
-/// Returns the lines of a unified difference between two sets of objects, each given by its kind and name.
-pub(super) fn difference(before: &BTreeMap<String, String>, after: &BTreeMap<String, String>) -> Vec<String> {
-    let mut lines = Vec::new();
+/// Returns the lines of a unified difference between two sets of objects, each given by its kind and name. It ends
+/// after `max_lines`, and with `usize::MAX` nothing is cut.
+pub fn difference(
+    before: &BTreeMap<String, String>,
+    after: &BTreeMap<String, String>,
+    max_lines: usize,
+) -> Vec<String> {
+    let (mut lines, width) = (Vec::new(), if max_lines == usize::MAX { usize::MAX } else { MAX_WIDTH });
     for name in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
         let [old, new] = [before, after].map(|objects| objects.get(name).map_or("", String::as_str));
         if old == new {
@@ -30,13 +36,14 @@ pub(super) fn difference(before: &BTreeMap<String, String>, after: &BTreeMap<Str
                 .missing_newline_hint(false)
                 .to_string();
             lines.extend(
-                changes.lines().skip(1).map(|line| {
-                    if line.starts_with("@@") { " …".into() } else { line.chars().take(MAX_WIDTH).collect() }
-                }),
+                changes
+                    .lines()
+                    .skip(1)
+                    .map(|line| if line.starts_with("@@") { " …".into() } else { line.chars().take(width).collect() }),
             );
         }
-        if lines.len() > MAX_LINES {
-            lines.truncate(MAX_LINES);
+        if lines.len() > max_lines {
+            lines.truncate(max_lines);
             lines.push("Further changes are not shown.".into());
             break;
         }
@@ -54,7 +61,7 @@ mod tests {
                 .into()
         };
         assert_eq!(
-            super::difference(&objects("1"), &objects("2")),
+            super::difference(&objects("1"), &objects("2"), super::MAX_LINES),
             ["Deployment web", "-a: 1", "+a: 2", "Secret login", "  It changes. Its content is not shown."]
         );
     }

@@ -10,7 +10,7 @@ mod call;
 mod changes;
 mod failures;
 pub(crate) mod histories;
-mod manifests;
+pub(crate) mod manifests;
 mod pipelines;
 mod projects;
 mod provenance;

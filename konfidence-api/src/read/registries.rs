@@ -11,6 +11,7 @@ use futures::future::Shared;
 use konfidence_controllers::domains::Context;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::pipeline::{self, History, KITCHEN, Verifier, kitchen_keys};
+use konfidence_sdk::registry::application;
 use konfidence_sdk::registry::vector::{self, Content, Difference};
 use konfidence_sdk::registry::{Access, Keyring, Location, Logins, Reference, RegistryExt, Repository};
 use konfidence_sdk::store::{Key, ObjectStore, Query};
@@ -217,9 +218,37 @@ impl Registries {
                 let layer = registry.read_blob(&at, manifest.layers.first().ok_or("its artifact has no layer")?).await;
                 objects[side] = pipeline::rendered_objects(&layer.map_err(|it| it.with_flag_remedy())?)?;
             }
-            Ok(manifests::difference(&objects[0], &objects[1]))
+            Ok(manifests::difference(&objects[0], &objects[1], manifests::MAX_LINES))
         };
         self.manifests.get(call, (format!("{from} {to}"), Resource::of::<Serving>(), VECTOR_LIFETIME), read).known
+    }
+
+    /// Returns the lines that differ between the objects that two pushed vectors have for `stage`; `None` while they are read.
+    /// `from` may be empty.
+    pub(crate) fn applications(&self, call: &Call, from: &str, to: &str, stage: &str) -> Option<Outcome<Vec<String>>> {
+        let mut sides = Vec::new();
+        for vector in [from, to] {
+            let content = if vector.is_empty() { None } else { Some(self.vector(call, vector).known?) };
+            let content = match content.transpose() {
+                Ok(content) => content,
+                Err(why) => return Some(Err(why)),
+            };
+            let found = content.and_then(|content| application::find(&content, &vector.parse().ok()?));
+            sides.push(found.map(|it| self.reference(call, &it.to_string()).map_err(|problem| problem.detail)));
+        }
+        let (registry, logins, name) = (self.context.registry(), self.logins(&call.project), stage.to_owned());
+        let read = async move {
+            let (logins, mut objects) = (logins()?, [BTreeMap::new(), BTreeMap::new()]);
+            for (objects, reference) in objects.iter_mut().zip(sides) {
+                let Some(reference) = reference.transpose()? else { continue };
+                let read = application::read_objects(&*registry, &logins, &reference, &name).await;
+                *objects = application::texts(&read.map_err(|it| it.with_flag_remedy())?);
+            }
+            Ok(manifests::difference(&objects[0], &objects[1], manifests::MAX_LINES))
+        };
+        self.manifests
+            .get(call, (format!("{from} {to} {stage}"), Resource::of::<VectorPromotion>(), VECTOR_LIFETIME), read)
+            .known
     }
 
     /// Returns the hosts that a Registry of the project or of the Kitchen reaches without TLS, where that is allowed.
