@@ -54,6 +54,14 @@ impl Failure {
         }
     }
 
+    /// Returns the failure with another message and the same exit code.
+    pub(crate) fn within(mut self, describe: impl FnOnce(&str) -> String) -> Self {
+        if let Self::Other(text) | Self::Usage(text) | Self::Refused(text) | Self::NotFound(text) = &mut self {
+            *text = describe(text);
+        }
+        self
+    }
+
     /// Returns the exit code that `konfidence --help` lists.
     pub(crate) fn code(&self) -> u8 {
         match self {

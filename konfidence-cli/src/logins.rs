@@ -36,6 +36,15 @@ impl Logins for UserLogins {
     }
 }
 
+/// Reads a file that has certificates and nothing secret.
+pub(crate) fn read_certificates(path: &Path) -> Result<String, Failure> {
+    let text = read_pem(path)?;
+    if text.contains("PRIVATE KEY") || Keyring::default().add_roots("", text.as_bytes()).is_err() {
+        return Err(Failure::Other(format!("{} is not a list of certificates in PEM, without keys", path.display())));
+    }
+    Ok(text)
+}
+
 /// Reads a file with keys or certificates.
 pub(crate) fn read_pem(path: &Path) -> Result<String, Failure> {
     use std::io::Read;

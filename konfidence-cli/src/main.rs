@@ -3,6 +3,7 @@
 //! Each command has a file, except that [`promotions`] and [`configs`] have the operations of a kind together. Commands
 //! on a cluster share [`cluster`]; all commands fail with a [`failure::Failure`], whose variants are the exit codes.
 
+mod application;
 mod arguments;
 mod clock;
 mod cluster;
@@ -90,6 +91,11 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
+    Init(application::Init),
+    Render(application::Render),
+    Push(application::Push),
+    Diff(application::Diff),
+    Doctor(application::Doctor),
     Dev(dev::Dev),
     Demo(demo::Demo),
     Status(status::Status),
@@ -124,6 +130,7 @@ enum Command {
     Pipeline(pipeline::Pipeline),
     Notify(notify::Notify),
     Crds(crds::Crds),
+    Schema(application::Schema),
     Version(version::Version),
     Completion(completion::Completion),
     #[command(name = "__complete", hide = true)]
@@ -133,6 +140,12 @@ enum Command {
 impl Command {
     async fn run(self) -> Result<(), Failure> {
         match self {
+            Self::Init(command) => command.run(),
+            Self::Render(command) => command.run().await,
+            Self::Push(command) => Box::pin(command.run()).await,
+            Self::Diff(command) => Box::pin(command.run()).await,
+            Self::Doctor(command) => Box::pin(command.run()).await,
+            Self::Schema(_) => application::Schema::run(),
             Self::Dev(command) => command.run().await,
             Self::Demo(command) => command.run().await,
             Self::Status(command) => command.run().await,

@@ -32,7 +32,9 @@ use crate::failure::{Failure, first_line, one_line};
 use crate::format::complain;
 use crate::name;
 use crate::simulate::gateway;
+pub(crate) use document::{has_duplicate_key, parse_leniently};
 pub(crate) use object::Manifest;
+pub(crate) use source::read as read_text;
 
 /// Time of waiting for a namespace before that is reported: a controller creates one in a fraction of it.
 const QUIET_WAIT: Duration = Duration::from_secs(2);

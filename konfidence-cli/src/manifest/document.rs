@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use serde_saphyr::budget::BudgetBreach;
-use serde_saphyr::{Error, UserMessageFormatter};
+use serde_saphyr::{DuplicateKeyPolicy, Error, UserMessageFormatter};
 
 use crate::failure::first_line;
 
@@ -17,15 +17,28 @@ const STACK: usize = 16 << 20;
 
 /// Parses YAML documents, or JSON objects that follow each other as `jq` writes them.
 pub(super) fn parse(text: &str) -> Result<Vec<Value>, String> {
+    parse_with(text, DuplicateKeyPolicy::Error)
+}
+
+/// Like [`parse`]. Of two equal keys the later one counts, as for `kubectl apply` and Helm.
+pub(crate) fn parse_leniently(text: &str) -> Result<Vec<Value>, String> {
+    parse_with(text, DuplicateKeyPolicy::LastWins)
+}
+
+pub(crate) fn has_duplicate_key(text: &str) -> bool {
+    parse(text).is_err() && parse_leniently(text).is_ok()
+}
+
+fn parse_with(text: &str, duplicates: DuplicateKeyPolicy) -> Result<Vec<Value>, String> {
     std::thread::scope(|scope| {
-        let parsing = std::thread::Builder::new().stack_size(STACK).spawn_scoped(scope, || documents(text));
+        let parsing = std::thread::Builder::new().stack_size(STACK).spawn_scoped(scope, || documents(text, duplicates));
         let parsing = parsing.map_err(|error| format!("cannot start the parser: {error}"))?;
         parsing.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
 }
 
-fn documents(text: &str) -> Result<Vec<Value>, String> {
-    let mut documents = match yaml(text) {
+fn documents(text: &str, duplicates: DuplicateKeyPolicy) -> Result<Vec<Value>, String> {
+    let mut documents = match yaml(text, duplicates) {
         Ok(documents) => documents,
         Err(error) if may_be_json(text, &error) => {
             let mut stream = serde_json::Deserializer::from_str(text).into_iter::<Value>();
@@ -43,7 +56,7 @@ fn documents(text: &str) -> Result<Vec<Value>, String> {
 }
 
 /// The size of the text bounds everything except what aliases add, so the parser's other limits are lifted.
-fn yaml(text: &str) -> Result<Vec<Value>, Box<Error>> {
+fn yaml(text: &str, duplicates: DuplicateKeyPolicy) -> Result<Vec<Value>, Box<Error>> {
     let budget = serde_saphyr::budget! {
         max_depth: MAX_DEPTH,
         max_total_scalar_bytes: MAX_EXPANDED_MIB << 20,
@@ -59,6 +72,7 @@ fn yaml(text: &str) -> Result<Vec<Value>, Box<Error>> {
     };
     let options = serde_saphyr::options! {
         budget: budget,
+        duplicate_keys: duplicates,
         alias_limits: serde_saphyr::alias_limits! { max_total_replayed_events: MAX_EXPANDED_VALUES },
         // Comments that are kept have limits of their own.
         emit_comments: false,

@@ -62,7 +62,7 @@ pub(super) fn files(path: &Path) -> Result<Vec<PathBuf>, Failure> {
 }
 
 /// Returns the text of a file or of standard input.
-pub(super) fn read(file: &Path) -> Result<String, Failure> {
+pub(crate) fn read(file: &Path) -> Result<String, Failure> {
     let is_stdin = file == Path::new(STDIN);
     let opened: Box<dyn Read> = if is_stdin {
         Box::new(io::stdin())

@@ -108,6 +108,7 @@ impl Rollback {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.outcome.result.cluster.connect().await?;
         let stage = self.stage.stage(&cluster).await?;
+        Box::pin(crate::application::warn_of_stores(&cluster, &stage)).await;
         let rolling = cluster.act(async |author, promotions, policies| {
             Ok(Releases::new(promotions, policies)
                 .roll_back(&stage, self.from.as_deref(), author, &self.reason)

@@ -9,6 +9,7 @@ use http::HeaderMap;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use konfidence_sdk::naming::fnv;
+use konfidence_types::delivery::APPLICATION_TYPE;
 use kube::ResourceExt;
 use kube::api::{ApiResource, DynamicObject};
 use serde_json::{Value, json};
@@ -22,6 +23,14 @@ pub(super) fn deployments() -> ApiResource {
     kind("konfidence.cloud", "v1alpha1", "VectorDeployment", "vectordeployments")
 }
 
+pub(super) fn targets() -> ApiResource {
+    kind("konfidence.cloud", "v1alpha1", "DeploymentTarget", "deploymenttargets")
+}
+
+pub(super) fn is_for_application(target: &DynamicObject) -> bool {
+    target.data["spec"]["type"] == APPLICATION_TYPE
+}
+
 /// The running backends, by the uid of their VectorDeployment. A backend stops when its guard is dropped.
 #[derive(Default)]
 pub(super) struct Deployer(HashMap<String, DropGuard>);
@@ -29,7 +38,10 @@ pub(super) struct Deployer(HashMap<String, DropGuard>);
 impl Deployer {
     /// Stops the backends whose VectorDeployment is gone, and deploys the new ones.
     pub(super) async fn pass(&mut self, cluster: &Simulated) -> Result<(), Failure> {
-        let listed = cluster.list(&deployments()).await?;
+        let (mut listed, targets) = (cluster.list(&deployments()).await?, cluster.list(&targets()).await?);
+        listed.retain(|it| {
+            !targets.iter().any(|target| is_for_application(target) && target.namespace() == it.namespace())
+        });
         let by_uid: HashMap<_, _> = listed.iter().map(|it| (it.uid().unwrap_or_default(), it)).collect();
         self.0.retain(|uid, _| by_uid.contains_key(uid));
         let mut outcome = Ok(());

@@ -4,6 +4,7 @@
 //! every change of a kind that it watches, a simulator lists all objects and writes what is missing.
 
 mod deployer;
+mod flux;
 pub(crate) mod gateway;
 
 use std::sync::Arc;
@@ -35,7 +36,8 @@ const MANAGER: &str = "konfidence-simulator";
 pub(crate) struct Simulators {
     /// Deploy each vector as a small web server on a loopback port
     ///
-    /// The server is exposed below `/app`. It answers with its vector and the `x-vector-id` that it received.
+    /// The server is exposed below `/app`. It answers with its vector and the `x-vector-id` that it received. For an
+    /// application of `konfidence push`, Flux is simulated instead, and nothing runs.
     #[arg(long = "simulate-deployer")]
     deployer: bool,
 
@@ -59,6 +61,7 @@ impl Simulators {
     pub(crate) fn domains(&self, named: &[Entry]) -> Vec<Entry> {
         let mut chosen = named.to_vec();
         chosen.extend(domains::named("delivery").filter(|_| self.deployer || self.gateway));
+        chosen.extend(domains::named("application").filter(|_| self.deployer));
         chosen.extend(domains::named("pipeline").filter(|_| self.argocd));
         chosen
     }
@@ -77,7 +80,18 @@ impl Simulators {
                 cluster.follow(&gateway::watched(), async || gateway::pass(&cluster).await).await;
             }
         };
-        tokio::join!(deploying, programming);
+        let applying = async {
+            if self.deployer {
+                // The kinds of Flux appear with the first application, so that nothing changes for other users.
+                cluster.await_application().await;
+                while let Err(error) = flux::install(&cluster).await {
+                    tracing::warn!(%error, "a simulator will try again");
+                    tokio::time::sleep(RETRY).await;
+                }
+                cluster.follow(&flux::watched(), async || flux::pass(&cluster).await).await;
+            }
+        };
+        tokio::join!(deploying, programming, applying);
         std::future::pending().await
     }
 }
@@ -99,6 +113,11 @@ impl Simulated {
                 tokio::time::sleep(RETRY).await;
             }
         }
+    }
+
+    async fn await_application(&self) {
+        let targets = watcher(self.api(&deployer::targets(), None), watcher::Config::default()).default_backoff();
+        targets.applied_objects().any(async |target| target.is_ok_and(|it| deployer::is_for_application(&it))).await;
     }
 
     fn api(&self, kind: &ApiResource, namespace: Option<&str>) -> Api<DynamicObject> {

@@ -10,6 +10,7 @@ mod verify;
 
 use clap::{Args, Subcommand};
 
+pub(crate) use self::source::{Reader, RegistryArgs};
 use crate::failure::Failure;
 
 /// Show, compare and verify vectors, or have a template assemble one

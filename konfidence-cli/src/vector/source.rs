@@ -67,6 +67,16 @@ fn reference(text: &str) -> Result<Reference, String> {
 /// Arguments of the commands that read registries.
 #[derive(Args)]
 pub(super) struct ReadArgs {
+    #[command(flatten)]
+    registry: RegistryArgs,
+
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+// No doc comment: clap would take it for the description of the command.
+#[derive(Args, Default)]
+pub(crate) struct RegistryArgs {
     /// Trust the certificates in this PEM file besides the system's; may be repeated
     #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::FilePath)]
     ca_file: Vec<PathBuf>,
@@ -75,14 +85,11 @@ pub(super) struct ReadArgs {
     /// *.svc.cluster.local]
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     plain_http: Option<Vec<HostPattern>>,
-
-    #[command(flatten)]
-    cluster: ClusterArgs,
 }
 
 /// Reads vectors with the user's Docker login.
-pub(super) struct Reader {
-    pub(super) registry: HttpRegistry,
+pub(crate) struct Reader {
+    pub(crate) registry: HttpRegistry,
     logins: UserLogins,
     hosts: HostPolicy,
     cluster: ClusterArgs,
@@ -96,13 +103,15 @@ impl Logins for Reader {
 
 impl ReadArgs {
     pub(super) fn reader(self) -> Result<Reader, Failure> {
-        let hosts = self.plain_http.into_iter().fold(HostPolicy::default(), HostPolicy::with_plain_http);
-        Ok(Reader {
-            registry: HttpRegistry::default(),
-            logins: UserLogins::trusting(&self.ca_file)?,
-            hosts,
-            cluster: self.cluster,
-        })
+        Ok(Reader { cluster: self.cluster, ..self.registry.reader()? })
+    }
+}
+
+impl RegistryArgs {
+    pub(crate) fn reader(&self) -> Result<Reader, Failure> {
+        let hosts = self.plain_http.clone().into_iter().fold(HostPolicy::default(), HostPolicy::with_plain_http);
+        let (registry, logins) = (HttpRegistry::default(), UserLogins::trusting(&self.ca_file)?);
+        Ok(Reader { registry, logins, hosts, cluster: ClusterArgs::default() })
     }
 }
 
@@ -138,7 +147,7 @@ impl Reader {
     }
 
     /// Refuses plain HTTP to a host that the user has not allowed: an object or a vector could expose their login.
-    pub(super) fn admit(&self, reference: &Reference) -> Result<(), Failure> {
+    pub(crate) fn admit(&self, reference: &Reference) -> Result<(), Failure> {
         self.hosts.admit(reference).map_err(|why| Failure::Refused(format!("{reference}: {why}")))
     }
 }

@@ -1,5 +1,6 @@
 //! Commands as scripts use them: output, refusals, exit codes.
 
+mod application;
 mod connection;
 mod outgoing;
 mod policies;

@@ -1,0 +1,182 @@
+//! The artifacts of one push (D10). They have no time in them, so the same input gives the same digests.
+
+use std::collections::BTreeMap;
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use jiff::Timestamp;
+use konfidence_sdk::registry::application::{self, Application, MAX_BYTES, MAX_LAYER_BYTES, MAX_PLAN_BYTES, Part};
+use konfidence_sdk::registry::vector::{Component, Content, Format, Vector};
+use konfidence_sdk::registry::{Artifact, Bytes, Descriptor, Digest, Manifest, Reference, canonical_json, media_type};
+use serde_json::{Value, json};
+
+use super::config::{Config, FILE};
+use super::objects::{Object, images_of};
+use super::source::Rendered;
+
+/// The contents of files, by their path.
+pub(super) type Files = BTreeMap<String, Vec<u8>>;
+
+/// An artifact, and the tagged reference that it is stored at.
+pub(super) struct Upload {
+    pub(super) reference: Reference,
+    pub(super) artifact: Artifact,
+}
+
+/// All that is stored. The vector comes last, so that what it names is there before it.
+pub(super) struct Uploads {
+    pub(super) charts: Vec<Upload>,
+    pub(super) application: Upload,
+    pub(super) vector: Upload,
+}
+
+/// Packs files without times or owners.
+pub(super) fn pack<'a>(files: impl Iterator<Item = (String, &'a [u8])>) -> Result<Vec<u8>, String> {
+    let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::default()));
+    for (path, content) in files {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(content.len() as u64);
+        header.set_mode(0o644);
+        archive.append_data(&mut header, &path, content).map_err(|error| format!("cannot pack {path}: {error}"))?;
+    }
+    archive.into_inner().and_then(GzEncoder::finish).map_err(|error| error.to_string())
+}
+
+/// Returns a chart as `helm push` would store it.
+pub(super) fn chart(metadata: &Value, archive: Bytes) -> Artifact {
+    let config = Bytes::from(canonical_json(metadata));
+    let (described, layer) =
+        (Descriptor::of(media_type::HELM_CONFIG, &config), Descriptor::of(media_type::HELM_CHART, &archive));
+    Artifact::new(&Manifest::new(None, described, vec![layer]), vec![config, archive])
+}
+
+fn short(digest: Digest) -> String {
+    format!("{:.12}", digest.hex())
+}
+
+/// Returns the artifacts of `stages`, whose `images` become components too. The version is by default a hash of the content.
+pub(super) fn build(
+    config: &Config,
+    stages: &[Rendered],
+    mut images: Vec<Component>,
+    version: Option<&str>,
+) -> Result<Uploads, String> {
+    let upload = |name: &str, version: &str, artifact| {
+        let reference =
+            config.repository(name)?.with_version(version).map_err(|why| format!("--version {version}: {why}"))?;
+        Ok::<_, String>(Upload { reference, artifact })
+    };
+    let mut charts = Vec::<(&str, Upload)>::new();
+    for (stage, chart) in stages.iter().filter_map(|it| Some((&*it.stage, it.chart.as_ref()?))) {
+        if charts.iter().all(|(_, known)| known.artifact.digest() != chart.digest()) {
+            charts.push((stage, upload("chart", &short(chart.digest()), chart.clone())?));
+        }
+    }
+    let application = application(config, stages)?;
+    let version = version.map_or_else(|| short(application.digest()), str::to_owned);
+    let application = upload("application", &version, application)?;
+
+    let named = charts
+        .iter()
+        .enumerate()
+        .map(|(index, (stage, it))| (if index == 0 { "chart".into() } else { format!("chart-{stage}") }, it));
+    for (name, Upload { reference, artifact }) in named.chain([("application".to_owned(), &application)]) {
+        let manifest = artifact.manifest.parse().map_err(|error| error.to_string())?;
+        let component = Component::plain(
+            &name,
+            reference.version().unwrap_or_default(),
+            reference.repository(),
+            &artifact.manifest,
+            &manifest,
+        );
+        images.push(component.requested_as(&reference.to_string()));
+    }
+    let vector = Vector::new(&config.repository("vector")?, &version, Content::new(Format::Oci, images, None));
+    let vector = upload("vector", &version, vector.encode(Timestamp::UNIX_EPOCH))?;
+    Ok(Uploads { charts: charts.into_iter().map(|(_, it)| it).collect(), application, vector })
+}
+
+fn application(config: &Config, stages: &[Rendered]) -> Result<Artifact, String> {
+    let mut files = Files::from([(FILE.to_owned(), json!(config).to_string().into_bytes())]);
+    for stage in stages {
+        if json!(stage.plan).to_string().len() > MAX_PLAN_BYTES {
+            let (name, limit) = (&stage.stage, MAX_PLAN_BYTES >> 10);
+            return Err(format!(
+                "stage {name} has more than {limit} KiB of values: move large ones into files of the chart"
+            ));
+        }
+        files.extend(parts(stage).into_iter().map(|(part, objects)| (part.file(&stage.stage), lines(&objects))));
+    }
+    let layer = Bytes::from(pack(files.iter().map(|(path, content)| (path.clone(), content.as_slice())))?);
+    if layer.len() > MAX_BYTES || files.values().map(|it| it.len() + 1024).sum::<usize>() > MAX_LAYER_BYTES {
+        let (packed, unpacked) = (MAX_BYTES >> 20, MAX_LAYER_BYTES >> 20);
+        return Err(format!(
+            "the stages have more than {unpacked} MiB of objects, or {packed} MiB packed: split the application"
+        ));
+    }
+    let plans = stages.iter().map(|it| (it.stage.clone(), it.plan.clone())).collect();
+    let description = Bytes::from(json!(Application { stages: plans }).to_string());
+    let layers = vec![Descriptor::of(media_type::LAYER, &layer)];
+    let manifest =
+        Manifest::new(Some(application::ARTIFACT), Descriptor::of(application::CONFIG, &description), layers);
+    Ok(Artifact::new(&manifest, vec![description, layer]))
+}
+
+/// Writes objects as JSON, in which no reader of YAML can take a string for a number. YAML refuses some raw characters.
+fn lines(objects: &[&Object]) -> Vec<u8> {
+    let mut text = String::new();
+    for character in objects.iter().flat_map(|object| format!("---\n{}\n", object.json).chars().collect::<Vec<_>>()) {
+        match character {
+            '\x7f'..='\u{9f}' | '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}' => {
+                text.extend(format!("\\u{:04x}", u32::from(character)).chars());
+            }
+            _ => text.push(character),
+        }
+    }
+    text.into_bytes()
+}
+
+/// Divides the objects of a stage among the phases of its update (D27).
+fn parts(stage: &Rendered) -> Vec<(Part, Vec<&Object>)> {
+    let find = |name: &String| stage.objects.iter().find(|it| it.is_job() && it.name() == name);
+    let jobs: Vec<_> = stage.plan.migrations.iter().filter_map(find).collect();
+    let is_migration = |object: &Object| jobs.iter().any(|job| std::ptr::eq(*job, object));
+    let mut parts = vec![(Part::All, stage.objects.iter().filter(|it| !is_migration(it)).collect())];
+    if jobs.is_empty() {
+        return parts;
+    }
+    // What only Helm can render is used as it exists in the cluster.
+    let is_known = |it: &&Object| !it.varies && (stage.plan.chart.is_none() || it.hook().is_none());
+    let known: Vec<_> = stage
+        .objects
+        .iter()
+        .filter(is_known)
+        .filter(|it| it.namespace().is_none_or(|it| it == stage.plan.namespace))
+        .collect();
+    for (index, job) in jobs.iter().enumerate() {
+        parts.push((Part::Migration(index), known.iter().copied().filter(|it| job.uses(it)).chain([*job]).collect()));
+    }
+    // A workload with a claim that shares its image with a migration is the application itself, and needs the schema first.
+    let runs_migration_image =
+        |it: &Object| jobs.iter().any(|job| !images_of(&job.json).is_disjoint(&images_of(&it.json)));
+    let stores: Vec<_> =
+        known.iter().filter(|it| it.is_store() && (it.runs_known_store() || !runs_migration_image(it))).collect();
+    let is_needed = |object: &&Object| match (object.group(), object.kind()) {
+        ("", "Service") => {
+            object.json["spec"]["selector"].is_null() || stores.iter().any(|store| object.selects(store))
+        }
+        ("", "PersistentVolumeClaim") => {
+            stores.iter().copied().chain(&jobs).any(|user| user.claims().any(|claim| claim == object.name()))
+        }
+        ("", "ConfigMap" | "Secret" | "ServiceAccount" | "PersistentVolume") | ("rbac.authorization.k8s.io", _) => true,
+        ("" | "apps" | "autoscaling" | "batch" | "networking.k8s.io" | "policy", _) => {
+            stores.iter().any(|it| std::ptr::eq(**it, *object))
+        }
+        // An operator's object may be a store, unless it is about a workload that does not run yet.
+        _ => ["scaleTargetRef", "targetRef", "parentRefs", "template"]
+            .iter()
+            .all(|field| object.json["spec"][field].is_null()),
+    };
+    parts.push((Part::Stores, known.iter().copied().filter(is_needed).collect()));
+    parts
+}

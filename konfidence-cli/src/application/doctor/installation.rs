@@ -1,0 +1,143 @@
+//! The checks of Flux and of Konfidence itself.
+
+use jiff::SignedDuration;
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::PodSpec;
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use kube::api::{ApiResource, ListParams};
+use kube::{Api, ResourceExt};
+
+use crate::application::preflight::{Finding, State, get};
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+
+const SWITCH: &str = "install or upgrade Konfidence's chart with domains.application.enabled=true";
+const FLUX: &str = "run `flux install` with Flux 2.9 or newer";
+const DOMAINS: [&str; 5] = ["promotion", "landscape", "delivery", "policy", "application"];
+const CANCEL: &str = "CancelHealthCheckOnNewRevision=true";
+
+/// Definitions, each with a field that the needed version has, and the remedy. Without `chartNameChangeStrategy`, Flux
+/// uninstalls a release whose chart is renamed.
+const DEFINITIONS: [(&str, &str, &str); 6] = [
+    ("stages.konfidence.cloud", "vectorHistory", SWITCH),
+    ("deploymenttargets.konfidence.cloud", "registryCaSecret", SWITCH),
+    ("stagepolicies.konfidence.cloud", "service", SWITCH),
+    ("ocirepositories.source.toolkit.fluxcd.io", "layerSelector", FLUX),
+    ("kustomizations.kustomize.toolkit.fluxcd.io", "deletionPolicy", FLUX),
+    ("helmreleases.helm.toolkit.fluxcd.io", "chartNameChangeStrategy", FLUX),
+];
+
+pub(super) struct Installation {
+    /// Whether the server is that of `konfidence dev`, whose controllers are no pods.
+    pub(super) is_embedded: bool,
+    /// Those of Flux and of Konfidence, or why they cannot be listed.
+    deployments: Result<Vec<Deployment>, String>,
+}
+
+pub(super) fn pod(deployment: &Deployment) -> Option<&PodSpec> {
+    deployment.spec.as_ref()?.template.spec.as_ref()
+}
+
+pub(super) fn arguments(deployment: &Deployment) -> impl Iterator<Item = &String> {
+    pod(deployment).into_iter().flat_map(|pod| &pod.containers).flat_map(|container| container.args.iter().flatten())
+}
+
+impl Installation {
+    pub(super) async fn read(cluster: &Cluster) -> Result<Self, Failure> {
+        let version = cluster.client.apiserver_version().await.map_err(|error| cluster.failure(error))?;
+        let api = Api::<Deployment>::all(cluster.client.clone());
+        let list = async |labels| {
+            api.list(&ListParams::default().labels(labels)).await.map_err(|it| cluster.failure(it).to_string())
+        };
+        let listed =
+            tokio::try_join!(list("app.kubernetes.io/part-of=flux"), list("app.kubernetes.io/name=konfidence"));
+        let deployments = listed.map(|(flux, ours)| [flux.items, ours.items].concat());
+        Ok(Self { is_embedded: version.git_version.contains("konfidence"), deployments })
+    }
+
+    /// Returns the Deployment that runs the domain `application`.
+    pub(super) fn controllers(&self) -> Option<&Deployment> {
+        self.deployments.iter().flatten().find(|it| arguments(it).any(|argument| argument == "--domains=application"))
+    }
+
+    pub(super) async fn findings(&self, cluster: &Cluster) -> Vec<Finding> {
+        if self.is_embedded {
+            return vec![Finding::new(
+                State::Note,
+                "this is `konfidence dev`, which needs --simulate-deployer to stand in for Flux",
+            )];
+        }
+        let mut findings = Vec::new();
+        for (name, field, remedy) in DEFINITIONS {
+            findings.push(match get(cluster, &ApiResource::erase::<CustomResourceDefinition>(&()), "", name).await {
+                Ok(None) => Finding::new(State::Missing, format!("the definition {name} does not exist: {remedy}")),
+                Ok(Some(found)) => {
+                    let is_old = !found.data["spec"].to_string().contains(&format!("\"{field}\":"));
+                    Finding::unless(
+                        is_old.then(|| format!("the definition {name} is too old: {remedy}")),
+                        format!("the definition {name} is current"),
+                    )
+                }
+                Err(why) => Finding::unknown(format!("the definition {name}"), why),
+            });
+        }
+        findings.extend(
+            ["source-controller", "kustomize-controller", "helm-controller"]
+                .into_iter()
+                .flat_map(|name| self.flux(name)),
+        );
+        for domain in DOMAINS {
+            findings.push(runs(cluster, domain).await);
+        }
+        findings
+    }
+
+    fn flux(&self, name: &str) -> Vec<Finding> {
+        let found = match &self.deployments {
+            Ok(all) => all.iter().find(|it| it.name_any() == name),
+            Err(why) => return vec![Finding::unknown(format!("Flux's {name}"), why)],
+        };
+        let Some(found) = found else {
+            return vec![Finding::new(State::Missing, format!("Flux's {name} is not installed: {FLUX}"))];
+        };
+        let is_down = found.status.as_ref().and_then(|status| status.available_replicas).unwrap_or(0) == 0;
+        let lack = is_down.then(|| {
+            format!(
+                "Flux's {name} has no ready pod: see `kubectl -n {} get pods`",
+                found.namespace().unwrap_or_default()
+            )
+        });
+        let is_slow = name != "source-controller" && !arguments(found).any(|argument| argument.contains(CANCEL));
+        let note = is_slow.then(|| {
+            Finding::new(
+                State::Note,
+                format!(
+                    "after an abort, {name} first ends its wait for the failed pods: give it --feature-gates={CANCEL}"
+                ),
+            )
+        });
+        [Finding::unless(lack, format!("Flux's {name} runs"))].into_iter().chain(note).collect()
+    }
+}
+
+/// A domain runs if a process renews its lease.
+async fn runs(cluster: &Cluster, domain: &str) -> Finding {
+    let named =
+        ListParams::default().fields(&format!("metadata.name={}", konfidence_kube::election::lease_name(domain)));
+    let is_held = |lease: &Lease| {
+        let spec = lease.spec.clone().unwrap_or_default();
+        spec.holder_identity.is_some_and(|holder| !holder.is_empty())
+            && spec
+                .renew_time
+                .is_some_and(|time| cluster.clock.now().duration_since(time.0) < SignedDuration::from_mins(1))
+    };
+    match Api::<Lease>::all(cluster.client.clone()).list(&named).await {
+        Ok(leases) => {
+            let lack = (!leases.iter().any(is_held))
+                .then(|| format!("the domain {domain} does not run: {SWITCH}, and check its pods"));
+            Finding::unless(lack, format!("the domain {domain} runs"))
+        }
+        Err(error) => Finding::unknown(format!("the domain {domain}"), cluster.failure(error)),
+    }
+}

@@ -1,0 +1,113 @@
+//! The logins of the three that use the registry: the user, Konfidence and Flux. Each is tried from this machine.
+
+use k8s_openapi::api::core::v1::{Namespace, Secret, ServiceAccount};
+use konfidence_sdk::registry::{Keyring, Location, Logins, Prefix, Reference, Registry, RegistryError};
+use konfidence_types::deployer::APPLICATION_ACCOUNT;
+use konfidence_types::label;
+use kube::api::ApiResource;
+use kube::{Api, ResourceExt};
+
+use super::installation::{Installation, arguments, pod};
+use crate::application::preflight::{APPLY_SETUP, Finding, State, get};
+use crate::cluster::Cluster;
+use crate::vector::Reader;
+
+pub(super) struct Check<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) reader: &'a Reader,
+    pub(super) repository: &'a Reference,
+}
+
+impl Check<'_> {
+    pub(super) async fn of_user(&self) -> Finding {
+        let remedy = format!("run `docker login {}`", self.repository.host());
+        self.attempt("you", self.reader.location(self.repository), &remedy).await
+    }
+
+    pub(super) async fn of_controllers(&self, installation: &Installation) -> Vec<Finding> {
+        let Some(controllers) = installation.controllers() else {
+            return vec![Finding::unknown(
+                "Konfidence's login",
+                "no Deployment of the chart runs the domain application",
+            )];
+        };
+        let namespace = get(self.cluster, &ApiResource::erase::<Namespace>(&()), "", &self.cluster.namespace).await;
+        let project = namespace.ok().flatten().and_then(|it| it.labels().get(label::PROJECT).cloned());
+        let (project, repository) = (project.as_ref().unwrap_or(&self.cluster.namespace), self.repository.repository());
+        let prefixes =
+            arguments(controllers).filter_map(|it| it.strip_prefix("--registry=")).flat_map(|it| it.split(','));
+        let is_admitted =
+            prefixes.filter_map(|it| it.parse::<Prefix>().ok()).any(|prefix| prefix.admits(&repository, project));
+        let parent = repository.to_string().trim_end_matches("/application").to_owned();
+        let lack = (!is_admitted).then(|| {
+            format!("Konfidence may not read {parent} for this project: add {project}={parent} to the chart's domains.application.registry")
+        });
+        let volumes = pod(controllers).into_iter().flat_map(|pod| pod.volumes.iter().flatten());
+        let secrets = volumes.filter_map(|volume| volume.secret.as_ref()?.secret_name.clone()).collect();
+        let (namespace, remedy) = (
+            controllers.namespace().unwrap_or_default(),
+            "name a Secret with a login in the chart's registries.loginSecret",
+        );
+        vec![
+            Finding::unless(lack, format!("Konfidence may read {parent}")),
+            self.with_secrets("Konfidence", &namespace, secrets, remedy).await,
+        ]
+    }
+
+    pub(super) async fn of_flux(&self, namespace: &str) -> Finding {
+        let account = match Api::<ServiceAccount>::namespaced(self.cluster.client.clone(), namespace)
+            .get_opt(APPLICATION_ACCOUNT)
+            .await
+        {
+            Ok(Some(account)) => account,
+            Ok(None) => {
+                return Finding::new(
+                    State::Missing,
+                    format!("{namespace} has no account {APPLICATION_ACCOUNT}: {APPLY_SETUP}"),
+                );
+            }
+            Err(error) => return Finding::unknown(format!("Flux's login in {namespace}"), self.cluster.failure(error)),
+        };
+        let secrets: Vec<_> = account.image_pull_secrets.into_iter().flatten().map(|secret| secret.name).collect();
+        let remedy = format!(
+            "run `kubectl -n {namespace} create secret docker-registry {} --docker-server={} --docker-username=USER --docker-password=PASSWORD`",
+            secrets.first().map_or("NAME", String::as_str),
+            self.repository.host()
+        );
+        self.with_secrets(&format!("Flux in {namespace}"), namespace, secrets, &remedy).await
+    }
+
+    async fn with_secrets(&self, who: &str, namespace: &str, names: Vec<String>, remedy: &str) -> Finding {
+        let (secrets, mut keyring) =
+            (Api::<Secret>::namespaced(self.cluster.client.clone(), namespace), Keyring::default());
+        for name in names {
+            match secrets.get_opt(&name).await {
+                // A Secret without a login, such as one with a certificate, adds nothing.
+                Ok(secret) => _ = secret.map(|secret| keyring.add_secret(&secret)),
+                Err(error) => return Finding::unknown(format!("the login of {who}"), self.cluster.failure(error)),
+            }
+        }
+        let mut at = self.reader.location(self.repository);
+        at.access.credential = keyring.location(self.repository).access.credential;
+        self.attempt(who, at, remedy).await
+    }
+
+    async fn attempt(&self, who: &str, at: Location, remedy: &str) -> Finding {
+        // Some registries refuse every request about a repository that does not exist yet, so a login is tried alone.
+        let answer = match at.access.credential {
+            None => self.reader.registry.tags(&at).await.map(drop),
+            Some(_) => self.reader.registry.ping(&at).await,
+        };
+        let host = self.repository.host();
+        match answer {
+            Ok(()) | Err(RegistryError::NotFound) => Finding::new(State::Ok, format!("{host} accepts {who}")),
+            Err(RegistryError::Unauthorized | RegistryError::Forbidden) => {
+                Finding::new(State::Missing, format!("{host} refuses {who}: {remedy}"))
+            }
+            Err(error) => Finding::unknown(
+                format!("whether {host} accepts {who}"),
+                format!("{error}; check its name, and --ca-file"),
+            ),
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! `konfidence doctor`: whether a cluster can release an application, and the remedy for each lack (D18).
+
+mod installation;
+mod logins;
+
+use clap::Args;
+use k8s_openapi::api::core::v1::Secret;
+use konfidence_types::Stage;
+use konfidence_types::delivery::condition_type::IN_PLACE;
+use kube::api::ApiResource;
+
+use self::installation::Installation;
+use super::config::{Config, FILE, FileArgs};
+use super::objects::items;
+use super::preflight::{self, APPLY_SETUP, Finding, State, get};
+use super::source::{self, Rendered};
+use crate::cluster::{Cluster, ClusterArgs};
+use crate::failure::Failure;
+use crate::format::{ObjectFormat, say};
+use crate::vector::RegistryArgs;
+
+/// Check that a cluster has all that `push` needs, and say how to get what it lacks
+///
+/// It checks Flux, the definitions and the domains. With a konfidence.yaml it also checks each stage's namespace, account and
+/// running installation, and the logins for the registry. It changes nothing, and needs an admin's rights to see everything.
+#[derive(Args)]
+pub(crate) struct Doctor {
+    /// Print the findings as data
+    #[arg(short, long, value_enum)]
+    output: Option<ObjectFormat>,
+
+    #[command(flatten)]
+    file: FileArgs,
+
+    #[command(flatten)]
+    registry: RegistryArgs,
+
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+impl Doctor {
+    /// Runs the command.
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        let config = (!self.file.is_absent()).then(|| self.file.load()).transpose()?;
+        self.cluster.namespace = self.cluster.namespace.take().or(config.as_ref().map(|it| it.project.clone()));
+        let cluster = self.cluster.connect().await?;
+        let installation = Installation::read(&cluster).await?;
+        let mut findings = installation.findings(&cluster).await;
+        match &config {
+            Some(config) => findings.extend(self.application(&cluster, &installation, config).await?),
+            None => findings
+                .push(Finding::new(State::Note, format!("there is no {FILE} here, so no application was checked"))),
+        }
+        match self.output {
+            Some(format) => format.print(&serde_json::json!({"findings": findings}))?,
+            None => findings
+                .iter()
+                .try_for_each(|it| say(format!("{:8} {}", format!("{:?}", it.state).to_lowercase(), it.text)))?,
+        }
+        match [State::Missing, State::Unknown].map(|state| findings.iter().filter(|it| it.state == state).count()) {
+            [0, 0] => Ok(()),
+            [missing, unknown] => Err(Failure::Refused(format!(
+                "of {} checks, {missing} found a lack, and {unknown} could not be made",
+                findings.len()
+            ))),
+        }
+    }
+
+    async fn application(
+        &self,
+        cluster: &Cluster,
+        installation: &Installation,
+        config: &Config,
+    ) -> Result<Vec<Finding>, Failure> {
+        let (stages, reader) = (source::render(config, None)?, self.registry.reader()?);
+        let repository = config.repository("application").map_err(Failure::Other)?;
+        reader.admit(&repository)?;
+        let logins = logins::Check { cluster, reader: &reader, repository: &repository };
+        let mut findings = vec![
+            preflight::project(cluster).await.unwrap_or_else(|why| Finding::unknown("the project", why)),
+            logins.of_user().await,
+        ];
+        if !installation.is_embedded {
+            findings.extend(logins.of_controllers(installation).await);
+        }
+        for stage in &stages {
+            let (found, adoption) = preflight::examine(cluster, stage).await;
+            let exists = found.first().is_some_and(|it| it.state == State::Ok);
+            findings.extend(found.into_iter().chain(adoption.into_iter().flat_map(|it| it.findings)));
+            if exists {
+                findings.extend(
+                    landscape(cluster, stage)
+                        .await
+                        .unwrap_or_else(|why| vec![Finding::unknown(format!("stage {}", stage.stage), why)]),
+                );
+                findings.push(logins.of_flux(&stage.plan.namespace).await);
+            }
+            // That server allows everything to everyone.
+            if exists && !installation.is_embedded {
+                findings.push(preflight::excess(cluster, &stage.plan.namespace).await);
+            }
+        }
+        Ok(findings)
+    }
+}
+
+/// Checks that the controllers have taken the Stage on, and that its secret values exist.
+async fn landscape(cluster: &Cluster, stage: &Rendered) -> Result<Vec<Finding>, Failure> {
+    let (name, namespace) = (&stage.stage, &stage.plan.namespace);
+    let stored = get(cluster, &ApiResource::erase::<Stage>(&()), namespace, name).await?;
+    let is_in_place =
+        stored.is_some_and(|it| items(&it.data["status"]["conditions"]).iter().any(|it| it["type"] == IN_PLACE));
+    let lack = (!is_in_place).then(|| {
+        format!("Stage {name} is not updated in place: {APPLY_SETUP}, and see `konfidence explain stage/{name} -n {namespace}`")
+    });
+    let mut findings = vec![Finding::unless(lack, format!("Stage {name} is updated in place"))];
+    for (path, source) in stage.plan.chart.iter().flat_map(|chart| &chart.secrets) {
+        let (secret, key) = (&source.name, &source.key);
+        let stored = get(cluster, &ApiResource::erase::<Secret>(&()), namespace, secret).await?;
+        let lack = stored.is_none_or(|it| it.data["data"][key].is_null()).then(|| {
+            format!("the value {path} has no source: run `kubectl -n {namespace} create secret generic {secret} --from-literal={key}=VALUE`")
+        });
+        findings.push(Finding::unless(lack, format!("Secret {secret} in {namespace} has the value {path}")));
+    }
+    Ok(findings)
+}

@@ -1,0 +1,149 @@
+//! `push --wait`: one vector through the stages, until it fails or needs a person (D13).
+
+use std::time::Duration;
+
+use konfidence_sdk::kernel::Remedy;
+use konfidence_sdk::policy::{GateKind, StageName};
+use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_types::condition_type::{READY, STALLED};
+use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::{Conditions, GoDuration, StageReason};
+
+use super::source::Rendered;
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use crate::format::complain;
+use crate::wait::within;
+
+/// Time between two looks. The state comes from several kinds, so no single watch shows it.
+const PACE: Duration = Duration::from_millis(250);
+/// Number of looks for which a vector may be neither in a Stage nor on its way there, while the controllers catch up.
+const PATIENCE: u32 = 120;
+
+enum State {
+    Serves,
+    /// It is on its way, as the text says.
+    Moves(String),
+    /// No promotion carries it.
+    Unseen,
+    /// It goes no further without a person or for a while, as the text says.
+    Rests(String),
+}
+
+pub(super) async fn release(
+    cluster: &Cluster,
+    stages: &[Rendered],
+    vector: &str,
+    limit: GoDuration,
+    tell: &impl Fn(String) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let status = format!("`konfidence status -n {}`", cluster.namespace);
+    let following = async {
+        for (index, stage) in stages.iter().enumerate() {
+            let (name, mut shown, mut unseen) = (&stage.stage, String::new(), 0);
+            loop {
+                let line = match look(cluster, stage, vector).await {
+                    Ok(State::Serves) => break tell(format!("{name} serves {vector}"))?,
+                    // A release that has not reached its first stage is no success, so that wait goes on.
+                    Ok(State::Rests(why)) if index > 0 => return tell(format!("{name}: {why}")),
+                    Ok(State::Unseen) if unseen == PATIENCE => {
+                        return Err(Failure::Unsuccessful(format!(
+                            "no promotion takes {vector} to {name}: {status} shows why"
+                        )));
+                    }
+                    Ok(State::Unseen) => {
+                        unseen += 1;
+                        String::new()
+                    }
+                    Ok(State::Moves(line) | State::Rests(line)) => line,
+                    Err(Failure::Other(outage)) => format!("still trying: {outage}"),
+                    Err(failure) => return Err(failure),
+                };
+                if line != shown && !line.is_empty() {
+                    complain(format!("{name}: {line}"));
+                    shown = line;
+                }
+                tokio::time::sleep(PACE).await;
+            }
+        }
+        Ok(())
+    };
+    within(cluster, Some(limit), following).await.unwrap_or_else(|limit| {
+        Err(Failure::TimedOut(format!("the release has not ended after {limit}, and goes on: {status} shows it")))
+    })
+}
+
+async fn look(cluster: &Cluster, rendered: &Rendered, vector: &str) -> Result<State, Failure> {
+    let (name, project) = (&rendered.stage, &cluster.namespace);
+    let stage = cluster.store.get(&Key::<DeliveredStage>::new(&rendered.plan.namespace, name)).await?;
+    let stage = stage.ok_or_else(|| Failure::Unsuccessful(format!("Stage {name} was deleted")))?;
+    if stage.spec.vector != vector {
+        return promotion(cluster, name, vector).await;
+    }
+    let Some(ready) = stage.condition(READY).filter(|it| it.observed_generation == stage.metadata.generation) else {
+        return Ok(State::Moves(String::new()));
+    };
+    match ready.reason.parse() {
+        Ok(StageReason::Active) => Ok(State::Serves),
+        Ok(StageReason::ActivationFailed) => {
+            Err(Failure::Unsuccessful(format!("{name}: {} with -n {project}", ready.message)))
+        }
+        _ if stage.is(STALLED) => Err(Failure::Unsuccessful(format!("{name}: {}", ready.message))),
+        Ok(StageReason::Activating) => {
+            let rollout =
+                cluster.policies().gates(&StageName::new(project, name, name)).await.ok().and_then(|it| it.rollout);
+            Ok(match rollout {
+                Some(rollout) if rollout.awaits_approval => State::Rests(format!(
+                    "step {} waits for `konfidence continue stage/{name} -n {project}`",
+                    rollout.step
+                )),
+                Some(rollout) => State::Moves(
+                    rollout
+                        .checks
+                        .iter()
+                        .filter(|it| it.measured.is_some())
+                        .map(ToString::to_string)
+                        .collect::<Vec<_>>()
+                        .join("; "),
+                ),
+                None => State::Moves(String::new()),
+            })
+        }
+        _ => Ok(State::Moves(ready.message.clone())),
+    }
+}
+
+/// Returns the state of a vector that the Stage does not ask for.
+async fn promotion(cluster: &Cluster, stage: &str, vector: &str) -> Result<State, Failure> {
+    let project = &cluster.namespace;
+    let overview = cluster.promotions().overview(project).await.map_err(|error| cluster.read_failure(error))?;
+    let stages = overview.chains.iter().flat_map(|chain| &chain.stages);
+    for flow in stages.filter(|it| it.name == stage).flat_map(|it| &it.flows) {
+        if let Some(promotion) = flow.promotions.iter().find(|it| it.vector == vector) {
+            let name = &promotion.name;
+            if promotion.waits.iter().any(|wait| wait.reason == "Approval") {
+                let commands = format!(
+                    "`konfidence diff {name} -n {project}` shows what changes, and `konfidence approve {name} -n {project}` releases it"
+                );
+                return Ok(State::Rests(format!("it waits for approval: {commands}")));
+            }
+            let gates = cluster.policies().gates(&StageName::new(project, stage, stage)).await.ok();
+            let closed = gates.as_ref().and_then(|gates| gates.of_promotion(name).iter().find(|gate| !gate.passes()));
+            return Ok(match closed.filter(|gate| !matches!(gate.kind, GateKind::BuiltIn | GateKind::ServedIn)) {
+                Some(gate) => State::Rests(gate.fact().to_string()),
+                None => State::Moves(
+                    closed
+                        .map(|gate| gate.fact().to_string())
+                        .or(promotion.waits.first().map(|it| it.text.clone()))
+                        .unwrap_or_default(),
+                ),
+            });
+        }
+        if let Some((wait, remedy)) =
+            flow.waits.iter().find_map(|wait| Some((&wait.text, wait.remedy.as_ref().map(Remedy::command)?)))
+        {
+            return Err(Failure::Unsuccessful(format!("{stage} does not take {vector}: {wait}: {remedy}")));
+        }
+    }
+    Ok(State::Unseen)
+}

@@ -1,0 +1,124 @@
+//! `konfidence init`: from a folder to `konfidence.yaml` and `setup.yaml` (D16).
+
+mod detect;
+mod setup;
+mod survey;
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueHint};
+
+use super::config::{Config, FILE, SETUP};
+use super::{push, source};
+use crate::failure::Failure;
+use crate::format::{complain, say};
+use crate::{logins, name};
+
+const HEADER: &str =
+    "# How Konfidence releases this application. `konfidence schema` prints the schema of this file, for editors.\n";
+
+/// Describe an application for Konfidence: write konfidence.yaml, and the setup.yaml that an admin applies once
+///
+/// It renders every stage and prints what it has found. It contacts no cluster and no registry.
+#[derive(Args)]
+pub(crate) struct Init {
+    /// A chart, a folder of manifests or of Kustomize overlays, or several files and folders [default: .]
+    #[arg(value_name = "PATH", value_parser = name::text, value_hint = ValueHint::AnyPath)]
+    paths: Vec<String>,
+
+    /// Where vectors are stored, such as registry.example/shop
+    #[arg(long, value_name = "HOST/PATH", value_parser = name::text, required_unless_present = "setup_only")]
+    registry: Option<String>,
+
+    /// The stages, in their order. The last of several needs an approval
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "dev,prod", value_parser = name::namespace)]
+    stages: Vec<String>,
+
+    /// The namespace for the flows and policies [default: the last part of --registry]
+    #[arg(long, value_name = "NAME", value_parser = name::namespace)]
+    project: Option<String>,
+
+    /// The namespace of a stage, such as one in which the application runs already [default: the one that its manifests name,
+    /// else PROJECT-STAGE]
+    #[arg(long, value_name = "STAGE=NAME", value_parser = for_stage)]
+    namespace: Vec<(String, String)>,
+
+    /// The overlay of a stage, below PATH [default: overlays/STAGE, or a folder like it]
+    #[arg(long, value_name = "STAGE=PATH", value_parser = for_stage)]
+    overlay: Vec<(String, String)>,
+
+    /// The name of the Helm release [default: the last part of --registry]
+    #[arg(long, value_name = "NAME", value_parser = name::text)]
+    release: Option<String>,
+
+    /// A file of values for all stages, or for one; may be repeated [default: values-STAGE.yaml, or a file like it]
+    #[arg(short = 'f', long, value_name = "[STAGE=]FILE", value_parser = name::text)]
+    values: Vec<String>,
+
+    /// Values for all stages, as Helm takes them; may be repeated
+    #[arg(long, value_name = "PATH=VALUE", value_parser = name::text)]
+    set: Vec<String>,
+
+    /// The same for values that are always text
+    #[arg(long, value_name = "PATH=VALUE", value_parser = name::text)]
+    set_string: Vec<String>,
+
+    /// A value that comes from a Secret in each stage's namespace, such as db.password; may be repeated
+    #[arg(long, value_name = "PATH", value_parser = name::text)]
+    secret: Vec<String>,
+
+    /// A Job that has to succeed before new pods start; may be repeated [default: those that look like migrations]
+    #[arg(long, value_name = "JOB", value_parser = name::object)]
+    migration: Vec<String>,
+
+    /// A PEM file with the private authority of the registry, which Flux is to trust
+    #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::FilePath)]
+    ca_file: Option<PathBuf>,
+
+    /// Write only setup.yaml again, from the present konfidence.yaml, as after a new stage or a new kind of object
+    #[arg(long, conflicts_with_all = ["paths", "registry", "stages", "project", "namespace", "overlay", "release", "values", "set", "set_string", "secret", "migration"])]
+    setup_only: bool,
+
+    /// Replace files that exist
+    #[arg(long)]
+    force: bool,
+}
+
+fn for_stage(text: &str) -> Result<(String, String), String> {
+    let (stage, value) = text.split_once('=').ok_or("it has to begin with a stage, as in prod=…")?;
+    Ok((name::namespace(stage)?, name::text(value)?))
+}
+
+impl Init {
+    /// Runs the command.
+    pub(crate) fn run(self) -> Result<(), Failure> {
+        let existing = [FILE, SETUP].into_iter().find(|file| Path::new(file).symlink_metadata().is_ok());
+        if let Some(file) = existing.filter(|_| !self.force && !self.setup_only) {
+            let remedy = format!("--force replaces it, and --setup-only writes {SETUP} again from {FILE}");
+            return Err(Failure::Refused(format!("{file} exists already: {remedy}")));
+        }
+        let authority = match &self.ca_file {
+            Some(file) => Some(logins::read_certificates(file)?),
+            None => setup::stored_authority().filter(|_| self.setup_only),
+        };
+        let (config, stages) = if self.setup_only {
+            let config = Config::load(Path::new(FILE))?;
+            let stages = source::render(&config, None)?;
+            (config, stages)
+        } else {
+            self.detect()?
+        };
+        survey::lines(&config, &stages).iter().try_for_each(say)?;
+        push::warnings(&config, &stages).iter().for_each(|warning| complain(format!("warning: {warning}")));
+
+        let setup = setup::text(&config, &stages, authority.as_deref())?;
+        let described = format!("{HEADER}{}", serde_saphyr::to_string(&config).map_err(Failure::other)?);
+        let files = &[(FILE, described), (SETUP, setup)][usize::from(self.setup_only)..];
+        for (file, text) in files {
+            std::fs::write(file, text).map_err(|error| Failure::Other(format!("cannot write {file}: {error}")))?;
+        }
+        say("")?;
+        say(format!("wrote {}", files.iter().map(|(file, _)| *file).collect::<Vec<_>>().join(" and ")))?;
+        say(format!("next: `kubectl apply -f {SETUP}` as an admin, `konfidence doctor`, and `konfidence push --wait`"))
+    }
+}

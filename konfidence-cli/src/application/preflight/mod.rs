@@ -1,0 +1,150 @@
+//! What a cluster must have before a release (D12). `push` refuses on a lack, and `doctor` lists them all.
+
+mod adoption;
+mod rights;
+
+use std::fmt::Display;
+
+use futures::future::join_all;
+use k8s_openapi::api::core::v1::Namespace;
+use konfidence_types::{Stage, VectorTemplate, label};
+use kube::api::{ApiResource, DynamicObject};
+use kube::{Api, ResourceExt};
+use serde::Serialize;
+
+pub(super) use self::adoption::Adoption;
+pub(super) use self::rights::excess;
+use super::push::TEMPLATE;
+use super::source::Rendered;
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use crate::format::complain;
+
+pub(super) const APPLY_SETUP: &str = "have an admin run `kubectl apply -f setup.yaml`";
+
+#[derive(Serialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum State {
+    Ok,
+    /// It works, and could work better.
+    Note,
+    /// It could not be checked.
+    Unknown,
+    Missing,
+}
+
+/// The result of one check.
+#[derive(Serialize, Clone, Debug)]
+pub(super) struct Finding {
+    pub(super) state: State,
+    /// What was found, and unless it is fine, the remedy.
+    pub(super) text: String,
+}
+
+impl Finding {
+    pub(super) fn new(state: State, text: impl Display) -> Self {
+        Self { state, text: text.to_string() }
+    }
+
+    /// Returns that `fine` holds, or else the `lack`.
+    pub(super) fn unless(lack: Option<String>, fine: impl Display) -> Self {
+        lack.map_or_else(|| Self::new(State::Ok, fine), |lack| Self::new(State::Missing, lack))
+    }
+
+    pub(super) fn unknown(what: impl Display, why: impl Display) -> Self {
+        Self::new(State::Unknown, format!("cannot check {what}: {why}"))
+    }
+}
+
+/// Reads one object of any kind. A kind that is not served has none.
+pub(super) async fn get(
+    cluster: &Cluster,
+    kind: &ApiResource,
+    namespace: &str,
+    name: &str,
+) -> Result<Option<DynamicObject>, Failure> {
+    let api = match namespace {
+        "" => Api::<DynamicObject>::all_with(cluster.client.clone(), kind),
+        namespace => Api::namespaced_with(cluster.client.clone(), namespace, kind),
+    };
+    match api.get(name).await {
+        Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
+        read => read.map(Some).map_err(|error| cluster.failure(error)),
+    }
+}
+
+/// Fails with every lack that is certain, and returns the installations that the release takes over.
+pub(super) async fn require(
+    cluster: &Cluster,
+    stages: &[Rendered],
+    skips_adoption: bool,
+) -> Result<Vec<Adoption>, Failure> {
+    let (project, examined) =
+        tokio::join!(project(cluster), join_all(stages.iter().map(|stage| examine(cluster, stage))));
+    let (mut lacks, mut adoptions) =
+        (Vec::from_iter(Some(project?).filter(|it| it.state == State::Missing)), Vec::new());
+    for (index, (findings, adoption)) in examined.into_iter().enumerate() {
+        let of_adoption = adoption.iter().flat_map(|it| it.findings.clone()).filter(|_| !skips_adoption);
+        // The first stage takes the vector at once, so nobody could look at its installation later.
+        let is_urgent = |it: &Finding| index == 0 && it.state == State::Unknown;
+        let of_adoption =
+            of_adoption.map(|it| if is_urgent(&it) { Finding { state: State::Missing, ..it } } else { it });
+        for finding in findings.into_iter().chain(of_adoption) {
+            match finding.state {
+                State::Missing => lacks.push(finding),
+                State::Unknown | State::Note => complain(format!("warning: {}", finding.text)),
+                State::Ok => {}
+            }
+        }
+        adoptions.extend(adoption);
+    }
+    let Some(last) = lacks.pop() else { return Ok(adoptions) };
+    lacks.iter().for_each(|lack| complain(format!("error: {}", lack.text)));
+    Err(Failure::Refused(format!("{}; nothing was pushed", last.text)))
+}
+
+pub(super) async fn project(cluster: &Cluster) -> Result<Finding, Failure> {
+    let project = &cluster.namespace;
+    let template = get(cluster, &ApiResource::erase::<VectorTemplate>(&()), project, TEMPLATE).await?;
+    let lack = template.is_none().then(|| format!("project {project} has no VectorTemplate {TEMPLATE}: {APPLY_SETUP}"));
+    Ok(Finding::unless(lack, format!("project {project} exists")))
+}
+
+/// Checks one stage. Until its first release, it also compares what runs there with what is to run.
+pub(super) async fn examine(cluster: &Cluster, stage: &Rendered) -> (Vec<Finding>, Option<Adoption>) {
+    let (name, namespace, project) = (&stage.stage, &stage.plan.namespace, &cluster.namespace);
+    let (namespaces, stages) = (ApiResource::erase::<Namespace>(&()), ApiResource::erase::<Stage>(&()));
+    let found = tokio::try_join!(get(cluster, &namespaces, "", namespace), get(cluster, &stages, namespace, name));
+    let has_consented = |it: &DynamicObject| {
+        let names_project = |name| it.labels().get(name) == Some(project);
+        names_project(label::ADOPTABLE_BY) || (names_project(label::PARENT) && it.labels().contains_key(label::KEEP))
+    };
+    let lack = match found {
+        Err(why) => {
+            return (
+                vec![Finding::new(State::Missing, format!("stage {name} cannot be read: {why}; {APPLY_SETUP}"))],
+                None,
+            );
+        }
+        Ok((None, _)) => format!("stage {name} has no namespace {namespace}: {APPLY_SETUP}"),
+        Ok((Some(found), _)) if !has_consented(&found) => format!(
+            "namespace {namespace} has not consented to project {project}: have an admin run `kubectl label namespace {namespace} {}={project}`",
+            label::ADOPTABLE_BY
+        ),
+        Ok((Some(ref found), _)) if let Some(other) = found.labels().get(label::PARENT).filter(|it| *it != project) => {
+            format!("namespace {namespace} belongs to project {other}: give stage {name} another")
+        }
+        Ok((_, None)) => {
+            format!("there is no Stage {name} in {namespace}: run `konfidence init --setup-only`, and {APPLY_SETUP}")
+        }
+        Ok((_, Some(found))) => {
+            let is_released = !found.data["status"]["active"].is_null();
+            let (mut findings, adoption) = tokio::join!(rights::lacks(cluster, stage), async {
+                if is_released { None } else { Adoption::of(cluster, stage).await }
+            });
+            findings.insert(0, Finding::new(State::Ok, format!("stage {name} has the namespace {namespace}")));
+            return (findings, adoption);
+        }
+    };
+    (vec![Finding::new(State::Missing, lack)], None)
+}

@@ -1,0 +1,65 @@
+//! `konfidence render`.
+
+use clap::Args;
+use konfidence_sdk::registry::application::pin_images;
+
+use super::config::FileArgs;
+use super::images::ImageArgs;
+use super::source;
+use crate::failure::Failure;
+use crate::format::{complain, data};
+use crate::name;
+use crate::vector::RegistryArgs;
+
+/// Print the objects that a stage would run, from konfidence.yaml
+///
+/// It needs no cluster, and without --pin no registry. What a chart generates is shown as `<generated>`.
+#[derive(Args)]
+pub(crate) struct Render {
+    /// The stage [default: the first]
+    #[arg(long, value_name = "NAME", value_parser = name::text)]
+    stage: Option<String>,
+
+    /// Also pin the images by digest, as `push` does
+    #[arg(long)]
+    pin: bool,
+
+    #[command(flatten)]
+    file: FileArgs,
+
+    #[command(flatten)]
+    images: ImageArgs,
+
+    #[command(flatten)]
+    registry: RegistryArgs,
+}
+
+impl Render {
+    /// Runs the command.
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let config = self.file.load()?;
+        let names: Vec<_> = config.stages.0.iter().map(|(name, _)| name.as_str()).collect();
+        let wanted = self.stage.as_deref().or(names.first().copied()).unwrap_or_default();
+        if !names.contains(&wanted) {
+            let (file, names) = (self.file.path(), names.join(", "));
+            return Err(Failure::Usage(format!("{} has no stage {wanted}: name one of {names}", file.display())));
+        }
+        let mut stages = source::render(&config, Some(wanted))?;
+        let reader = self.pin.then(|| self.registry.reader()).transpose()?;
+        self.images.pin(&config, &mut stages, reader.as_ref()).await?;
+        for stage in stages {
+            stage.warnings.iter().for_each(|warning| complain(format!("warning: {warning}")));
+            for mut object in stage.objects {
+                pin_images(&mut object.json, &stage.plan.images);
+                data("---")?;
+                data(
+                    serde_saphyr::to_string(&object.json)
+                        .map_err(Failure::other)?
+                        .strip_suffix('\n')
+                        .unwrap_or_default(),
+                )?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,62 @@
+//! A Flux for pushed applications, which reports each of their objects as ready and runs nothing.
+//!
+//! So the real domain `application` takes a vector through its phases.
+
+use konfidence_types::deployer::{APPLICATION_MANAGER, HelmRelease, Kustomization, OciRepository};
+use konfidence_types::label::MANAGED_BY;
+use kube::ResourceExt;
+use kube::api::ApiResource;
+use serde_json::{Value, json};
+
+use super::Simulated;
+use crate::failure::Failure;
+
+pub(super) fn watched() -> [ApiResource; 3] {
+    [
+        ApiResource::erase::<OciRepository>(&()),
+        ApiResource::erase::<Kustomization>(&()),
+        ApiResource::erase::<HelmRelease>(&()),
+    ]
+}
+
+/// Defines the kinds of Flux with any content, unless a user has.
+pub(super) async fn install(cluster: &Simulated) -> Result<(), Failure> {
+    let definitions =
+        super::kind("apiextensions.k8s.io", "v1", "CustomResourceDefinition", "customresourcedefinitions");
+    for ApiResource { group, version, kind, plural, .. } in watched() {
+        let name = format!("{plural}.{group}");
+        if cluster.api(&definitions, None).get_opt(&name).await?.is_none() {
+            let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+            let version = json!({"name": version, "served": true, "storage": true, "subresources": {"status": {}}, "schema": schema});
+            let spec = json!({"group": group, "scope": "Namespaced", "names": {"kind": kind, "plural": plural}, "versions": [version]});
+            cluster.apply(&definitions, json!({"metadata": {"name": name}, "spec": spec})).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Reports on every object of an application whose report is not current.
+pub(super) async fn pass(cluster: &Simulated) -> Result<(), Failure> {
+    let kinds = watched();
+    let sources = cluster.list(&kinds[0]).await?;
+    for kind in &kinds {
+        for object in cluster.list(kind).await? {
+            let (spec, generation) = (&object.data["spec"], json!(object.metadata.generation));
+            let is_ours = object.labels().get(MANAGED_BY).is_some_and(|manager| manager == APPLICATION_MANAGER);
+            let is_named = |name: String| spec["sourceRef"]["name"] == name || spec["chartRef"]["name"] == name;
+            let source = sources.iter().find(|it| it.namespace() == object.namespace() && is_named(it.name_any()));
+            let digest = &source.unwrap_or(&object).data["spec"]["ref"]["digest"];
+            if is_ours && !digest.is_null() && object.data["status"]["observedGeneration"] != generation {
+                let status = json!({
+                    "conditions": cluster.conditions(&object, &Value::Null, ["Ready", "Healthy"], "Flux is simulated"),
+                    "observedGeneration": generation,
+                    "artifact": {"revision": digest},
+                    "lastAttemptedRevision": digest,
+                    "lastAttemptedRevisionDigest": digest,
+                });
+                cluster.report(kind, &object, status).await?;
+            }
+        }
+    }
+    Ok(())
+}

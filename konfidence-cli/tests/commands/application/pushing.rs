@@ -1,0 +1,99 @@
+//! Against `konfidence dev`, with its registry and its simulated Flux.
+
+use super::{CHART, CONFIG, Work, assert_has, assert_refused};
+use crate::support::eventually;
+
+const SET_UP: &str = "kubectl apply -f setup.yaml";
+/// A store, whose image is in the server's registry.
+const STORE: &str = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {volumeClaimTemplates: [{}], \
+    template: {spec: {containers: [{name: db, image: 'db:1'}]}}}}";
+
+/// D13, D14, D17, D18
+#[test]
+fn the_page_takes_a_folder_through_dev_an_approval_and_prod() {
+    let Some(work) = Work::with(&[]).map(Work::serving) else { return };
+    let blocks =
+        include_str!("../../../../docs/application/try.md").split("```").filter_map(|it| it.strip_prefix("sh\n"));
+    let script = blocks.collect::<String>().replace("localhost:5050/shop", "$R");
+    let printed = work.sh(&format!("cp -R $SAMPLE/kustomize deploy\n{script}konfidence doctor")).ok();
+    assert_has(
+        &printed,
+        &["prod: it waits for approval", "Deployment web\n", "image: busybox:1.38\n", "prod is updated in place"],
+    );
+    let active = work.sh("kubectl get stages -A -o 'jsonpath={..active.vector}'").ok();
+    assert_eq!(active.split(' ').filter_map(|it| it.rsplit(':').next()).collect::<Vec<_>>(), ["1.1.0", "1.0.0"]);
+}
+
+/// D7, D8, D10, D11
+#[test]
+fn the_same_input_is_the_same_vector_and_has_only_what_the_chart_uses() {
+    let template = "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: \
+        {read: {{ .Files.Get \"used.txt\" }}, made: made-{{ randAlpha 9 }} }}";
+    let files = [
+        CHART,
+        ("app/templates/a.yaml", template),
+        ("app/used.txt", "a"),
+        ("app/.env", ""),
+        ("app/.git/HEAD", ""),
+        ("app/dump.sql", ""),
+    ];
+    let Some(work) = Work::with(&files).map(Work::serving) else { return };
+    work.sh(&format!("init; {SET_UP}; konfidence push --version 1.0.0")).ok();
+    let again = work.sh("touch -d 2020-01-01 app/used.txt; konfidence push --version 1.0.0").ok();
+    assert_has(&again, &["the registry already has", "latest vector of project shop already"]);
+    assert_refused(&work.sh("echo b >app/used.txt; konfidence push --version 1.0.0"), &["other content", "--version"]);
+
+    let layer = "layer() { oras blob fetch --plain-http --output - $R/$1@$(oras manifest fetch --plain-http $R/$1:$2 |
+        grep -o 'sha256:[0-9a-f]*' | tail -n 1); }";
+    let files = work.sh(&format!("{layer}; layer chart $(oras repo tags --plain-http $R/chart) | tar -tz")).ok();
+    assert_eq!(files, "chart/Chart.yaml\nchart/templates/a.yaml\nchart/used.txt\n");
+    let stored = work.sh(&format!("{layer}; layer application 1.0.0 | tar -xzO")).ok();
+    assert!(stored.contains("<generated>") && !stored.contains("made-"), "{stored}");
+}
+
+/// D9, D14, D15
+#[test]
+fn images_are_pinned_secrets_stay_hidden_and_a_rollback_of_a_store_warns() {
+    let secret =
+        |word| format!("{{apiVersion: v1, kind: Secret, metadata: {{name: db}}, stringData: {{password: {word}}}}}");
+    let Some(work) = Work::with(&[("app/a.yaml", STORE), ("app/b.yaml", &secret("rye"))]).map(Work::serving) else {
+        return;
+    };
+    let push = |tag| work.sh(&format!("konfidence push --wait --image db=$R/db:{tag}"));
+    work.sh(&format!("init; {SET_UP}")).ok();
+    assert_refused(&push(1), &["/shop/db:1 does not exist", "push it first"]);
+    assert_refused(&work.sh("konfidence push --image web=web:2"), &["no such image", "db:1"]);
+
+    work.sh("for tag in 1 2; do oras push --plain-http --annotation v=$tag $R/db:$tag; done").ok();
+    assert_has(&push(1).stderr, &["whoever can read the registry can read Secret db"]);
+    work.sh("konfidence approve to-prod-1 -n shop --as anna --wait").ok();
+    work.write("app/b.yaml", &secret("spelt"));
+    push(2).ok();
+    let pinned = format!("/db:2@{}", work.sh("oras resolve --plain-http $R/db:2").ok().trim());
+    let dialog = format!("curl -sS 'http://{}/p/shop/flows/to-prod?dialog=approve&of=to-prod-2'", work.console);
+    eventually("the console has read the registry", || !work.sh(&dialog).ok().contains("being read"));
+    for difference in [work.sh("konfidence diff to-prod-2 -n shop").ok(), work.sh(&dialog).ok()] {
+        assert_has(&difference, &[&pinned, "Secret db", "It changes"]);
+        assert!(!difference.contains("rye") && !difference.contains("spelt"), "{difference}");
+    }
+    assert_has(
+        &work.sh("konfidence rollback stage/dev -n shop --as anna -m slow").stderr,
+        &["StatefulSet db has a claim", "/db:1@"],
+    );
+}
+
+#[test]
+fn d12_d18_nothing_is_pushed_to_a_cluster_that_is_not_set_up() {
+    let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
+    assert_refused(&work.sh("init; konfidence push"), &["kubectl apply -f setup.yaml"]);
+    work.sh("sed /adoptable-by/d setup.yaml | kubectl apply -f -").ok();
+    let remedy = "kubectl label namespace shop-dev konfidence.cloud/adoptable-by=shop";
+    assert_refused(&work.sh("konfidence push"), &["has not consented", remedy]);
+    let doctor = work.sh("konfidence doctor");
+    assert_refused(&doctor, &["found a lack"]);
+    assert_has(&doctor.stdout, &[remedy]);
+    assert_eq!(work.sh("oras repo ls --plain-http ${R%/*}").stdout, "");
+
+    work.sh(SET_UP).ok();
+    eventually("the doctor is content", || work.sh("konfidence doctor").code == Some(0));
+}
