@@ -173,6 +173,7 @@ fn fill(folder: &Path, programs: &Programs) -> Result<PathBuf, Error> {
         place(program, &folder.join("bin").join(program.file_name().unwrap_or_default()))?;
     }
     place(&programs.debian, &folder.join("debian"))?;
+    place(&programs.postgres, &folder.join("postgres"))?;
     let definitions: Vec<_> = programs.definitions.iter().map(|path| format!("{}\n", path.display())).collect();
     write("definitions", &definitions.concat())?;
     Ok(folder)

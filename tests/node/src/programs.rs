@@ -22,6 +22,10 @@ const CONDA: [(&str, &[&str]); 5] = [
 const DEBIAN: &str = "containerd runc containernetworking-plugins busybox-static docker-registry nftables \
                       libnftables1 libnftnl11 libmnl0 libjansson4 libxtables12 libedit2 libgmp10 libseccomp2";
 
+/// The words of a shell that name Debian's PostgreSQL and its libraries, without those for compiling queries and for Perl.
+const POSTGRES: &str = r#"$(apt-cache depends --recurse --important postgresql | grep -E '^(postgresql-(client-)?[0-9]|lib)' |
+    grep -Ev '^lib(c6|c-|llvm|z3|perl|json|db|gdbm)|perl$')"#;
+
 /// Programs of [`tools::TOOLS`] that the node and its tests run.
 const TOOLS: [&str; 9] = ["traefik", "helm", "oras", "skopeo", "openssl", "curl", "ip", "unshare", "nsenter"];
 
@@ -32,6 +36,8 @@ pub struct Programs {
     pub(crate) files: Vec<PathBuf>,
     /// The root of the unpacked packages of Debian.
     pub(crate) debian: PathBuf,
+    /// The same for PostgreSQL, which goes into an image.
+    pub(crate) postgres: PathBuf,
     /// Files and folders with the definitions of the Gateway API and Flux.
     pub(crate) definitions: Vec<PathBuf>,
 }
@@ -54,23 +60,26 @@ pub fn fetch() -> Result<Programs, Error> {
     files.extend(flux::build()?);
     files.extend(std::env::split_paths(&tools::path()).map(|folder| folder.join("traefik")).find(|it| it.exists()));
     let definitions = [GATEWAY_API, FLUX_SOURCES, FLUX_KUSTOMIZE, FLUX_HELM].map(Definitions::fetch);
-    Ok(Programs { files, debian: unpack_debian()?, definitions: definitions.into_iter().collect::<Result<_, _>>()? })
+    let (debian, postgres) = (unpack("debian", DEBIAN)?, unpack("postgres", POSTGRES)?);
+    Ok(Programs { files, debian, postgres, definitions: definitions.into_iter().collect::<Result<_, _>>()? })
 }
 
-fn unpack_debian() -> Result<PathBuf, Error> {
+fn unpack(name: &str, packages: &str) -> Result<PathBuf, Error> {
     let cache = tools::cache("node")?;
-    let (_lock, root, list) = (tools::lock(&cache)?, cache.join("debian"), cache.join("debian.list"));
-    if fs::read_to_string(&list).is_ok_and(|unpacked| unpacked == DEBIAN) {
+    let (_lock, root, list) = (tools::lock(&cache)?, cache.join(name), cache.join(format!("{name}.list")));
+    if fs::read_to_string(&list).is_ok_and(|unpacked| unpacked == packages) {
         return Ok(root);
     }
     eprintln!("fetching packages of Debian into {}", root.display());
-    let script = r#"rm -rf debian; mkdir debian; cd debian
-        apt-get download "$@"
-        for package in *.deb; do dpkg-deb --extract "$package" .; rm "$package"; done"#;
+    let script = format!(
+        r#"rm -rf {name}; mkdir {name}; cd {name}
+        apt-get download {packages}
+        for package in *.deb; do dpkg-deb --extract "$package" .; rm "$package"; done"#
+    );
     let mut unpack = Command::new("sh");
-    run(unpack.current_dir(&cache).args(["-ec", script, "unpack"]).args(DEBIAN.split_whitespace())).map_err(
-        |error| Error(format!("the node needs packages of Debian; on Debian, run `apt-get update` first: {error}")),
-    )?;
-    fs::write(&list, DEBIAN).map_err(Error::file(&list))?;
+    run(unpack.current_dir(&cache).args(["-ec", &script])).map_err(|error| {
+        Error(format!("the node needs packages of Debian; on Debian, run `apt-get update` first: {error}"))
+    })?;
+    fs::write(&list, packages).map_err(Error::file(&list))?;
     Ok(root)
 }

@@ -8,7 +8,12 @@ const PAGE: &str = include_str!("../../../../docs/routing/first-release.md");
 
 /// Returns the blocks in `language` of the section whose heading begins with `heading`.
 pub(crate) fn blocks(heading: &str, language: &str) -> Vec<&'static str> {
-    let section = PAGE.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
+    blocks_of(PAGE, heading, language)
+}
+
+/// Does the same for another page.
+pub(crate) fn blocks_of(page: &'static str, heading: &str, language: &str) -> Vec<&'static str> {
+    let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
     let blocks = section.split("```").skip(1).step_by(2);
     blocks.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).collect()
 }

@@ -4,6 +4,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "what fails in a helper fails its test")]
 
+mod applications;
 mod clients;
 mod flux;
 mod guide;
@@ -23,7 +24,12 @@ use real_node::{Lifetime, Node};
 #[test]
 #[ignore = "needs root; `cargo xtask test --cluster` runs it"]
 fn the_chain_runs_on_real_pods() {
-    on_a_node(&["flux:: rollouts::a_", "guide::the_last_commands_remove_everything"]);
+    on_a_node(&[
+        "applications::a_ applications::tenant::",
+        "applications::the_applications_outlast_konfidence",
+        "flux:: rollouts::a_",
+        "guide::the_last_commands_remove_everything",
+    ]);
 }
 
 #[test]
@@ -42,6 +48,12 @@ fn rollouts_survive_kills_on_real_pods() {
 #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
 fn the_time_of_a_rollback() {
     on_a_node(&["rollouts::measure"]);
+}
+
+#[test]
+#[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+fn the_times_of_a_push() {
+    on_a_node(&["applications::figures::"]);
 }
 
 /// Runs the tests that each filter selects, side by side, and checks that the node leaves the machine as it was.

@@ -1,0 +1,110 @@
+//! The figures of `docs/performance.md`. Each side takes its turn in every round.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use super::sample::{Sample, request};
+use crate::shell::{run, until};
+
+const ROUNDS: u32 = 5;
+
+/// Two runs for each of three stages, side by side as in `push`, and one upload.
+const HELM_AND_ORAS: &str = "for stage in dev test prod; do for run in 1 2; do helm template fast app -n $stage >$stage-$run.yaml & done; done; wait
+    oras push $REGISTRY/fast/plain:$version app *-1.yaml";
+
+/// Defines `fetch URL FIELDS` and `apply KIND NAME SPEC`. Flux reconciles a changed object at once.
+const FLUX: &str = r#"apply() { kubectl -n $namespace apply --server-side -f - <<<"---
+{apiVersion: ${1%/*}, kind: ${1##*/}, metadata: {name: $2}, spec: {interval: 10m, $3}}"; }
+    fetch() {
+        apply source.toolkit.fluxcd.io/v1/OCIRepository v$version "url: 'oci://$1', secretRef: {name: registry-login}, \
+            certSecretRef: {name: konfidence-registry-ca}, $2"
+        kubectl -n $namespace wait ocirepository/v$version --for condition=Ready
+    }
+    "#;
+
+const FLUX_WITH_A_CHART: &str = r#"helm package app --version $version.0.0; helm push shop-*.tgz oci://$REGISTRY/plain
+    fetch $REGISTRY/plain/shop "ref: {tag: $version.0.0}, \
+        layerSelector: {mediaType: application/vnd.cncf.helm.chart.content.v1.tar+gzip, operation: copy}"
+    apply helm.toolkit.fluxcd.io/v2/HelmRelease plain "chartRef: {kind: OCIRepository, name: v$version}""#;
+
+const FLUX_WITH_OVERLAYS: &str = r#"for part in 1:db 2:migration '3:background.yaml, cart.yaml, db.yaml, programs.yaml, web'; do
+        cp -R app/base ${part%%:*}; sed -i "s/^resources.*/resources: [${part#*:}.yaml]/" ${part%%:*}/kustomization.yaml
+    done
+    flux push artifact oci://$REGISTRY/plain/overlay:$version --path . --source test --revision 1
+    fetch $REGISTRY/plain/overlay "ref: {tag: '$version'}"
+    for phase in 1 2 3; do
+        suffix=$([ $phase != 2 ] || echo ", nameSuffix: -v$version")
+        apply kustomize.toolkit.fluxcd.io/v1/Kustomization phase-$phase "sourceRef: {kind: OCIRepository, name: v$version}, \
+            path: '$phase', targetNamespace: $namespace, prune: false, wait: true $suffix"
+        [ $phase = 3 ] || kubectl -n $namespace wait kustomization/phase-$phase --for condition=Ready --timeout 2m
+    done"#;
+
+#[expect(clippy::disallowed_methods, reason = "it measures real time")]
+fn timed(work: impl FnOnce()) -> Duration {
+    let began = Instant::now();
+    work();
+    began.elapsed()
+}
+
+/// Prints the medians of both sides, without the first round.
+fn compare(what: &str, mut round: impl FnMut(u32) -> [Duration; 2]) {
+    let times: Vec<_> = (2..ROUNDS + 3).map(&mut round).skip(1).collect();
+    let [ours, theirs] = [0, 1].map(|side| {
+        let mut times: Vec<_> = times.iter().map(|both| both[side]).collect();
+        *times.select_nth_unstable(ROUNDS as usize / 2).1
+    });
+    eprintln!("{what}: {ours:.2?} against {theirs:.2?}; ratio {:.2}; {times:.2?}", ours.div_duration_f64(theirs));
+}
+
+/// Returns a script that goes to a new folder with this version.
+fn prepared(sample: &Sample, version: u32) -> String {
+    format!("cd {}; version={version}\n", run(&format!("{}printf $top", sample.checkout(version, ""))))
+}
+
+#[test]
+#[ignore = "a benchmark that runs on a node"]
+fn measure() {
+    for (sample, alone) in
+        [(Sample::chart("quick"), FLUX_WITH_A_CHART), (Sample::overlays("swift"), FLUX_WITH_OVERLAYS)]
+    {
+        sample.install_plainly();
+        sample.set_up();
+        // Flux alone gets the namespace of prod.
+        let namespace = format!("{}-prod", sample.name);
+        run(&format!("kubectl -n {} delete vectorpromotionconfig to-prod", sample.name));
+        compare(&format!("first response, {}", if sample.is_chart { "chart" } else { "overlays" }), |version| {
+            let scripts = ["konfidence push".into(), format!("namespace={namespace}\n{FLUX}{alone}")];
+            [0, 1].map(|side| {
+                let (go, stage) = (prepared(&sample, version), ["dev", "prod"][side]);
+                let address =
+                    format!("kubectl -n {}-{stage} get service web -o jsonpath={{.spec.clusterIP}}", sample.name);
+                let time = timed(|| {
+                    run(&(go + &scripts[side]));
+                    let (address, wanted) = (until(&address, "."), format!("web {version},"));
+                    while !request(&address).is_ok_and(|body| body.starts_with(&wanted)) {
+                        thread::sleep(Duration::from_millis(50));
+                    }
+                });
+                // The old pods and Flux's wait for the new ones end meanwhile.
+                thread::sleep(Duration::from_secs(15));
+                time
+            })
+        });
+    }
+
+    let sample = Sample::chart("fast");
+    run(&format!(
+        "{}konfidence init app --registry $REGISTRY/fast --stages dev,test,prod; cp konfidence.yaml $TMPDIR/fast.yaml
+        kubectl apply -f setup.yaml; kubectl -n fast delete vectorpromotionconfig to-dev",
+        sample.checkout(1, "")
+    ));
+    for push in ["konfidence push", "konfidence push --no-publish"] {
+        let first = if push.ends_with("push") { 0 } else { 100 };
+        compare(push, |version| {
+            [push, HELM_AND_ORAS].map(|script| {
+                let go = prepared(&sample, first + version);
+                timed(|| drop(run(&(go + script))))
+            })
+        });
+    }
+}
