@@ -7,6 +7,7 @@ use konfidence_types::VectorPromotion;
 use kube::{Resource, ResourceExt};
 use serde::Serialize;
 
+use crate::application::is_in_place;
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
@@ -104,7 +105,10 @@ impl OutcomeArgs {
             let Some(waited) = self.wait.run(cluster, &name).await else { return Ok(()) };
             say(format!("promotion {}/{name} succeeded: {}", cluster.namespace, waited.end?))?;
         }
-        if awaits_clearance(promotion) && has_rollout(&*cluster.policies().stage(&stage).await?) {
+        let written = cluster.policies().stage(&stage).await;
+        // In place a release can fail without any policy, so a wait that ended here would report a wrong success.
+        if written.as_ref().is_ok_and(|it| is_in_place(it)) || (awaits_clearance(promotion) && has_rollout(&*written?))
+        {
             self.follow(cluster, &stage, &promotion.spec.vector).await?;
         }
         Ok(())

@@ -18,7 +18,7 @@ pub(super) fn show(gates: &StageGates, marks: &Marks, now: Timestamp) -> Markup 
         @if let Some(rollout) = &gates.rollout { (card("Rollout", &gates.stage.to_string(), &html! {
             div.body.stack { (state(rollout, marks, now)) }
             footer {
-                @if rollout.ends.is_some() { span.grow.dim.small { "Preview with " code { (PREVIEW_HEADER) ": " (rollout.id) } } } @else { span.grow {} }
+                @if rollout.ends.is_some() && !rollout.is_in_place { span.grow.dim.small { "Preview with " code { (PREVIEW_HEADER) ": " (rollout.id) } } } @else { span.grow {} }
                 @if rollout.is_aborted { a.button href=(dialog("retry")) { "Retry…" } }
                 @if rollout.failure.is_none() { a.button href=(dialog("abort")) { "Abort…" } }
                 @if rollout.awaits_approval { a.button.primary href=(dialog("continue")) { "Continue…" } }

@@ -61,11 +61,14 @@ pub(super) fn build(
     mut images: Vec<Component>,
     version: Option<&str>,
 ) -> Result<Uploads, String> {
-    let upload = |name: &str, version: &str, artifact| {
-        let reference =
-            config.repository(name)?.with_version(version).map_err(|why| format!("--version {version}: {why}"))?;
-        Ok::<_, String>(Upload { reference, artifact })
-    };
+    let upload =
+        |name: &str, version: &str, artifact| {
+            let reference =
+                config.repository(name)?.with_version(version).ok().filter(|it| it.range().is_none()).ok_or_else(
+                    || format!("--version {version} is no tag: use letters, digits and ._+- as in 1.4.0"),
+                )?;
+            Ok::<_, String>(Upload { reference, artifact })
+        };
     let mut charts = Vec::<(&str, Upload)>::new();
     for (stage, chart) in stages.iter().filter_map(|it| Some((&*it.stage, it.chart.as_ref()?))) {
         if charts.iter().all(|(_, known)| known.artifact.digest() != chart.digest()) {

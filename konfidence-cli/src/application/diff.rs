@@ -113,6 +113,6 @@ pub(crate) async fn warn_of_stores(cluster: &Cluster, name: &StageName) {
     }
 }
 
-fn is_in_place(stage: &Stage) -> bool {
+pub(crate) fn is_in_place(stage: &Stage) -> bool {
     stage.status.as_ref().is_some_and(|status| condition(&status.conditions, IN_PLACE).is_some())
 }

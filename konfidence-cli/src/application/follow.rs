@@ -1,5 +1,6 @@
 //! `push --wait`: one vector through the stages, until it fails or needs a person (D13).
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use konfidence_sdk::kernel::Remedy;
@@ -40,7 +41,8 @@ pub(super) async fn release(
     let status = format!("`konfidence status -n {}`", cluster.namespace);
     let following = async {
         for (index, stage) in stages.iter().enumerate() {
-            let (name, mut shown, mut unseen) = (&stage.stage, String::new(), 0);
+            let (name, mut shown, mut unseen) = (&stage.stage, BTreeSet::new(), 0);
+            let mut last = String::new();
             loop {
                 let line = match look(cluster, stage, vector).await {
                     Ok(State::Serves) => break tell(format!("{name} serves {vector}"))?,
@@ -59,10 +61,11 @@ pub(super) async fn release(
                     Err(Failure::Other(outage)) => format!("still trying: {outage}"),
                     Err(failure) => return Err(failure),
                 };
-                if line != shown && !line.is_empty() {
+                // The controllers pass through states that last a moment, and Flux repeats its attempts.
+                if line == last && !line.is_empty() && shown.insert(line.clone()) {
                     complain(format!("{name}: {line}"));
-                    shown = line;
                 }
+                last = line;
                 tokio::time::sleep(PACE).await;
             }
         }
@@ -86,7 +89,7 @@ async fn look(cluster: &Cluster, rendered: &Rendered, vector: &str) -> Result<St
     match ready.reason.parse() {
         Ok(StageReason::Active) => Ok(State::Serves),
         Ok(StageReason::ActivationFailed) => {
-            Err(Failure::Unsuccessful(format!("{name}: {} with -n {project}", ready.message)))
+            Err(Failure::Unsuccessful(format!("{name}: {} (the project is `-n {project}`)", ready.message)))
         }
         _ if stage.is(STALLED) => Err(Failure::Unsuccessful(format!("{name}: {}", ready.message))),
         Ok(StageReason::Activating) => {

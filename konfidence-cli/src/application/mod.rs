@@ -22,7 +22,7 @@ mod render;
 mod source;
 
 pub(crate) use self::config::Schema;
-pub(crate) use self::diff::{Diff, warn_of_stores};
+pub(crate) use self::diff::{Diff, is_in_place, warn_of_stores};
 pub(crate) use self::doctor::Doctor;
 pub(crate) use self::init::Init;
 pub(crate) use self::push::Push;

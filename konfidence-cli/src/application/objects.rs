@@ -8,6 +8,9 @@ use konfidence_sdk::registry::application::{PRUNED, split_image, visit_container
 use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::Value;
 
+/// The annotation that says when Helm deletes a hook.
+pub(super) const HOOK_DELETION: &str = "helm.sh/hook-delete-policy";
+
 /// The standard kinds without a namespace. Of other kinds, those are taken for such whose name begins with `Cluster`.
 const CLUSTER_KINDS: [&str; 16] = [
     "APIService",
@@ -155,6 +158,13 @@ impl Object {
 
     pub(super) fn claims(&self) -> impl Iterator<Item = &str> {
         items(&self.pod()["volumes"]).iter().filter_map(|volume| volume["persistentVolumeClaim"]["claimName"].as_str())
+    }
+
+    /// Returns whether this is a hook that Helm may delete: a stateless one, or a Secret that exists only while hooks run.
+    pub(super) fn is_disposable_hook(&self) -> bool {
+        let is_temporary = text(&self.json["metadata"]["annotations"][HOOK_DELETION]).contains("hook-succeeded");
+        self.hook().is_some()
+            && (self.is_pruned() || self.is("", &["Pod"]) || (self.is("", &["Secret"]) && is_temporary))
     }
 
     pub(super) fn has_claim(&self) -> bool {

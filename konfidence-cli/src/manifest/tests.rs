@@ -43,7 +43,7 @@ async fn manifests_of_the_repository_are_valid_and_defaulted() {
 #[test]
 fn every_folder_with_manifests_is_tested() {
     // examples/assembly and examples/policies are tested with their guides, in tests/book.rs.
-    // examples/deployer and examples/two-services are tested on a real node, in tests/node.
+    // examples/deployer, examples/own-application and examples/two-services are tested on a real node, in tests/node.
     // examples/local and examples/promotion-pipeline are tested in tests/pipeline.
     // examples/fleet-upgrade is tested in tests/upgrade.rs, and examples/routing in tests/routing.rs.
     let known = [
@@ -52,6 +52,11 @@ fn every_folder_with_manifests_is_tested() {
         "examples/fleet-upgrade",
         "examples/fleet-upgrade/runs",
         "examples/local",
+        "examples/own-application/chart",
+        "examples/own-application/chart/templates",
+        "examples/own-application/kustomize/base",
+        "examples/own-application/kustomize/overlays/dev",
+        "examples/own-application/kustomize/overlays/prod",
         "examples/policies",
         "examples/promotion-pipeline",
         "examples/promotion-pipeline/chart",

@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use konfidence_sdk::policy::{RolloutState, StageName};
-use konfidence_types::GoDuration;
+use konfidence_types::condition_type::STALLED;
+use konfidence_types::{GoDuration, Stage, StageReason, condition};
 
+use crate::application::is_in_place;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
@@ -57,6 +59,9 @@ async fn look(cluster: &Cluster, name: &StageName, vector: &str) -> Result<Optio
             stage.spec.vector
         )));
     }
+    if let Some(stalled) = stalled_in_place(&stage) {
+        return Err(Failure::Unsuccessful(format!("{name}: {stalled}")));
+    }
     let gates = cluster.policies().gates(name).await?;
     Ok(Some(match (gates.rollout.filter(|rollout| rollout.vector == vector), gates.holding_traffic.first()) {
         (Some(rollout), _) if rollout.failure.is_some() => {
@@ -65,6 +70,15 @@ async fn look(cluster: &Cluster, name: &StageName, vector: &str) -> Result<Optio
         (_, Some(gate)) => gate.fact().to_string(),
         (rollout, None) => rollout.as_ref().map(progress).unwrap_or_default(),
     }))
+}
+
+/// Returns why the present vector of a Stage that is updated in place goes no further, which needs no rollout.
+fn stalled_in_place(stage: &Stage) -> Option<&str> {
+    let stalled = condition(&stage.status.as_ref()?.conditions, STALLED).filter(|_| is_in_place(stage))?;
+    // The rollout reports an abort. After a retry, this condition outlasts that for a moment.
+    let is_abort = stalled.reason == StageReason::ActivationFailed.as_str();
+    (stalled.status == "True" && stalled.observed_generation == stage.metadata.generation && !is_abort)
+        .then_some(&stalled.message)
 }
 
 fn progress(rollout: &RolloutState) -> String {

@@ -119,9 +119,10 @@ impl Rollback {
         let message =
             format!("promotion {} takes {stage} back to vector {}", Key::of(promotion), promotion.spec.vector);
         self.outcome.report_with(&cluster, promotion, message, &remarks(&endorsed)).await?;
-        // A rollback is over when the traffic is back. One on a Stage with steps has been followed already.
+        // A rollback is over when the traffic is back. One on a Stage with steps, or in place, has been followed already.
         let written = cluster.policies().stage(&stage).await?;
         if !konfidence_sdk::policy::has_rollout(&written)
+            && !crate::application::is_in_place(&written)
             && written.status.as_ref().is_some_and(|it| it.active.is_some())
         {
             self.outcome.follow(&cluster, &stage, &promotion.spec.vector).await?;

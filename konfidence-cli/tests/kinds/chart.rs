@@ -24,12 +24,13 @@ fn one_dashboard_shows_every_domain_and_the_api() {
     let mut values: Vec<_> = domains::ALL.iter().map(|it| format!("domains.{}.enabled=true", it.name)).collect();
     values
         .push("monitoring.dashboard=true,api.enabled=true,api.behindProxy=true,api.publicUrl=https://a.example".into());
+    values.push("domains.application.registry=registry.example/shop".into());
     let [map] = &render("monitoring.yaml", &values)[..] else { panic!("the dashboard is one ConfigMap") };
     let dashboard: Value = serde_json::from_str(text(&map["data"]["konfidence-system.konfidence.json"])).unwrap();
     let panels = dashboard["panels"].as_array().unwrap();
 
-    // Landscapes have no metrics of their own, and appear in the panels of the process.
-    for domain in domains::ALL.iter().filter(|it| it.name != "landscape") {
+    // Landscapes and applications have no metrics of their own, and appear in the panels of the process and of delivery.
+    for domain in domains::ALL.iter().filter(|it| !["application", "landscape"].contains(&it.name)) {
         let table = fs::read_to_string(format!("{ROOT}/deploy/chart/domains/{}/monitoring.yaml", domain.name)).unwrap();
         let title = serde_saphyr::from_str::<Value>(&table).unwrap()["panels"][0]["title"].take();
         assert!(panels.iter().any(|panel| panel["title"] == title), "{}", domain.name);

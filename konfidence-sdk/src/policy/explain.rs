@@ -72,7 +72,7 @@ impl RolloutState {
         }));
         root.facts.extend(self.waits_for.iter().map(|text| Fact::new("wait", Waiting, text)));
         root.facts.extend(
-            self.ends.map(|_| {
+            self.ends.filter(|_| !self.is_in_place).map(|_| {
                 Fact::new("preview", Note, format!("preview: send the header `{PREVIEW_HEADER}: {}`", self.id))
             }),
         );

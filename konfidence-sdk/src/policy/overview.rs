@@ -95,6 +95,9 @@ pub struct RolloutState {
     pub failure: Option<String>,
     /// Whether that is an abort, which can be retried.
     pub is_aborted: bool,
+    /// Whether the Stage is updated in place, where the vector has all users from its first step on, and no preview.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_in_place: bool,
 }
 
 impl StageGates {
@@ -174,6 +177,7 @@ fn rollout(view: &StageView) -> Option<RolloutState> {
         ends: run.map(|run| run.end()),
         failure,
         is_aborted: view.abort().is_some(),
+        is_in_place: super::snapshot::is_in_place(&view.stage),
         steps: progress.rollout.steps,
         checks: progress.readings,
     })

@@ -82,8 +82,9 @@ pub struct Chart {
     pub secrets: BTreeMap<String, SecretKey>,
     /// Changes of single objects after Helm has rendered them.
     pub patches: Vec<Patch>,
-    /// Whether an autoscaler owns the replica count of a workload.
-    pub is_autoscaled: bool,
+    /// Whether upgrades need server-side apply. Without it, Helm would remove the replica count that an autoscaler has set,
+    /// and fail to create a hook that exists.
+    pub applies_on_server: bool,
 }
 
 /// One key of a Secret in the namespace of the stage.

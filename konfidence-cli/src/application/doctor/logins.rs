@@ -70,7 +70,7 @@ impl Check<'_> {
         };
         let secrets: Vec<_> = account.image_pull_secrets.into_iter().flatten().map(|secret| secret.name).collect();
         let remedy = format!(
-            "run `kubectl -n {namespace} create secret docker-registry {} --docker-server={} --docker-username=USER --docker-password=PASSWORD`",
+            "run `kubectl -n {namespace} create secret docker-registry {} --docker-server={} --docker-username=USER --docker-password=PASSWORD`, after deleting that Secret if it exists",
             secrets.first().map_or("NAME", String::as_str),
             self.repository.host()
         );

@@ -4,7 +4,6 @@ mod installation;
 mod logins;
 
 use clap::Args;
-use k8s_openapi::api::core::v1::Secret;
 use konfidence_types::Stage;
 use konfidence_types::delivery::condition_type::IN_PLACE;
 use kube::api::ApiResource;
@@ -115,13 +114,6 @@ async fn landscape(cluster: &Cluster, stage: &Rendered) -> Result<Vec<Finding>, 
         format!("Stage {name} is not updated in place: {APPLY_SETUP}, and see `konfidence explain stage/{name} -n {namespace}`")
     });
     let mut findings = vec![Finding::unless(lack, format!("Stage {name} is updated in place"))];
-    for (path, source) in stage.plan.chart.iter().flat_map(|chart| &chart.secrets) {
-        let (secret, key) = (&source.name, &source.key);
-        let stored = get(cluster, &ApiResource::erase::<Secret>(&()), namespace, secret).await?;
-        let lack = stored.is_none_or(|it| it.data["data"][key].is_null()).then(|| {
-            format!("the value {path} has no source: run `kubectl -n {namespace} create secret generic {secret} --from-literal={key}=VALUE`")
-        });
-        findings.push(Finding::unless(lack, format!("Secret {secret} in {namespace} has the value {path}")));
-    }
+    findings.extend(preflight::secret_values(cluster, stage).await?);
     Ok(findings)
 }

@@ -155,8 +155,11 @@ fn rule(group: &str, resources: &[&str], verbs: &[&str]) -> Value {
 /// D36
 fn deployer_rules(stage: &Rendered) -> Vec<Value> {
     let common = COMMON.iter().flat_map(|(group, kinds)| kinds.iter().map(|kind| (*group, *kind, false)));
-    let own =
-        stage.objects.iter().filter(|it| !it.is_cluster_wide()).map(|it| (it.group(), it.kind(), it.hook().is_some()));
+    let own = stage
+        .objects
+        .iter()
+        .filter(|it| !it.is_cluster_wide())
+        .map(|it| (it.group(), it.kind(), it.is_disposable_hook()));
     let mut plurals = BTreeMap::<_, BTreeSet<String>>::new();
     for (group, kind, is_hook) in common.chain(own) {
         // Helm's history and the copies for a migration are Secrets, and Helm deletes a hook before it runs it again.

@@ -6,7 +6,7 @@ mod rights;
 use std::fmt::Display;
 
 use futures::future::join_all;
-use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::api::core::v1::{Namespace, Secret};
 use konfidence_types::{Stage, VectorTemplate, label};
 use kube::api::{ApiResource, DynamicObject};
 use kube::{Api, ResourceExt};
@@ -89,7 +89,11 @@ pub(super) async fn require(
         let is_urgent = |it: &Finding| index == 0 && it.state == State::Unknown;
         let of_adoption =
             of_adoption.map(|it| if is_urgent(&it) { Finding { state: State::Missing, ..it } } else { it });
-        for finding in findings.into_iter().chain(of_adoption) {
+        // A CI job may not read Secrets. Those of a later stage can still be created before its approval.
+        let values = secret_values(cluster, &stages[index]).await.unwrap_or_default().into_iter();
+        let values = values
+            .map(|it| if index > 0 && it.state == State::Missing { Finding { state: State::Note, ..it } } else { it });
+        for finding in findings.into_iter().chain(of_adoption).chain(values) {
             match finding.state {
                 State::Missing => lacks.push(finding),
                 State::Unknown | State::Note => complain(format!("warning: {}", finding.text)),
@@ -126,7 +130,9 @@ pub(super) async fn examine(cluster: &Cluster, stage: &Rendered) -> (Vec<Finding
                 None,
             );
         }
-        Ok((None, _)) => format!("stage {name} has no namespace {namespace}: {APPLY_SETUP}"),
+        Ok((None, _)) => format!(
+            "stage {name} has no namespace {namespace}: run `konfidence init --setup-only` if the stage is new, and {APPLY_SETUP}"
+        ),
         Ok((Some(found), _)) if !has_consented(&found) => format!(
             "namespace {namespace} has not consented to project {project}: have an admin run `kubectl label namespace {namespace} {}={project}`",
             label::ADOPTABLE_BY
@@ -147,4 +153,18 @@ pub(super) async fn examine(cluster: &Cluster, stage: &Rendered) -> (Vec<Finding
         }
     };
     (vec![Finding::new(State::Missing, lack)], None)
+}
+
+/// Checks that each value that comes from a Secret exists.
+pub(super) async fn secret_values(cluster: &Cluster, stage: &Rendered) -> Result<Vec<Finding>, Failure> {
+    let (namespace, mut findings) = (&stage.plan.namespace, Vec::new());
+    for (path, source) in stage.plan.chart.iter().flat_map(|chart| &chart.secrets) {
+        let (secret, key) = (&source.name, &source.key);
+        let stored = get(cluster, &ApiResource::erase::<Secret>(&()), namespace, secret).await?;
+        let lack = stored.is_none_or(|it| it.data["data"][key].is_null()).then(|| {
+            format!("the value {path} has no source: run `kubectl -n {namespace} create secret generic {secret} --from-literal={key}=VALUE`")
+        });
+        findings.push(Finding::unless(lack, format!("Secret {secret} in {namespace} has the value {path}")));
+    }
+    Ok(findings)
 }

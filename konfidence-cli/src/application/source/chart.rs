@@ -17,6 +17,8 @@ use crate::application::config::{Config, Stage};
 use crate::application::objects::{Object, text};
 use crate::manifest;
 
+/// Helm stores a release, with the chart but without its subcharts, as Base64 in a Secret of at most 1 MiB.
+const MAX_RELEASE_BYTES: usize = 768 << 10;
 const REMEDIES: &str = "if it lacks a value, give that in the stage's `values` or `set` (`init --values` or `--set`), or if it \
                         is secret, name its path in the stage's `secrets` (`init --secret`)";
 
@@ -27,6 +29,13 @@ pub(super) fn render(config: &Config, package: &Package, stage: &Stage, rendered
     let (package, mut values) = (package.without_defaults(&nulls)?, given.clone());
     nulls.iter().for_each(|keys| values::put(&mut values, keys, None));
     let (release, archive) = (config.release().unwrap_or_default(), package.pack()?);
+
+    if archive.len() > MAX_RELEASE_BYTES && package.without_subcharts().pack()?.len() > MAX_RELEASE_BYTES {
+        let limit = MAX_RELEASE_BYTES >> 10;
+        return Err(format!(
+            "the chart's own files pack to more than {limit} KiB, which Helm cannot store: move large ones into an image"
+        ));
+    }
 
     // The second run differs in all that may differ in the cluster: the version, the secret values, and the time.
     let reads_clock =
@@ -62,7 +71,8 @@ pub(super) fn render(config: &Config, package: &Package, stage: &Stage, rendered
 
     let artifact = artifacts::chart(&package.metadata, archive.into());
     let (secrets, digest) = (stage.secrets.clone(), artifact.digest());
-    rendered.plan.chart = Some(Chart { digest, release, values, secrets, patches: Vec::new(), is_autoscaled: false });
+    rendered.plan.chart =
+        Some(Chart { digest, release, values, secrets, patches: Vec::new(), applies_on_server: false });
     (rendered.chart, rendered.chart_name) = (Some(artifact), text(&package.metadata["name"]).to_owned());
     compare(&package, &second, rendered)?;
     if package.has_definitions() {

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 pub(super) use self::manifests::{has_kustomization, unread_folders};
 use self::package::Package;
 use super::config::{Config, Stage};
-use super::objects::{Object, items, text};
+use super::objects::{HOOK_DELETION, Object, items, text};
 use crate::failure::Failure;
 use crate::manifest;
 
@@ -81,6 +81,7 @@ fn render_stage(config: &Config, package: Option<&Package>, name: &str, stage: &
     rendered.check()?;
     rendered.take_migrations(&config.migrations)?;
     rendered.adapt();
+    rendered.keep_hooks();
     let kept = rendered.objects.iter().filter(|it| !it.is_pruned() && it.hook().is_none());
     rendered.plan.kept = kept.map(Object::title).collect();
     Ok(rendered)
@@ -173,6 +174,7 @@ impl Rendered {
                 }
                 None if name.len() > MAX_MIGRATION_NAME => "has a name of more than 54 characters: shorten it",
                 None => {
+                    follow_revision(self.plan.chart.as_mut(), job, &self.objects);
                     self.plan.migrations.push(name.clone());
                     continue;
                 }
@@ -198,7 +200,27 @@ impl Rendered {
                 }
             }
             if let Some(chart) = chart {
-                chart.is_autoscaled |= is_scaled;
+                chart.applies_on_server |= is_scaled;
+            }
+        }
+    }
+
+    /// D30: Helm deletes a hook before it creates it again, also one that is marked `keep`. It knows no policy `never`, and
+    /// deletes a hook only by those that it knows.
+    fn keep_hooks(&mut self) {
+        let Some(chart) = &mut self.plan.chart else { return };
+        for object in self.objects.iter_mut().filter(|it| it.hook().is_some() && !it.is_disposable_hook()) {
+            let annotations = json!({HOOK_DELETION: "never"});
+            object.json["metadata"]["annotations"][HOOK_DELETION] = "never".into();
+            let (api_version, kind) = (&object.json["apiVersion"], object.kind());
+            let kept = json!({"apiVersion": api_version, "kind": kind, "metadata": {"name": "any", "annotations": annotations}});
+            patch(Some(chart), object, &kept);
+            chart.applies_on_server = true;
+            if !object.is("", &["PersistentVolumeClaim", "Secret"]) {
+                self.warnings.push(format!(
+                    "{} is a hook that may hold data, so it is updated and never created anew: to run it with each release, make it a Job",
+                    object.title()
+                ));
             }
         }
     }
@@ -214,6 +236,19 @@ impl Rendered {
             let name = format!("{:.MAX_MIGRATION_NAME$}-{}", job.name(), fnv(&spec.to_string(), 8));
             patch(Some(chart), job, &json!([{"op": "replace", "path": "/metadata/name", "value": name}]));
         }
+    }
+}
+
+/// D5: a Job that is named after the release's revision has a 1 here, and another number in the cluster. It gets this name
+/// there too, or Helm would run it a second time.
+fn follow_revision(chart: Option<&mut Chart>, job: &Object, all: &[Object]) {
+    let parts = job.name().split('-').map(|part| if part == "1" { "[0-9]+".into() } else { regex::escape(part) });
+    let name = parts.collect::<Vec<_>>().join("-");
+    let Ok(any_revision) = regex::Regex::new(&format!("^{name}$")) else { return };
+    let is_alone = all.iter().filter(|it| it.is_job() && any_revision.is_match(it.name())).count() == 1;
+    if let Some(chart) = chart.filter(|_| is_alone && name.contains('[')) {
+        let patch = json!([{"op": "replace", "path": "/metadata/name", "value": job.name()}]).to_string();
+        chart.patches.push(Patch { kind: "Job".into(), name, patch });
     }
 }
 

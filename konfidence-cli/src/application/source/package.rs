@@ -139,6 +139,12 @@ impl Package {
         package
     }
 
+    pub(super) fn without_subcharts(&self) -> Self {
+        let mut package = self.clone();
+        package.files.retain(|path, _| !path.starts_with("charts/"));
+        package
+    }
+
     pub(super) fn pack(&self) -> Result<Vec<u8>, String> {
         pack(self.files.iter().map(|(path, content)| (format!("chart/{path}"), content.as_slice())))
     }

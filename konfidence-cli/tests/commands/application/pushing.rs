@@ -18,7 +18,13 @@ fn the_page_takes_a_folder_through_dev_an_approval_and_prod() {
     let printed = work.sh(&format!("cp -R $SAMPLE/kustomize deploy\n{script}konfidence doctor")).ok();
     assert_has(
         &printed,
-        &["prod: it waits for approval", "Deployment web\n", "image: busybox:1.38\n", "prod is updated in place"],
+        &[
+            "prod: it waits for approval",
+            "prod/prod serves",
+            "Deployment web\n",
+            "image: busybox:1.38\n",
+            "prod is updated in place",
+        ],
     );
     let active = work.sh("kubectl get stages -A -o 'jsonpath={..active.vector}'").ok();
     assert_eq!(active.split(' ').filter_map(|it| it.rsplit(':').next()).collect::<Vec<_>>(), ["1.1.0", "1.0.0"]);
@@ -87,7 +93,7 @@ fn d12_d18_nothing_is_pushed_to_a_cluster_that_is_not_set_up() {
     let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
     assert_refused(&work.sh("init; konfidence push"), &["kubectl apply -f setup.yaml"]);
     work.sh("sed /adoptable-by/d setup.yaml | kubectl apply -f -").ok();
-    let remedy = "kubectl label namespace shop-dev konfidence.cloud/adoptable-by=shop";
+    let remedy = "kubectl label namespace shop-prod konfidence.cloud/adoptable-by=shop";
     assert_refused(&work.sh("konfidence push"), &["has not consented", remedy]);
     let doctor = work.sh("konfidence doctor");
     assert_refused(&doctor, &["found a lack"]);

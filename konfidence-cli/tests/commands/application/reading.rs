@@ -14,7 +14,8 @@ fn the_sample_renders_as_its_own_tools_render_it() {
 
     assert_refused(&work.sh("rm -r app; cp -R $SAMPLE/chart app; init"), &["konfidence.yaml exists", "--force"]);
     work.sh("init --force").ok();
-    let helm = "helm template shop app -f app/values-prod.yaml | sed 's/^  password: .*/  password: <generated>/'";
+    // Kubernetes reads the mode as an octal number, and the parser of this test does not.
+    let helm = "helm template shop app -f app/values-prod.yaml | sed 's/^  password: .*/  password: <generated>/; s/0555/365/'";
     assert_eq!(work.objects("konfidence render --stage prod"), work.objects(helm));
 }
 

@@ -186,8 +186,7 @@ impl Objects<'_> {
             "crds": "Skip",
             "chartNameChangeStrategy": "InPlaceUpdate",
             "disableHooks": matches!(installed.way, Way::Again | Way::Return),
-            // An upgrade on the client's side would remove the replica count that the autoscaler has set.
-            "serverSideApply": if chart.is_autoscaled { "enabled" } else { "auto" },
+            "serverSideApply": if chart.applies_on_server { "enabled" } else { "auto" },
         });
         match installed.way {
             Way::Return => upgrade["strategy"] = json!({"name": "RetryOnFailure", "retryInterval": "30s"}),
@@ -203,6 +202,11 @@ impl Objects<'_> {
             "install": {"crds": "Skip"},
             "upgrade": upgrade,
             "rollback": {"disableHooks": true, "disableWait": true},
+            // Flux repairs objects as it does for manifests, but runs no Job again, and undoes no scaling and no new password.
+            "driftDetection": {"mode": "enabled", "ignore": [
+                {"paths": [""], "target": {"kind": "Job|PersistentVolumeClaim|Pod|Secret"}},
+                {"paths": ["/spec/replicas"]},
+            ]},
             "values": chart.values,
             "valuesFrom": secrets.collect::<Value>(),
             "postRenderStrategy": "combined",

@@ -36,10 +36,15 @@ impl Checker for LandscapeChecker {
         };
         let may_adopt = label_of(before, label::PROJECT) == Some(project)
             && states.iter().any(|state| !state.items.iter().any(|it| is_rival(it)));
-        if !names(before, key, may_adopt) || own.clone().next().is_none() {
+        let is_offered = label_of(before, label::ADOPTABLE_BY) == Some(key.namespace())
+            && label_of(before, label::LANDSCAPE).is_none();
+        if !(names(before, key, may_adopt) || is_offered) || own.clone().next().is_none() {
             return violates("R62", format!("{name} is written for {key}, which does not own it"));
         }
         let deletes = !is_deleting(before) && (event.change == ChangeType::Deleted || is_deleting(&event.object));
+        if deletes && [label::ADOPTABLE_BY, label::KEEP].iter().any(|it| label_of(before, it).is_some()) {
+            return violates("D21", format!("{name} is deleted, although it may hold data"));
+        }
         if deletes && !own.any(|it| is_deleting(it)) {
             return violates("R63", format!("{name} is deleted for {key}, which is not being deleted"));
         }

@@ -10,6 +10,7 @@ use crate::shell::{attempt, run, until};
 use crate::{guide, killer};
 
 pub(crate) const VALUES: &str = "domains.policy.enabled=true,domains.history.enabled=true,\
+    domains.application.enabled=true,domains.application.registry=registry.test/own,\
     domains.policy.servers.main=http://10.99.0.1:9090,domains.policy.servers.gateway=http://10.99.0.1:8009";
 
 fn serving_project() -> Project {

@@ -36,7 +36,7 @@ pub(super) const MIGRATING: &str = "migrations: [first, second]";
 pub(super) fn chart(version: u32, release: &str) -> String {
     let digest = Digest::of(version.to_string().as_bytes());
     format!(
-        "chart: {{digest: '{digest}', release: {release}, values: {{}}, secrets: {{}}, patches: [], isAutoscaled: false}}"
+        "chart: {{digest: '{digest}', release: {release}, values: {{}}, secrets: {{}}, patches: [], appliesOnServer: false}}"
     )
 }
 

@@ -12,8 +12,7 @@ use crate::outgoing::{Destination, Response};
 use crate::store::Namespace;
 
 const NOTHING: [&str; 0] = [];
-const CHECK: &str =
-    "rollout: {steps: [{traffic: 100, checks: [it]}], checks: [{name: it, http: {service: web, path: /up}}]}";
+const CHECK: &str = "rollout: {timeout: 3h, steps: [{traffic: 100, checks: [it]}], checks: [{name: it, http: {service: web, path: /up}}]}";
 
 fn assert_reported(landscape: &Landscape, text: &str) {
     assert_has(&json!(landscape.world.all::<VectorDeployment>()), text);

@@ -131,6 +131,33 @@ fn adopt_and_release(sample: &Sample) {
     assert_eq!(run(&store), before, "the database has restarted, or has another password");
 }
 
+/// D5, D30, D32
+#[test]
+#[ignore = "runs on a node"]
+fn a_chart_keeps_a_claim_that_is_a_hook_migrates_once_and_is_repaired() {
+    let (go, kubectl) = (tenant::project("habits", tenant::CHART), "kubectl -n habits-dev");
+    run(&format!(
+        r#"{go}cat >app/templates/b.yaml <<END
+{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: data, annotations: {{helm.sh/hook: "pre-install,pre-upgrade"}}}},
+ spec: {{accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 1Mi}}}}}}}}
+---
+{{apiVersion: batch/v1, kind: Job, metadata: {{name: "migrate-{{{{ .Release.Revision }}}}"}}, spec: {{template: {{spec: {{restartPolicy: Never,
+ imagePullSecrets: [{{name: registry-login}}], containers: [{{name: it, image: "$BUSYBOX", command: ["true"]}}]}}}}}}}}
+END
+        echo 'migrations: [migrate-1]' >>konfidence.yaml; konfidence push --wait"#
+    ));
+    let claim = format!("{kubectl} get pvc data -o jsonpath={{.metadata.uid}}");
+    let before = run(&claim);
+    run(&format!("{go}sed -i s/1.0.0/1.1.0/ app/Chart.yaml; konfidence push --wait"));
+    assert_eq!(run(&claim), before);
+    let jobs = run(&format!("{kubectl} get jobs -o name"));
+    assert!(jobs.starts_with("job.batch/migrate-1-") && jobs.lines().count() == 1, "{jobs}");
+
+    run(&format!("{kubectl} delete configmap harmless; flux -n habits-dev reconcile helmrelease konfidence"));
+    until(&format!("{kubectl} get configmap harmless"), "harmless");
+    run("kubectl delete namespace habits");
+}
+
 /// D21, D30
 #[test]
 #[ignore = "runs on a node, after the other tests of this module"]

@@ -10,8 +10,11 @@ const GREEDY: [&str; 2] = [
      serviceAccountName: default, kubeConfig: {secretRef: {name: admin}}, sourceRef: {kind: OCIRepository, name: any}}}",
 ];
 
+/// The `files` of a chart.
+pub(super) const CHART: &str = "mkdir app/templates; echo '{apiVersion: v2, name: app, version: 1.0.0}' >app/Chart.yaml; cat >app/templates/a.yaml";
+
 /// Sets a project up for the harmless application that `files` writes into `app`. Returns a script that goes to its folder.
-fn project(name: &str, files: &str) -> String {
+pub(super) fn project(name: &str, files: &str) -> String {
     install();
     run(&format!(
         "mkdir -p $TMPDIR/{name}/app; cd $TMPDIR/{name}
@@ -33,8 +36,7 @@ fn finish(name: &str) {
 #[test]
 #[ignore = "runs on a node"]
 fn a_chart_gains_nothing_by_objects_that_only_the_cluster_sees() {
-    let chart = "mkdir app/templates; echo '{apiVersion: v2, name: guest, version: 1.0.0}' >app/Chart.yaml; cat >app/templates/a.yaml";
-    let go = project("guest", chart);
+    let go = project("guest", CHART);
     for object in GREEDY {
         let hidden = format!(
             r#"{{{{ if lookup "v1" "ConfigMap" .Release.Namespace "harmless" }}}}{}{object}{{{{ end }}}}"#,
@@ -43,6 +45,18 @@ fn a_chart_gains_nothing_by_objects_that_only_the_cluster_sees() {
         let refusal =
             attempt(&format!("{go}cat >app/templates/b.yaml <<<'{hidden}'; konfidence push --wait")).unwrap_err();
         assert!(refusal.contains("forbidden") && refusal.contains("guest-dev:konfidence-deployer"), "{refusal}");
+    }
+    // Neither would the controllers, if a vector could make them try.
+    for request in [
+        "delete namespace guest-dev",
+        "delete helmrelease konfidence",
+        r#"patch helmrelease konfidence --type merge -p '{"spec": {"serviceAccountName": null}}'"#,
+        r#"patch helmrelease konfidence --type merge -p '{"spec": {"targetNamespace": "kube-system"}}'"#,
+        r#"patch helmrelease konfidence --type merge -p '{"spec": {"kubeConfig": {"secretRef": {"name": "admin"}}}}'"#,
+    ] {
+        let account = "system:serviceaccount:konfidence-system:konfidence-controllers";
+        let refusal = attempt(&format!("kubectl -n guest-dev --as {account} {request}")).unwrap_err();
+        assert!(refusal.contains("orbidden"), "{refusal}");
     }
     finish("guest");
 }
