@@ -23,6 +23,9 @@ fn the_guide_leads_to_traffic_that_survives_the_leader() {
         r#"kubectl -n shop-lab patch stage dev --subresource status --type merge -p '{"status": {"vectorHistory": ["a"]}}'"#,
     );
     assert!(refusal.unwrap_err().contains("reserved for the Konfidence controllers"), "the user is not exempt");
+    let acts_as_flux =
+        "kubectl auth can-i create kustomizations -n shop-lab --as system:serviceaccount:shop-lab:deployer";
+    assert_eq!(attempt(acts_as_flux).unwrap_err(), "no\n");
     run(&commands("3."));
     let (shop, answer) = (Project { name: "shop", port: 8000 }, run(&commands("4.")));
     let first = shop.active_id();
