@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::sample::{Sample, request};
 use crate::shell::{run, until};
 
-const ROUNDS: u32 = 5;
+const ROUNDS: u32 = 3;
 
 /// Two runs for each of three stages, side by side as in `push`, and one upload.
 const HELM_AND_ORAS: &str = "for stage in dev test prod; do for run in 1 2; do helm template fast app -n $stage >$stage-$run.yaml & done; done; wait
@@ -86,7 +86,7 @@ fn measure() {
                     }
                 });
                 // The old pods and Flux's wait for the new ones end meanwhile.
-                thread::sleep(Duration::from_secs(15));
+                thread::sleep(Duration::from_secs(10));
                 time
             })
         });
