@@ -74,10 +74,16 @@ impl Push {
         let cluster = if self.no_publish { None } else { Some(self.cluster.connect().await?) };
 
         let mut stages = source::render(&config, None)?;
-        stages.iter().for_each(|it| complain(format!("rendered {}: {} objects", it.stage, it.objects.len())));
-        warnings(&config, &stages).iter().for_each(|warning| complain(format!("warning: {warning}")));
+        for it in &stages {
+            complain(format!("rendered {}: {} objects", it.stage, it.objects.len()));
+        }
+        for warning in &warnings(&config, &stages) {
+            complain(format!("warning: {warning}"));
+        }
         let images = self.images.pin(&config, &mut stages, Some(&reader).filter(|_| !self.no_pin)).await?;
-        images.iter().for_each(|it| complain(format!("pinned {} to {:.19}", it.requested, it.digest.to_string())));
+        for it in &images {
+            complain(format!("pinned {} to {:.19}", it.requested, it.digest.to_string()));
+        }
         let uploads = artifacts::build(&config, &stages, images, self.version.as_deref()).map_err(Failure::Other)?;
         let adoptions = match &cluster {
             Some(cluster) => preflight::require(cluster, &stages, self.skip_adoption_check).await?,

@@ -244,5 +244,5 @@ async fn policy_view(read: &Read<'_>, project: &str, object: &Arc<StagePolicy>) 
     let guarded = guarded(read, project).await?.remove(&policy.name);
     let stages = stages_of(read, project, &policy.target).await?;
     stages.iter().flatten().for_each(|stage| mistakes::examine_for(stage, &mut policy));
-    Ok(PolicyView { stages, guarded, policy, missing_upstream })
+    Ok(PolicyView { policy, guarded, stages, missing_upstream })
 }

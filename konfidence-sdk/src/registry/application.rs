@@ -229,7 +229,9 @@ pub async fn read_objects(
     let mut objects = unpack(&packed, &files).map_err(|why| {
         RegistryError::invalid(format_args!("its layer cannot be read: {why}")).during(Action::Pull, &at, layer.digest)
     })?;
-    objects.iter_mut().for_each(|object| pin_images(object, &plan.images));
+    for object in &mut objects {
+        pin_images(object, &plan.images);
+    }
     Ok(objects)
 }
 

@@ -22,9 +22,9 @@ const CONDA: [(&str, &[&str]); 5] = [
 const DEBIAN: &str = "containerd runc containernetworking-plugins busybox-static docker-registry nftables \
                       libnftables1 libnftnl11 libmnl0 libjansson4 libxtables12 libedit2 libgmp10 libseccomp2";
 
-/// The words of a shell that name Debian's PostgreSQL and its libraries, without those for compiling queries and for Perl.
-const POSTGRES: &str = r#"$(apt-cache depends --recurse --important postgresql | grep -E '^(postgresql-(client-)?[0-9]|lib)' |
-    grep -Ev '^lib(c6|c-|llvm|z3|perl|json|db|gdbm)|perl$')"#;
+/// The words of a shell that name Debian's `postgresql` and its libraries, without those for compiling queries and for Perl.
+const POSTGRES: &str = r"$(apt-cache depends --recurse --important postgresql | grep -E '^(postgresql-(client-)?[0-9]|lib)' |
+    grep -Ev '^lib(c6|c-|llvm|z3|perl|json|db|gdbm)|perl$')";
 
 /// Programs of [`tools::TOOLS`] that the node and its tests run.
 const TOOLS: [&str; 9] = ["traefik", "helm", "oras", "skopeo", "openssl", "curl", "ip", "unshare", "nsenter"];
@@ -36,7 +36,7 @@ pub struct Programs {
     pub(crate) files: Vec<PathBuf>,
     /// The root of the unpacked packages of Debian.
     pub(crate) debian: PathBuf,
-    /// The same for PostgreSQL, which goes into an image.
+    /// The same for the database, which goes into an image.
     pub(crate) postgres: PathBuf,
     /// Files and folders with the definitions of the Gateway API and Flux.
     pub(crate) definitions: Vec<PathBuf>,

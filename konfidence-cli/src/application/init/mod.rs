@@ -109,7 +109,9 @@ impl Init {
             self.detect()?
         };
         survey::lines(&config, &stages).iter().try_for_each(say)?;
-        push::warnings(&config, &stages).iter().for_each(|warning| complain(format!("warning: {warning}")));
+        for warning in &push::warnings(&config, &stages) {
+            complain(format!("warning: {warning}"));
+        }
 
         let setup = setup::text(&config, &stages, authority.as_deref())?;
         let described = format!("{HEADER}{}", serde_saphyr::to_string(&config).map_err(Failure::other)?);

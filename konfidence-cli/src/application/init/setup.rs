@@ -210,7 +210,9 @@ pub(super) fn text(config: &Config, stages: &[Rendered], authority: Option<&str>
         rule("", &["namespaces"], &["get"]),
     ];
     setup.grant("", (project, PUSHER), project, &rules);
-    stages.iter().for_each(|stage| setup.landscape(project, stage, authority));
+    for stage in stages {
+        setup.landscape(project, stage, authority);
+    }
     setup.flows(project, stages);
     setup.0.iter().try_fold(HEADER.to_owned(), |text, (comment, object)| {
         Ok(format!("{text}---\n{comment}{}", serde_saphyr::to_string(object).map_err(Failure::other)?))

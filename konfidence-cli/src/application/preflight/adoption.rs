@@ -159,7 +159,7 @@ fn lost_settings(wanted: &Object, running: &DynamicObject) -> Option<String> {
     let variables = |object: &Value| {
         let mut names = BTreeSet::new();
         visit_containers(&mut object.clone(), &mut |it| {
-            names.extend(items(&it["env"]).iter().map(|it| text(&it["name"]).to_owned()))
+            names.extend(items(&it["env"]).iter().map(|it| text(&it["name"]).to_owned()));
         });
         names
     };

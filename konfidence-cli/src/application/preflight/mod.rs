@@ -103,7 +103,9 @@ pub(super) async fn require(
         adoptions.extend(adoption);
     }
     let Some(last) = lacks.pop() else { return Ok(adoptions) };
-    lacks.iter().for_each(|lack| complain(format!("error: {}", lack.text)));
+    for lack in &lacks {
+        complain(format!("error: {}", lack.text));
+    }
     Err(Failure::Refused(format!("{}; nothing was pushed", last.text)))
 }
 

@@ -27,7 +27,9 @@ pub(super) fn render(config: &Config, package: &Package, stage: &Stage, rendered
     let nulls: Vec<_> =
         values::leaves(&given).into_iter().filter(|(_, it)| it.is_null()).map(|(keys, _)| keys).collect();
     let (package, mut values) = (package.without_defaults(&nulls)?, given.clone());
-    nulls.iter().for_each(|keys| values::put(&mut values, keys, None));
+    for keys in &nulls {
+        values::put(&mut values, keys, None);
+    }
     let (release, archive) = (config.release().unwrap_or_default(), package.pack()?);
 
     if archive.len() > MAX_RELEASE_BYTES && package.without_subcharts().pack()?.len() > MAX_RELEASE_BYTES {

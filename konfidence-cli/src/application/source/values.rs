@@ -65,12 +65,10 @@ pub(in crate::application) fn path(keys: &[&str]) -> String {
 /// Sets the value at `keys`, or with `None` removes it.
 pub(super) fn put(values: &mut Value, keys: &[&str], value: Option<Value>) {
     let Some((last, parents)) = keys.split_last() else { return };
-    match value {
-        Some(value) => merge(values, keys.iter().rev().fold(value, |inner, key| json!({*key: inner}))),
-        None => {
-            let parent = parents.iter().try_fold(values, |value, key| value.get_mut(key));
-            parent.and_then(Value::as_object_mut).map(|fields| fields.remove(*last));
-        }
+    if let Some(value) = value {
+        merge(values, keys.iter().rev().fold(value, |inner, key| json!({*key: inner})));
+    } else if let Some(Value::Object(fields)) = parents.iter().try_fold(values, |value, key| value.get_mut(key)) {
+        fields.remove(*last);
     }
 }
 

@@ -1,4 +1,5 @@
 //! `init`, `render`, `push`, `diff` and `doctor`, in a folder of the user's.
+#![allow(clippy::unwrap_used, reason = "what fails in a helper fails its test")]
 
 mod pushing;
 mod reading;
@@ -27,7 +28,9 @@ impl Work {
     /// Returns `None` if the machine lacks a program.
     fn with(files: &[(&str, &str)]) -> Option<Self> {
         let work = Self { folder: folder(), dev: None, console: String::new() };
-        files.iter().for_each(|(path, text)| work.write(path, text));
+        for (path, text) in files {
+            work.write(path, text);
+        }
         real_apiserver::tools::has(&["curl", "helm", "kubectl", "oras"], "pushed applications").then_some(work)
     }
 

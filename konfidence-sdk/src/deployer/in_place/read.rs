@@ -43,7 +43,7 @@ impl ReadApplication {
         let (mut application, _) = application::read(registry, &keyring, &reference).await.map_err(failed)?;
 
         let Some(plan) = application.stages.remove(stage) else {
-            let stages = list(&Vec::from_iter(application.stages.keys()), ", ");
+            let stages = list(&application.stages.keys().collect::<Vec<_>>(), ", ");
             return invalid(format!(
                 "the vector has no stage {stage}, only {stages}; add it to konfidence.yaml and push"
             ));

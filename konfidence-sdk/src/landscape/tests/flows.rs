@@ -505,5 +505,5 @@ async fn d20_d21_an_offered_namespace_is_adopted_and_outlasts_its_landscape() {
     fixture.settle().await;
     assert!(fixture.landscape(&eu()).await.is_none());
     let labels = fixture.namespace("live").await.unwrap().metadata.labels.clone().unwrap();
-    assert_eq!(Vec::from_iter(labels.keys().filter(|it| it.starts_with("konfidence"))), ["konfidence.cloud/keep"]);
+    assert_eq!(labels.keys().filter(|it| it.starts_with("konfidence")).collect::<Vec<_>>(), ["konfidence.cloud/keep"]);
 }

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `attempt` | the next record: the phases of an attempt, its abort, and the return to the active vector |
 //! | `objects` | the writes that make the objects of Flux what the stored record says |
-//! | `reports` | the conditions of the VectorDeployments |
+//! | `reports` | the conditions of each VectorDeployment |
 //!
 //! A report that a vector is not ready comes before the write that takes it away, and one that it is ready comes after the
 //! record has the evidence. So delivery never activates a vector that does not run.

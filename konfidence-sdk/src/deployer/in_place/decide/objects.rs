@@ -99,7 +99,7 @@ pub(super) fn leave(draft: &mut Draft<'_>, stored: &Stored) {
     writes.extend(put_away(stored, &[], application.is_none()));
     match (application, &stored.map) {
         (None, Some(map)) => {
-            writes.push(steps::write(Action::DeleteRecord, Write::delete(&stored.key, Version::of(&**map))))
+            writes.push(steps::write(Action::DeleteRecord, Write::delete(&stored.key, Version::of(&**map))));
         }
         (Some((kind, _)), _) if !stored.record.is_left => {
             let kubectl = format!("kubectl -n {} delete", key.namespace());

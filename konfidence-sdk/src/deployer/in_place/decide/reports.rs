@@ -1,4 +1,4 @@
-//! The conditions of a Stage's VectorDeployments (D33). Only the installed vector can be ready.
+//! The conditions of each VectorDeployment of a Stage (D33). Only the installed vector can be ready.
 
 use konfidence_types::Conditions;
 use konfidence_types::condition_type::READY;
@@ -49,7 +49,7 @@ impl Rules<'_> {
             notes.stall(READY, needs_user);
             if notes.conditions != deployment.conditions() {
                 let write = Write::edit_status(&**deployment, |it| {
-                    it.status.get_or_insert_default().conditions = notes.conditions
+                    it.status.get_or_insert_default().conditions = notes.conditions;
                 });
                 let reports = if reason == VectorDeployed { &mut confirmations } else { &mut withdrawals };
                 reports.push(steps::write(Action::Report, write).with_events(notes.events));
