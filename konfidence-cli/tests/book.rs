@@ -116,6 +116,8 @@ fn manifests_of_our_kinds_are_valid() {
     let mut manifests: Vec<&str> = text.split("```").filter_map(|part| part.strip_prefix("yaml\n")).collect();
     manifests.retain(|manifest| groups.iter().any(|group| manifest.contains(&format!("apiVersion: {group}/"))));
     assert!(!manifests.is_empty());
+    // The guide for applications creates this namespace with `konfidence init`.
+    manifests.push("{apiVersion: v1, kind: Namespace, metadata: {name: shop}}\n");
     let file = folder().join("book.yaml");
     fs::write(&file, manifests.join("---\n")).expect("a file");
     // It is not ready if a manifest is refused, and unlike an API server it also validates schedules and patterns.

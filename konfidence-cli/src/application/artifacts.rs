@@ -118,7 +118,7 @@ fn application(config: &Config, stages: &[Rendered]) -> Result<Artifact, String>
         ));
     }
     let plans = stages.iter().map(|it| (it.stage.clone(), it.plan.clone())).collect();
-    let description = Bytes::from(json!(Application { stages: plans }).to_string());
+    let description = Bytes::from(json!(Application::new(plans)).to_string());
     let layers = vec![Descriptor::of(media_type::LAYER, &layer)];
     let manifest =
         Manifest::new(Some(application::ARTIFACT), Descriptor::of(application::CONFIG, &description), layers);

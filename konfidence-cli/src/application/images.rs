@@ -107,11 +107,7 @@ impl ImageArgs {
                     ((_, None, None), None) if from != image => format!("{image}:latest"),
                     _ => image.clone(),
                 };
-                (to != *from).then(|| Pin {
-                    from: from.clone(),
-                    to,
-                    only_pins_store: from == image && stores.contains(from),
-                })
+                (to != *from).then(|| Pin::new(from.clone(), to, from == image && stores.contains(from)))
             });
             stage.pin(pins.collect());
         }

@@ -358,7 +358,7 @@ fn it_is_a_kubectl_plugin_and_completes() {
 
     let completed = kubectl(&["__complete", "konfidence", "re"]);
     let commands: Vec<&str> = completed.lines().filter_map(|line| line.split('\t').next()).collect();
-    assert_eq!(commands, ["reject", "retry", "report", "release", "resume", ":4"], "{completed}");
+    assert_eq!(commands, ["render", "reject", "retry", "report", "release", "resume", ":4"], "{completed}");
     let completed = kubectl(&["__complete", "konfidence", "get", "st"]);
     assert!(completed.starts_with("stages"), "{completed}");
     let completed = kubectl(&["__complete", "konfidence", "approve", "a", "--wa"]);

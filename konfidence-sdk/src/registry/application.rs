@@ -45,6 +45,7 @@ pub const PRUNED: [(&str, &[&str]); 9] = [
 /// changes how the application has to run.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(deny_unknown_fields)]
+#[non_exhaustive]
 pub struct Application {
     /// By the name of the Stage.
     pub stages: BTreeMap<String, Plan>,
@@ -53,6 +54,7 @@ pub struct Application {
 /// How an application runs in one stage.
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
 pub struct Plan {
     /// The namespace that it was rendered for.
     pub namespace: String,
@@ -71,6 +73,7 @@ pub struct Plan {
 /// A Helm release.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
 pub struct Chart {
     /// The chart, in the repository `chart` beside that of the application.
     pub digest: Digest,
@@ -90,6 +93,7 @@ pub struct Chart {
 /// One key of a Secret in the namespace of the stage.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[non_exhaustive]
 pub struct SecretKey {
     /// Name of the Secret.
     pub name: String,
@@ -100,6 +104,7 @@ pub struct SecretKey {
 /// A patch of Kustomize for one object.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(deny_unknown_fields)]
+#[non_exhaustive]
 pub struct Patch {
     /// Kind of the object.
     pub kind: String,
@@ -112,6 +117,7 @@ pub struct Patch {
 /// The replacement of one image.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
 pub struct Pin {
     /// The image as the objects name it.
     pub from: String,
@@ -123,6 +129,7 @@ pub struct Pin {
 
 /// The folders of a stage in the layer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Part {
     /// All objects of the application.
     All,
@@ -130,6 +137,48 @@ pub enum Part {
     Stores,
     /// The Job at this index of [`Plan::migrations`], with its config.
     Migration(usize),
+}
+
+impl Application {
+    /// Returns one with these plans, by the name of the Stage.
+    pub fn new(stages: BTreeMap<String, Plan>) -> Self {
+        Self { stages }
+    }
+}
+
+impl Plan {
+    /// Returns one for manifests without pins and migrations.
+    pub fn new(namespace: String, timeout: GoDuration) -> Self {
+        Self { namespace, timeout, ..Self::default() }
+    }
+}
+
+impl Chart {
+    /// Returns one without patches.
+    pub fn new(digest: Digest, release: String, values: Value, secrets: BTreeMap<String, SecretKey>) -> Self {
+        Self { digest, release, values, secrets, patches: Vec::new(), applies_on_server: false }
+    }
+}
+
+impl SecretKey {
+    /// Returns the key `key` of the Secret `name`.
+    pub fn new(name: String, key: String) -> Self {
+        Self { name, key }
+    }
+}
+
+impl Patch {
+    /// Returns a patch for the object of this kind whose name matches the pattern `name`.
+    pub fn new(kind: &str, name: &str, patch: &Value) -> Self {
+        Self { kind: kind.into(), name: name.into(), patch: patch.to_string() }
+    }
+}
+
+impl Pin {
+    /// Returns the replacement of `from` by `to`.
+    pub fn new(from: String, to: String, only_pins_store: bool) -> Self {
+        Self { from, to, only_pins_store }
+    }
 }
 
 impl Part {

@@ -90,7 +90,7 @@ impl Init {
                 |all: &[(String, String)]| all.iter().rfind(|(stage, _)| stage == name).map(|(_, value)| value.clone());
             let secret = |path: &String| {
                 let key = path.replace(|it: char| !it.is_ascii_alphanumeric() && !".-_".contains(it), "");
-                (path.clone(), SecretKey { name: format!("{release}-values"), key })
+                (path.clone(), SecretKey::new(format!("{release}-values"), key))
             };
             let path = given(&self.overlay).or_else(|| overlay(root, name).filter(|_| !is_chart && paths.len() == 1));
             let (namespace, values) = (given(&self.namespace), Paths::of(self.values_of(root, name, is_chart)));

@@ -73,8 +73,7 @@ pub(super) fn render(config: &Config, package: &Package, stage: &Stage, rendered
 
     let artifact = artifacts::chart(&package.metadata, archive.into());
     let (secrets, digest) = (stage.secrets.clone(), artifact.digest());
-    rendered.plan.chart =
-        Some(Chart { digest, release, values, secrets, patches: Vec::new(), applies_on_server: false });
+    rendered.plan.chart = Some(Chart::new(digest, release, values, secrets));
     (rendered.chart, rendered.chart_name) = (Some(artifact), text(&package.metadata["name"]).to_owned());
     compare(&package, &second, rendered)?;
     if package.has_definitions() {

@@ -71,7 +71,7 @@ fn in_parallel<T: Send, R: Send>(inputs: Vec<T>, work: impl Fn(T) -> R + Sync) -
 }
 
 fn render_stage(config: &Config, package: Option<&Package>, name: &str, stage: &Stage) -> Result<Rendered, String> {
-    let plan = Plan { namespace: config.namespace(name, stage), timeout: config.timeout(), ..Plan::default() };
+    let plan = Plan::new(config.namespace(name, stage), config.timeout());
     let mut rendered = Rendered { stage: name.into(), plan, ..Rendered::default() };
     match package {
         Some(package) => chart::render(config, package, stage, &mut rendered)?,
@@ -247,14 +247,14 @@ fn follow_revision(chart: Option<&mut Chart>, job: &Object, all: &[Object]) {
     let Ok(any_revision) = regex::Regex::new(&format!("^{name}$")) else { return };
     let is_alone = all.iter().filter(|it| it.is_job() && any_revision.is_match(it.name())).count() == 1;
     if let Some(chart) = chart.filter(|_| is_alone && name.contains('[')) {
-        let patch = json!([{"op": "replace", "path": "/metadata/name", "value": job.name()}]).to_string();
-        chart.patches.push(Patch { kind: "Job".into(), name, patch });
+        let patch = json!([{"op": "replace", "path": "/metadata/name", "value": job.name()}]);
+        chart.patches.push(Patch::new("Job", &name, &patch));
     }
 }
 
 /// Has Flux make a change to what Helm renders in the cluster. Manifests are stored as they were changed.
 fn patch(chart: Option<&mut Chart>, object: &Object, patch: &Value) {
     if let Some(chart) = chart {
-        chart.patches.push(Patch { kind: object.kind().into(), name: object.name().into(), patch: patch.to_string() });
+        chart.patches.push(Patch::new(object.kind(), object.name(), patch));
     }
 }
