@@ -71,7 +71,10 @@ fn measure() {
         sample.set_up();
         // Flux alone gets the namespace of prod.
         let namespace = format!("{}-prod", sample.name);
-        run(&format!("kubectl -n {} delete vectorpromotionconfig to-prod", sample.name));
+        run(&format!(
+            "kubectl -n {0} delete vectorpromotionconfig to-prod; sed -i /prod/d $TMPDIR/{0}.yaml",
+            sample.name
+        ));
         compare(&format!("first response, {}", if sample.is_chart { "chart" } else { "overlays" }), |version| {
             let scripts = ["konfidence push".into(), format!("namespace={namespace}\n{FLUX}{alone}")];
             [0, 1].map(|side| {
