@@ -11,7 +11,7 @@
 //! ```
 
 use std::any::TypeId;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
@@ -115,6 +115,8 @@ pub struct Kind {
     /// Whether its definition is installed only with its domain, because another product has a kind of the same name.
     pub is_optional: bool,
     definition: Option<fn() -> CustomResourceDefinition>,
+    /// Deriving a definition is slow, and a parsed one takes many times the memory of its text.
+    json: Arc<OnceLock<Arc<str>>>,
 }
 
 impl Kind {
@@ -135,6 +137,7 @@ impl Kind {
             read_owners: &[],
             is_optional: false,
             definition: None,
+            json: Arc::default(),
         }
     }
 
@@ -165,7 +168,19 @@ impl Kind {
 
     /// Returns its definition, if it is one of ours.
     pub fn definition(&self) -> Option<CustomResourceDefinition> {
-        self.definition.map(|definition| definition())
+        let derive = self.definition?;
+        let known = self.json.get().and_then(|json| serde_json::from_str(json).ok());
+        Some(known.unwrap_or_else(|| {
+            let definition = derive();
+            self.json.get_or_init(|| serde_json::to_string(&definition).unwrap_or_default().into());
+            definition
+        }))
+    }
+
+    /// Returns its definition as JSON.
+    #[doc(hidden)]
+    pub fn definition_json(&self) -> Option<Arc<str>> {
+        self.json.get().cloned().or_else(|| self.definition().and(self.json.get().cloned()))
     }
 
     /// Returns all words that name it in a command, in lower case and each once. The plural noun is first.

@@ -30,6 +30,11 @@ impl FieldSelector {
         self.0.iter().map(|(field, _, _)| field.as_str())
     }
 
+    /// Returns whether it reads nothing but the name and the namespace.
+    pub(super) fn is_by_name(&self) -> bool {
+        self.0.iter().all(|(field, ..)| matches!(&**field, "metadata.name" | "metadata.namespace"))
+    }
+
     /// Returns whether an object matches; a missing field counts as empty.
     pub(super) fn matches(&self, object: &Value) -> bool {
         self.0.iter().all(|(field, equal, wanted)| (text(object, field) == *wanted) == *equal)

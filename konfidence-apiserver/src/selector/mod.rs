@@ -3,6 +3,8 @@
 mod field;
 mod label;
 
+use std::borrow::Cow;
+
 use serde_json::Value;
 
 use crate::resource::Resource;
@@ -43,6 +45,8 @@ impl Selection {
 
     /// Returns whether a stored object is selected.
     pub(crate) fn matches(&self, resource: &Resource, stored: &Value) -> bool {
-        self.labels.matches(stored) && (self.fields.is_empty() || self.fields.matches(&resource.show(stored)))
+        // Showing an object may copy it, and never changes its name or its namespace.
+        let shown = || if self.fields.is_by_name() { Cow::Borrowed(stored) } else { resource.show(stored) };
+        self.labels.matches(stored) && self.fields.matches(&shown())
     }
 }

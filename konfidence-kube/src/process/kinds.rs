@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::kernel::{Domain, KindUse, KindVisitor, Reconciler, StoreOver};
 use konfidence_sdk::store::{Object, ObjectStore};
-use konfidence_sdk::types::crds;
+use konfidence_sdk::types::catalogue;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -19,13 +18,12 @@ use crate::store::{Change, Coverage, KubeStore};
 
 /// Returns the definitions that gate `D` (P57): those that its table declares, and those of Konfidence's kinds in it.
 pub(super) fn definitions<D: Domain>() -> Vec<Wanted> {
-    let mut collector = Collector { built_in: crds::including_optional(), wanted: Vec::new() };
+    let mut collector = Collector { wanted: Vec::new() };
     D::kinds(&mut collector);
     collector.wanted
 }
 
 struct Collector {
-    built_in: Vec<CustomResourceDefinition>,
     wanted: Vec<Wanted>,
 }
 
@@ -34,10 +32,11 @@ impl<D: Domain> KindVisitor<D> for Collector {
     where
         D::Store: ObjectStore<K>,
     {
-        let mut built_in = self.built_in.iter();
-        let built_in = built_in.find(|crd| crd.spec.group == K::group(&()) && crd.spec.names.kind == K::kind(&()));
-        let crd = usage.definition.map(|definition| definition()).or_else(|| built_in.cloned());
-        self.wanted.extend(crd.filter(|_| !usage.accepts_any_definition).map(|crd| Wanted::new(&crd, usage.optional)));
+        self.wanted.extend(match usage.definition {
+            _ if usage.accepts_any_definition => None,
+            Some(definition) => Some(Wanted::new(&definition(), usage.optional)),
+            None => catalogue::of::<K>().and_then(|kind| Wanted::built_in(kind, usage.optional)),
+        });
     }
 }
 

@@ -4,6 +4,7 @@
 //! domain starts only when all its fields are served, and missing ones are reported.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
@@ -12,7 +13,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
 };
 use konfidence_sdk::SignedDuration;
 use konfidence_sdk::kernel::BackOff;
-use konfidence_sdk::types::crds;
+use konfidence_sdk::types::catalogue::{self, Kind};
 use kube::{Api, Client, ResourceExt};
 use tracing::{info, warn};
 
@@ -30,7 +31,7 @@ const NAMED: usize = 8;
 pub(crate) struct Wanted {
     pub(crate) name: String,
     /// The definition as JSON. Parsed, a schema takes many times the memory, and it is rarely needed.
-    json: Box<str>,
+    json: Arc<str>,
     /// Whether it may be absent. If it is installed, it has to be complete all the same.
     pub(super) optional: bool,
 }
@@ -38,6 +39,11 @@ pub(crate) struct Wanted {
 impl Wanted {
     pub(crate) fn new(crd: &CustomResourceDefinition, optional: bool) -> Self {
         Self { name: crd.name_any(), json: serde_json::to_string(crd).unwrap_or_default().into(), optional }
+    }
+
+    /// Returns the definition of a kind of the catalogue, if that is one of ours.
+    pub(crate) fn built_in(kind: &Kind, optional: bool) -> Option<Self> {
+        Some(Self { name: name_of(kind), json: kind.definition_json()?, optional })
     }
 
     /// Describes why the domain cannot work with the `installed` definition, with the remedy.
@@ -50,12 +56,16 @@ impl Wanted {
             },
             None if self.optional => None,
             None => {
-                let is_printed = crds::all().iter().any(|crd| crd.name_any() == *name);
+                let is_printed = catalogue::ours().any(|kind| !kind.is_optional && name_of(kind) == *name);
                 let command = if is_printed { " (`konfidence crds | kubectl apply -f -`)" } else { "" };
                 Some(format!("CRD {name} is not installed: install it{command}"))
             }
         }
     }
+}
+
+fn name_of(kind: &Kind) -> String {
+    format!("{}.{}", kind.resource.plural, kind.resource.group)
 }
 
 /// Waits until the cluster serves `wanted`. Calls `report` whenever the problems change, and with `None` at the end.

@@ -74,7 +74,7 @@ pub(crate) fn kinds() -> Vec<Kind> {
 
 /// Returns the definitions of the nine kinds.
 pub fn definitions() -> Vec<CustomResourceDefinition> {
-    kinds().iter().filter_map(Kind::definition).collect()
+    kinds().iter().filter_map(|kind| crate::catalogue::ours().find(|it| *it == kind)?.definition()).collect()
 }
 
 /// A reference to an object in the same namespace.
