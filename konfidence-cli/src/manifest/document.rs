@@ -1,5 +1,8 @@
 //! The documents of a text in YAML or JSON, with numbers as kubectl reads them.
 
+use std::borrow::Cow;
+
+use konfidence_sdk::pipeline::in_standard_yaml;
 use serde_json::Value;
 use serde_saphyr::budget::BudgetBreach;
 use serde_saphyr::{DuplicateKeyPolicy, Error, UserMessageFormatter};
@@ -38,7 +41,11 @@ fn parse_with(text: &str, duplicates: DuplicateKeyPolicy) -> Result<Vec<Value>, 
 }
 
 fn documents(text: &str, duplicates: DuplicateKeyPolicy) -> Result<Vec<Value>, String> {
-    let mut documents = match yaml(text, duplicates) {
+    let respelled = |error| match in_standard_yaml(text) {
+        Cow::Owned(text) => yaml(&text, duplicates),
+        Cow::Borrowed(_) => Err(error),
+    };
+    let mut documents = match yaml(text, duplicates).or_else(respelled) {
         Ok(documents) => documents,
         Err(error) if may_be_json(text, &error) => {
             let mut stream = serde_json::Deserializer::from_str(text).into_iter::<Value>();

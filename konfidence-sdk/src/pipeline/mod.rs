@@ -57,6 +57,8 @@ pub use platform::{ClusterProbe, Platform, ProbeError};
 pub use ports::Ports;
 pub use records::{APPROVAL_RECORD, DEPLOYMENT_RECORD, PROMOTION_RECORD};
 pub use render::objects::rendered_objects;
+#[doc(hidden)]
+pub use render::yaml::in_standard_yaml;
 pub use render::{Helm, MAX_BYTES, RENDERED, Release, product_revision};
 #[doc(inline)]
 pub use serving::{ServingAction, ServingUnit, Servings, Transition, application_name};

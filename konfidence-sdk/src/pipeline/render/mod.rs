@@ -18,7 +18,7 @@ mod path;
 mod source;
 #[cfg(test)]
 mod tests;
-mod yaml;
+pub(super) mod yaml;
 
 use std::sync::Arc;
 

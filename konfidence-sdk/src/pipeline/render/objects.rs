@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::archive;
+use super::yaml::in_standard_yaml;
 
 /// Returns the objects in the layer of a Preparation's artifact as YAML, by `KIND NAME` or `KIND NAMESPACE/NAME`.
 ///
@@ -14,8 +15,8 @@ use super::archive;
 pub fn rendered_objects(layer: &[u8]) -> Result<BTreeMap<String, String>, String> {
     let mut objects = BTreeMap::<_, String>::new();
     for (path, text) in archive::manifests(layer, false)?.files {
-        let mut documents: Vec<Value> =
-            serde_saphyr::from_multiple(&text).map_err(|_| format!("{path} cannot be compared as YAML"))?;
+        let mut documents: Vec<Value> = serde_saphyr::from_multiple(&in_standard_yaml(&text))
+            .map_err(|_| format!("{path} cannot be compared as YAML"))?;
         while let Some(object) = documents.pop() {
             let [kind, namespace, name] = ["/kind", "/metadata/namespace", "/metadata/name"]
                 .map(|at| object.pointer(at).and_then(Value::as_str).unwrap_or_default());

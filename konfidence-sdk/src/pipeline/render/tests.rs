@@ -125,6 +125,11 @@ fn k86_scalars_keep_their_spelling_when_a_document_changes() {
 }
 
 #[test]
+fn an_escaped_apostrophe_is_read_as_by_helm() {
+    assert_eq!(patched(r#"a: "it\'s \\'""#, &json!({})).unwrap(), "a: \"it's \\\\'\"\n");
+}
+
+#[test]
 fn yaml_that_is_broken_or_explodes_is_refused() {
     let level = |n: usize| format!("l{n}: &l{n} [{}]\n", format!("*l{},", n - 1).repeat(10));
     let laughs = format!("l0: &l0 {}\n{}", "ha".repeat(50_000), (1..9).map(level).collect::<String>());

@@ -243,7 +243,34 @@ fn respell(text: &str, error: &ScanError) -> Option<String> {
     match error.kind() {
         ErrorKind::CommentNotSeparated => Some(format!("{before} #{}", rest.strip_prefix('#')?)),
         ErrorKind::PlainScalarStartsWithDashFlowIndicator => Some(format!("{before}\"-\"{}", rest.strip_prefix('-')?)),
+        ErrorKind::UnknownQuotedScalarEscape => {
+            let (mut letters, mut scalar) = (rest.strip_prefix('"')?.chars(), String::new());
+            loop {
+                match letters.next()? {
+                    '"' => break,
+                    '\\' => match letters.next()? {
+                        '\'' => scalar.push('\''),
+                        escaped => scalar.extend(['\\', escaped]),
+                    },
+                    letter => scalar.push(letter),
+                }
+            }
+            Some(format!("{before}\"{scalar}\"{}", letters.as_str())).filter(|respelled| respelled != text)
+        }
         _ => None,
+    }
+}
+
+/// Returns `text` without the spellings that only the parser of Kubernetes accepts, such as `"it\'s"`. Lines keep their numbers.
+#[doc(hidden)]
+pub fn in_standard_yaml(text: &str) -> Cow<'_, str> {
+    let (mut text, mut budget) = (Cow::from(text), Budget::default());
+    loop {
+        let error = Parser::new_from_str(&text).find_map(Result::err);
+        match error.and_then(|error| respell(&text, &error)).filter(|text| budget.spend(text.len()).is_ok()) {
+            Some(respelled) => text = respelled.into(),
+            None => return text,
+        }
     }
 }
 
