@@ -101,7 +101,9 @@ impl Answer {
         Err(match status {
             _ if has_other_cause => RegistryError::explained(status, code, text),
             401 => RegistryError::Unauthorized,
-            404 if is_read || adds_nothing || code == "MANIFEST_UNKNOWN" => RegistryError::NotFound,
+            404 if is_read || code == "MANIFEST_UNKNOWN" || adds_nothing && code != "NAME_UNKNOWN" => {
+                RegistryError::NotFound
+            }
             429 => RegistryError::RateLimited { retry_after },
             501 => RegistryError::Unsupported,
             500.. if status != 507 => RegistryError::unavailable(Outage::Status(status)),
@@ -120,6 +122,11 @@ pub(super) fn status_of(error: &RegistryError) -> Option<u16> {
         RegistryError::Refused { status, .. } | RegistryError::Explained { status, .. } => Some(*status),
         _ => None,
     }
+}
+
+/// Returns whether a refusal says that a right is missing, which some registries do with the status 400.
+pub(super) fn is_denied(error: &RegistryError) -> bool {
+    matches!(error, RegistryError::Refused { code, .. } | RegistryError::Explained { code, .. } if code == "DENIED")
 }
 
 /// Reads `Retry-After`: seconds or a date, 30 seconds if absent, and at most an hour (A45).

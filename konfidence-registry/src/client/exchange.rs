@@ -10,7 +10,7 @@ use konfidence_sdk::registry::{Access, BlobStream, Bytes, Location, Outage, Regi
 use reqwest::Url;
 use tokio::time::{Instant, timeout_at};
 
-use super::answer::{Answer, timed_out};
+use super::answer::{Answer, is_denied, timed_out};
 use super::auth::{Challenge, Session};
 use super::{HttpRegistry, connect, origin};
 use crate::lock;
@@ -80,7 +80,10 @@ impl HttpRegistry {
                 401 | 403 if !is_home => self.as_guest(&at.access, &mut call, answer).await,
                 _ => answer.success(call.is_read()).await.map_err(|error| login.redact(&at.access, error)),
             };
-            if result.is_ok() || !matches!(status, 401 | 403 | 404) {
+            if !result
+                .as_ref()
+                .is_err_and(|error| matches!(status, 401 | 403 | 404) || status == 400 && is_denied(error))
+            {
                 return result;
             }
             if let Some(refused) = header {

@@ -151,19 +151,21 @@ async fn a60_a_sloppy_challenge_works_and_its_service_is_named() {
 
 #[tokio::test]
 async fn a60_a_token_without_the_right_is_dropped() {
-    let is_granted = Arc::new(AtomicBool::new(false));
-    let seen = is_granted.clone();
-    let registry = Quirky::start(move |it| match &*it.login {
-        _ if it.line.starts_with("GET /token") => Some(token(&seen.load(Ordering::SeqCst).to_string())),
-        "Bearer true" => None,
-        "Bearer false" => Some(reply(403, &[], "")),
-        _ => Some(it.challenge()),
-    })
-    .await;
-    let (client, web) = (client(), registry.at("web"));
-    assert_eq!(client.tags(&web).await, Err(RegistryError::Forbidden));
-    is_granted.store(true, Ordering::SeqCst);
-    assert_eq!(client.tags(&web).await.unwrap(), ["1"]);
+    for (status, body) in [(403, ""), (400, r#"{"errors": [{"code": "DENIED"}]}"#)] {
+        let is_granted = Arc::new(AtomicBool::new(false));
+        let seen = is_granted.clone();
+        let registry = Quirky::start(move |it| match &*it.login {
+            _ if it.line.starts_with("GET /token") => Some(token(&seen.load(Ordering::SeqCst).to_string())),
+            "Bearer true" => None,
+            "Bearer false" => Some(reply(status, &[], body)),
+            _ => Some(it.challenge()),
+        })
+        .await;
+        let (client, web) = (client(), registry.at("web"));
+        assert_eq!(client.tags(&web).await.unwrap_err() == RegistryError::Forbidden, status == 403);
+        is_granted.store(true, Ordering::SeqCst);
+        assert_eq!(client.tags(&web).await.unwrap(), ["1"], "{status}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -198,6 +200,7 @@ async fn a_refusal_has_the_registrys_own_code_and_text() {
     for (status, code, text, shown) in [
         (403, "DENIED", "Quota has been exceeded", "Quota has been exceeded"),
         (404, "NAME_UNKNOWN", "The repository 'new' does not exist", "The repository 'new' does not exist"),
+        (404, "NAME_UNKNOWN", "", ""),
         (400, "DENIED", "hush\u{1b} is wrong", "...\\u{1b} is wrong"),
     ] {
         let body = json!({"errors": [{"code": code, "message": text}]}).to_string();
@@ -205,7 +208,8 @@ async fn a_refusal_has_the_registrys_own_code_and_text() {
             Quirky::start(move |it| it.line.starts_with("POST").then(|| reply(status, &[], body.clone()))).await;
         let failure =
             client().push(&registry.at("new"), &Artifact::single("a/b", "a/b", "".into()), None).await.unwrap_err();
-        assert_eq!(failure.to_string(), format!("{} refused push of new ({status} {code}): {shown}", registry.host));
+        let expected = format!("{} refused push of new ({status} {code}): {shown}", registry.host);
+        assert_eq!(failure.to_string(), expected.trim_end_matches([':', ' ']));
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{Digest, RegistryError, canonical_json, media_type};
 
@@ -79,6 +79,9 @@ pub struct Manifest {
     /// Annotations.
     #[serde(deserialize_with = "null_as_default", skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
+    /// Whether some of its blobs have a digest of SHA-512, and so can be neither read nor copied.
+    #[serde(skip)]
+    pub(crate) has_sha512: bool,
 }
 
 impl Manifest {
@@ -166,6 +169,7 @@ impl RawManifest {
     /// Parses it. The media type in the bytes wins over the one that it is served with, which no digest covers.
     pub fn parse(&self) -> Result<Manifest, RegistryError> {
         let mut manifest: Manifest = serde_json::from_slice(&self.bytes)
+            .or_else(|error| self.with_sha512().ok_or(error))
             .map_err(|error| RegistryError::invalid(format_args!("is no manifest: {error}")))?;
         if manifest.media_type.is_empty() {
             manifest.media_type.clone_from(&self.media_type);
@@ -177,6 +181,21 @@ impl RawManifest {
             return Err(RegistryError::invalid("is no manifest: it has no config"));
         }
         Ok(manifest)
+    }
+
+    /// Parses an image whose blobs have digests of SHA-512. Each gets a stand-in, under which no registry has its content.
+    fn with_sha512(&self) -> Option<Manifest> {
+        let stand_in = |blob: &mut Value| {
+            if let Some(digest) =
+                blob.get_mut("digest").filter(|it| it.as_str().is_some_and(|it| it.starts_with("sha512:")))
+            {
+                *digest = json!(Digest::of_json(digest));
+            }
+        };
+        let mut image: Value = serde_json::from_slice(&self.bytes).ok()?;
+        stand_in(image.get_mut("config")?);
+        image.get_mut("layers")?.as_array_mut()?.iter_mut().for_each(stand_in);
+        Some(Manifest { has_sha512: true, ..serde_json::from_value(image).ok()? })
     }
 }
 

@@ -187,6 +187,11 @@ async fn parts(
     let (mut manifests, mut blobs, mut index) = (vec![top], BTreeMap::new(), 0);
     while let Some(raw) = manifests.get(index) {
         let manifest = raw.parse().map_err(failed)?;
+        if manifest.has_sha512 {
+            return Err(failed(RegistryError::invalid(
+                "has a blob with a SHA-512 digest, which cannot be copied; push it with SHA-256",
+            )));
+        }
         blobs.extend(manifest.blobs().map(|blob| (blob.digest, Descriptor::new("", blob.digest, blob.size))));
         for entry in &manifest.manifests {
             let (raw, _) = registry.read_manifest(at, &entry.digest.into()).await?;

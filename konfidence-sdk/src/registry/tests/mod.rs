@@ -50,3 +50,11 @@ fn seeded() -> proptest::test_runner::Config {
     let rng_seed = proptest::test_runner::RngSeed::Fixed(23);
     proptest::test_runner::Config { cases: 512, rng_seed, failure_persistence: None, ..Default::default() }
 }
+
+#[test]
+fn an_image_may_have_a_layer_with_sha512() {
+    let mut image = json_file("pushed/cart/manifest.json");
+    image["layers"][0]["digest"] = format!("sha512:{}", "ab".repeat(64)).into();
+    let parsed = RawManifest::new(media_type::MANIFEST, image.to_string().into()).parse().unwrap();
+    assert!(parsed.has_sha512 && parsed.layers.len() == image["layers"].as_array().unwrap().len());
+}
