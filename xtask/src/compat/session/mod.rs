@@ -1,6 +1,7 @@
 //! A user's session with the built programs on the examples. It shows the fields of `-o json` and the metrics, and
 //! leaves a data directory in which a promotion and an upgrade run wait for approval.
 
+mod policies;
 mod registry;
 
 use std::fs::{self, File};
@@ -104,8 +105,11 @@ impl Session {
         it.until("konfidence upgrade status monday", |shown| shown.contains("(Approval)"))?;
 
         it.await_signatures()?;
+        it.roll_out()?;
         let mut controllers = it.command("konfidence-controllers --listen=127.0.0.1:0 --drain-period=1h")?;
-        controllers.arg("--domains=promotion,landscape,upgrade,assembly,delivery,deployer,pipeline");
+        controllers.arg(
+            "--domains=promotion,landscape,upgrade,assembly,delivery,deployer,pipeline,policy,history,notification",
+        );
         it.metrics_address = it.start(&mut controllers, r#""address":"([^"]+)""#)?;
         it.until(&it.scrape("/readyz"), |_| true)?;
         let status = r#"{"status":{"latestVector":"registry.example/bakery//menu:1.0.0"}}"#;
@@ -127,13 +131,15 @@ impl Session {
         for _ in 0..LOOKS {
             sleep(4 * POLL);
             promises.clone_from(&self.of_changes);
-            for command in OBJECTS.into_iter().chain(registry::OBJECTS) {
+            for command in OBJECTS.into_iter().chain(registry::OBJECTS).chain(policies::OBJECTS) {
                 fields(&self.json(command)?, &format!("{command} "), 1, &mut promises);
             }
-            for command in ["upgrade preview ovens", "status"].into_iter().chain(registry::REPORTS) {
+            for command in
+                ["upgrade preview ovens", "status"].into_iter().chain(registry::REPORTS).chain(policies::REPORTS)
+            {
                 fields(&self.json(command)?, &format!("{command} "), usize::MAX, &mut promises);
             }
-            for subject in EXPLAINED.into_iter().chain(registry::EXPLAINED) {
+            for subject in EXPLAINED.into_iter().chain(registry::EXPLAINED).chain(policies::EXPLAINED) {
                 let command = format!("explain {subject}");
                 explanation(&self.json(&command)?, &command, &mut promises);
             }
