@@ -37,8 +37,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: >-
-          A vote, a report, an override, or the continuation of a rollout. Commands
-          create it.
+          A vote, a report, an override, or the pause or the continuation of a rollout.
+          Commands create it.
         properties:
           spec:
             description: >-
@@ -52,8 +52,8 @@ spec:
                 type: boolean
               attempt:
                 description: |-
-                  The attempt that it is bound to: the uid of a promotion, or that of an activation with the number of a step. Absent
-                  in the report for a gate.
+                  The attempt that it is bound to: the uid of a promotion, that of an activation with the number of a step, or the
+                  name of the pause that it ends. Absent in the report for a gate.
                 maxLength: 128
                 type: string
               author:
@@ -107,12 +107,13 @@ spec:
                 pattern: ^(Order|[a-z0-9][-a-z0-9.]*)/[a-z0-9][-a-z0-9.]*$
                 type: string
               type:
-                description: "`Vote`, `Report`, `Override` or `Continue`."
+                description: "`Vote`, `Report`, `Override`, `Pause` or `Continue`."
                 enum:
                 - Vote
                 - Report
                 - Override
                 - Continue
+                - Pause
                 type: string
               vector:
                 description: The vector, or the Preparation of a pipeline.

@@ -205,6 +205,39 @@ spec:
                   type: integer
                 description: The Unix time of each notice since then, by its id.
                 type: object
+              selected:
+                description: >-
+                  What the observed generation selects. After an edit, it tells old news from
+                  what was still to be sent.
+                properties:
+                  events:
+                    description: Its `spec.events`.
+                    items:
+                      description: What has happened, the most urgent first.
+                      enum:
+                      - Failed
+                      - Aborted
+                      - RolledBack
+                      - Overridden
+                      - NeedsApproval
+                      - Serves
+                      type: string
+                    type: array
+                  stages:
+                    description: Its `spec.stages`.
+                    items:
+                      type: string
+                    type: array
+                  upgradePlans:
+                    description: Its `spec.upgradePlans`.
+                    items:
+                      type: string
+                    type: array
+                required:
+                - events
+                - stages
+                - upgradePlans
+                type: object
               sending:
                 description: The message that is being sent.
                 properties:

@@ -66,6 +66,7 @@ spec:
                       required:
                       - required
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                     freeze:
                       description: One period in which changes are denied.
                       properties:
@@ -82,6 +83,7 @@ spec:
                           format: date-time
                           type: string
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                     name:
                       description: The name by which commands and messages refer to it.
                       maxLength: 63
@@ -111,6 +113,7 @@ spec:
                           minItems: 1
                           type: array
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                       x-kubernetes-validations:
                       - message: name users or groups
                         rule: has(self.users) || has(self.groups)
@@ -138,6 +141,7 @@ spec:
                           minItems: 1
                           type: array
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                       x-kubernetes-validations:
                       - message: name users or groups
                         rule: has(self.users) || has(self.groups)
@@ -170,6 +174,7 @@ spec:
                         - landscape
                         - name
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                       maxItems: 16
                       minItems: 1
                       type: array
@@ -209,9 +214,11 @@ spec:
                       - kind
                       - schedule
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                   required:
                   - name
                   type: object
+                  x-kubernetes-preserve-unknown-fields: true
                   x-kubernetes-validations:
                   - message: a gate has exactly one of window, freeze, approvals, servedIn and reported
                     rule: "[has(self.window), has(self.freeze), has(self.approvals), has(self.servedIn), has(self.reported)].exists_one(is, is)"
@@ -229,19 +236,40 @@ spec:
                   have them.
                 properties:
                   checks:
-                    description: The checks that steps can name.
+                    description: The checks that the steps and the watch can name.
                     items:
                       description: One check.
                       properties:
                         http:
-                          description: Requests that must get a certain status.
+                          description: Requests that must get a certain response.
                           properties:
+                            contains:
+                              description: A text that each body must contain. It has the placeholders of the path.
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
                             count:
                               description: "Number of requests in a row that must get it. Absent: 3."
                               format: int32
                               maximum: 100.0
                               minimum: 1.0
                               type: integer
+                            json:
+                              description: A value that each body must have, read as JSON.
+                              properties:
+                                equals:
+                                  description: The value. The number `1` does not equal the text `"1"`.
+                                  x-kubernetes-preserve-unknown-fields: true
+                                pointer:
+                                  description: The place as a JSON pointer, such as `/status` or `/checks/0/state`.
+                                  maxLength: 256
+                                  pattern: ^/
+                                  type: string
+                              required:
+                              - equals
+                              - pointer
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
                             path:
                               description: >-
                                 The path, with a query if needed. It has the placeholders of a query of
@@ -276,6 +304,7 @@ spec:
                           required:
                           - path
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                           x-kubernetes-validations:
                           - message: write either a server or a service
                             rule: has(self.server) != has(self.service)
@@ -290,6 +319,7 @@ spec:
                           required:
                           - template
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                         name:
                           description: The name by which steps, commands and messages refer to it.
                           maxLength: 63
@@ -330,11 +360,18 @@ spec:
                             min:
                               description: "The lowest good value: a number, with or without quotes."
                               x-kubernetes-preserve-unknown-fields: true
+                            minRequests:
+                              description: "Number of requests that the vector must have had during a step before a preset passes. Absent: 20."
+                              format: int32
+                              maximum: 1000000000.0
+                              minimum: 1.0
+                              type: integer
                             preset:
-                              description: "A ready-made query: `TraefikErrorRate` from 0 to 1, or `TraefikLatencyP99` in seconds."
+                              description: "A ready-made query: `TraefikErrorRate` or `TraefikClientErrorRise` from 0 to 1, or `TraefikLatencyP99` in seconds."
                               enum:
                               - TraefikErrorRate
                               - TraefikLatencyP99
+                              - TraefikClientErrorRise
                               type: string
                             query:
                               description: >-
@@ -348,9 +385,20 @@ spec:
                               maxLength: 63
                               pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                               type: string
+                            topBucket:
+                              description: "The highest bucket of Traefik's durations, beyond which `TraefikLatencyP99` cannot measure. Absent: `5s`."
+                              maxLength: 64
+                              type: string
+                              x-kubernetes-validations:
+                              - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                                messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                                rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
+                              - message: duration must be at most 876000h
+                                rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
                           required:
                           - server
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                           x-kubernetes-validations:
                           - message: write either a query or a preset
                             rule: has(self.query) != has(self.preset)
@@ -378,12 +426,14 @@ spec:
                               minItems: 1
                               type: array
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                           x-kubernetes-validations:
                           - message: name users or groups
                             rule: has(self.users) || has(self.groups)
                       required:
                       - name
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                       x-kubernetes-validations:
                       - message: a check has exactly one of prometheus, http, job and reported
                         rule: "[has(self.prometheus), has(self.http), has(self.job), has(self.reported)].exists_one(is, is)"
@@ -392,6 +442,18 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  evidenceTimeout:
+                    description: |-
+                      How long a step with users may go on while a query or its requests give no evidence. Absent: `3m`, unless the step
+                      has a `timeout`.
+                    maxLength: 64
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                      messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                      rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
+                    - message: duration must be at most 876000h
+                      rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
                   keepPrevious:
                     description: >-
                       How long the previous vector keeps running, so that a rollback moves the
@@ -428,6 +490,7 @@ spec:
                         minItems: 1
                         type: array
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     x-kubernetes-validations:
                     - message: name users or groups
                       rule: has(self.users) || has(self.groups)
@@ -481,10 +544,13 @@ spec:
                       required:
                       - traffic
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                     maxItems: 20
                     type: array
                   timeout:
-                    description: "How long the deployment before the steps, and the switch after them, may each take. Absent: `30m`."
+                    description: |-
+                      How long the deployment before the steps and the switch after them may each take, and how much longer than its
+                      duration the watch. Absent: `30m`.
                     maxLength: 64
                     type: string
                     x-kubernetes-validations:
@@ -493,7 +559,36 @@ spec:
                       rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
                     - message: duration must be at most 876000h
                       rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
+                  watch:
+                    description: >-
+                      The checks that run through all steps, and go on after the vector has become
+                      active.
+                    properties:
+                      checks:
+                        description: Names of checks of the kinds `prometheus` and `http`.
+                        items:
+                          maxLength: 63
+                          type: string
+                        maxItems: 8
+                        minItems: 1
+                        type: array
+                      duration:
+                        description: For how long they go on after the vector has become active.
+                        maxLength: 64
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                          messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                          rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
+                        - message: duration must be at most 876000h
+                          rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
+                    required:
+                    - checks
+                    - duration
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
               target:
                 description: The Stages that it covers.
                 properties:
@@ -513,9 +608,11 @@ spec:
                 required:
                 - landscape
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
             required:
             - target
             type: object
+            x-kubernetes-preserve-unknown-fields: true
           status:
             default:
               observedGeneration: -1

@@ -646,7 +646,8 @@ spec:
     name: changesAbort
   validations:
   - expression: '!([''mark'', ''cleared'', ''allowance'', ''rollout'', ''served'', ''verified'',
-      ''rolled-back''] .exists(key, ''konfidence.cloud/'' + key in variables.changedAnnotations))'
+      ''rolled-back'', ''journal'', ''outdated'', ''recalled'', ''returned'', ''unproven'']
+      .exists(key, ''konfidence.cloud/'' + key in variables.changedAnnotations))'
     message: what the policies of a Stage record on it is reserved for the Konfidence
       controllers and the break-glass groups (system:masters, konfidence:break-glass)
     reason: Forbidden

@@ -7,7 +7,7 @@ use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk::store::{ObjectStore, StoreError};
 use konfidence_sdk::text::OneLine;
 use konfidence_types::Time;
-use konfidence_types::history::Release;
+use konfidence_types::history::{Lift, Release};
 use serde::Serialize;
 
 use crate::cluster::ClusterArgs;
@@ -106,7 +106,7 @@ impl History {
             .collect();
         rows.retain(|row| row.release.promoted_at >= self.since.map(instant).map(Time));
         if let Some(time) = self.at.map(instant) {
-            let serving = serving_at(releases, time).ok_or_else(|| Failure::NotFound(format!("the history of {unit} knows nothing that served at {time:.0}: leave out --at to see where it begins")))?;
+            let serving = serving_at(releases, time).ok_or_else(|| Failure::NotFound(format!("the history of {unit} knows nothing that served at {time:.0}: leave out --at to see where it begins, and its gaps")))?;
             // A release that the history has missed may have served instead.
             let later: Vec<_> = releases.iter().take_while(|it| !std::ptr::eq(*it, serving)).collect();
             let doubtful = later.iter().rev().take_while(|it| it.promoted_at <= Some(Time(time))).count() + 1;
@@ -122,7 +122,11 @@ impl History {
             Some(Format::Json) => ObjectFormat::Json.print(&rows),
             Some(Format::Yaml) => ObjectFormat::Yaml.print(&rows),
             Some(Format::Csv) => data(spreadsheet(&rows).map_err(Failure::other)?.trim_end()),
-            None => say_lines(&table(&rows)),
+            None => {
+                let since = self.since.map(instant).map(Time);
+                let lifts = history.spec.lifts.iter().filter(|lift| self.at.is_none() && lift.time >= since);
+                say_lines(&table(&rows, lifts))
+            }
         }
     }
 }
@@ -131,8 +135,10 @@ fn time(time: Option<&Time>) -> String {
     time.map(|time| time.0.to_string()).unwrap_or_default()
 }
 
-/// Returns a row for each release, and below it a line for each thing that people have written.
-fn table(rows: &[Row<'_>]) -> String {
+/// Returns a row for each release, and below it a line for each thing that people have written. The lifts of policies stand between them.
+fn table<'a>(rows: &[Row<'_>], lifts: impl Iterator<Item = &'a Lift>) -> String {
+    let (mut lifts, line_of) =
+        (lifts.peekable(), |lift: &Lift| format!("{}   {}", time(lift.time.as_ref()), OneLine(lift)));
     let usual = rows.first().and_then(|row| split_vector(&row.release.vector)).map(|(component, _)| component);
     let cells = |Row { outcome, release: it }: &Row<'_>| {
         let (promoted, served, approvers) =
@@ -153,6 +159,7 @@ fn table(rows: &[Row<'_>]) -> String {
     let table = columns(&headers, &rows.iter().map(cells).collect::<Vec<_>>());
     let mut lines: Vec<_> = table.lines().take(1).map(str::to_owned).collect();
     for (line, Row { release, .. }) in table.lines().skip(1).zip(rows) {
+        lines.extend(std::iter::from_fn(|| lifts.next_if(|lift| lift.time > release.promoted_at)).map(line_of));
         lines.push(line.into());
         let notes = [
             (if release.rollback { "rollback" } else { "reason" }, &release.reason),
@@ -167,6 +174,7 @@ fn table(rows: &[Row<'_>]) -> String {
         );
         lines.extend(release.overrides.iter().map(|it| format!("  {}", OneLine(it))));
     }
+    lines.extend(lifts.map(line_of));
     lines.join("\n")
 }
 

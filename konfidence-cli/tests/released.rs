@@ -1,6 +1,7 @@
 //! Data directories that earlier releases wrote. Each holds the flow of `examples/three-stages`, in which the promotion
 //! `test-to-prod-1` waits for approval, and comes with its objects as that release served them. From 8397d8f on
-//! there are also served stages, a signed vector and a pipeline, with the content of their registry.
+//! there are also served stages, a signed vector and a pipeline, with the content of their registry, and from
+//! 65e7578 on a policy with its records, a history, and a rollout at its second step.
 
 #![allow(clippy::expect_used, clippy::panic, reason = "what fails in a helper fails its test")]
 
@@ -90,6 +91,9 @@ fn the_work_of_a_release_continues_in_its_directory() {
         if registry.is_some() {
             the_newer_domains_continue(&dev, &data.with_file_name("vector.pub"));
         }
+        if objects.iter().any(|object| object.name_any() == "canary") {
+            the_rollout_continues(&dev);
+        }
     }
 }
 
@@ -116,4 +120,19 @@ fn the_newer_domains_continue(dev: &Dev, key: &Path) {
     let chain = in_namespace("default", "pipeline history till-staging --verify --chain");
     assert!(chain.contains("Deployment of till-dev-r1"), "{chain}");
     assert_eq!(dev.object("default", "order", "till-staging")["status"]["sequence"], 1, "nothing is rendered again");
+}
+
+fn the_rollout_continues(dev: &Dev) {
+    let in_cafe = |line: &str| run(dev.command(&line.split(' ').collect::<Vec<_>>()).args(["--namespace", "cafe"]));
+    assert!(in_cafe("status").ok().contains("step 2 of 2: it has 10% of the traffic"));
+    in_cafe("pause stage/dev -m Lunch").ok();
+    eventually("it is paused", || in_cafe("status").ok().contains("Lunch"));
+    assert!(in_cafe("continue stage/dev").ok().contains("resumes the rollout"));
+    eventually("the pause is over", || !in_cafe("status").ok().contains("Lunch"));
+    in_cafe("continue stage/dev --step 2 --wait").ok();
+    eventually("the history has the end", || {
+        let newest = &dev.object("cafe", "stagehistory", "stage.eu.dev")["spec"]["releases"][0];
+        let has_vote = newest["approvedBy"].as_array().is_some_and(|all| all.contains(&json!("ben")));
+        newest["servedAt"].is_string() && has_vote && newest["overrides"][0]["by"] == "olga"
+    });
 }

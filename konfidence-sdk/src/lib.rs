@@ -21,6 +21,7 @@
 
 #[macro_use]
 mod ablation;
+mod annotations;
 
 #[cfg(feature = "assembly")]
 pub mod assembly;

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 /// Maximum size of the body of a response, in bytes.
 pub const MAX_BODY: usize = 1 << 20;
 
-/// Timeout for a whole request.
+/// Timeout for a whole request, unless it has its own.
 pub const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// Where a request goes.
@@ -45,12 +45,14 @@ pub struct Request {
     pub headers: Vec<(&'static str, String)>,
     /// With a body the method is POST, and otherwise GET.
     pub body: Option<String>,
+    /// Timeout for all of it.
+    pub timeout: std::time::Duration,
 }
 
 impl Request {
     /// Describes a GET request without headers.
     pub fn to(destination: Destination) -> Self {
-        Self { destination, query: Vec::new(), headers: Vec::new(), body: None }
+        Self { destination, query: Vec::new(), headers: Vec::new(), body: None, timeout: TIMEOUT }
     }
 }
 
@@ -73,7 +75,17 @@ impl Response {
     }
 }
 
-/// A client that follows no redirects, and gives up after [`TIMEOUT`]. A closure is one too.
+/// Why there is no whole response. Each text is for users; it may name the host, and never has a URL or a body.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NoResponse {
+    /// The request may never have reached a server.
+    Unreached(String),
+    /// The server took the request, and then did not answer in time or broke its answer off.
+    Unfinished(String),
+}
+
+/// A client that follows no redirects, and gives up after the timeout of a request. A closure is one too.
 #[async_trait]
 pub trait Outgoing: Send + Sync + 'static {
     /// Sends one request.
@@ -82,6 +94,11 @@ pub trait Outgoing: Send + Sync + 'static {
     ///
     /// Why there is no response, for users. It may name the host, and never has a URL or a body.
     async fn send(&self, request: &Request) -> Result<Response, String>;
+
+    /// Like [`send`](Self::send), for a caller that judges the server. By default no failure counts against it.
+    async fn probe(&self, request: &Request) -> Result<Response, NoResponse> {
+        self.send(request).await.map_err(NoResponse::Unreached)
+    }
 
     /// Returns whether a [`Destination::Server`] of this name can exist.
     fn has_server(&self, _name: &str) -> bool {

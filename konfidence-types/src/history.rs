@@ -38,6 +38,33 @@ pub struct StageHistorySpec {
     /// The sums over all releases, also over those that no longer fit.
     #[serde(default)]
     pub totals: Totals,
+    /// Up to 50 times at which a policy ceased to cover the Stage, newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lifts: Vec<Lift>,
+}
+
+/// The end of a policy for one Stage: it was lifted, or moved to another target.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct Lift {
+    /// Name of the policy.
+    pub policy: String,
+    /// The user who lifted it. Absent: it was edited.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub by: String,
+    /// When the Stage was freed from it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time: Option<Time>,
+}
+
+impl std::fmt::Display for Lift {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match &*self.by {
+            "" => write!(f, "policy {} was lifted, or moved to another target", self.policy),
+            by => write!(f, "{by} lifted policy {}", self.policy),
+        }
+    }
 }
 
 /// One attempt to give a stage a vector.
@@ -52,7 +79,7 @@ pub struct Release {
     pub generation: i64,
     /// The vector. In a pipeline, the source of the Product with its version.
     pub vector: String,
-    /// The vector before it.
+    /// The vector that it replaced: the last one that had served.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub previous: String,
     /// Name of the promotion, or of the Preparation. Absent: none is known to have written it.
@@ -64,10 +91,10 @@ pub struct Release {
     /// That user's reason, or else the comment of the approval.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
-    /// The users who approved it, voted for it, or continued its rollout.
+    /// The users who approved it, whose votes counted, or who continued its rollout.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub approved_by: Vec<String>,
-    /// Its overrides.
+    /// The overrides by which it passed closed gates.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<ReleaseOverride>,
     /// Whether it takes the release before it back.
@@ -94,6 +121,21 @@ pub struct Release {
     /// What is unknown about it, or about the time before it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub gap: String,
+    /// Number of aborted attempts of the same promotion before it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retries: Option<i64>,
+    /// Whether anything reported the traffic of the stage. If not, its promotion stands for its serving.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delivered: Option<bool>,
+    /// From this time until it served, it is unknown which vector had the traffic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unknown_since: Option<Time>,
+    /// When the Stage was found deleted after it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deleted_at: Option<Time>,
+    /// When that Stage was restored with it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restored_at: Option<Time>,
 }
 
 /// The override of some gates for a release.

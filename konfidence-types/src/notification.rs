@@ -87,7 +87,7 @@ pub enum Occasion {
     Aborted,
     /// A stage is taken back.
     RolledBack,
-    /// A user has overridden gates.
+    /// A vector has passed closed gates by an override, or a policy was lifted.
     Overridden,
     /// Something waits for a person.
     NeedsApproval,
@@ -155,6 +155,23 @@ pub struct NotifierStatus {
     /// The value of the annotation `konfidence.cloud/test` that was answered last.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub tested: String,
+    /// What the observed generation selects. After an edit, it tells old news from what was still to be sent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub selected: Option<Selection>,
+}
+
+/// A copy of the fields of a Notifier that select notices.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+#[doc(hidden)]
+pub struct Selection {
+    /// Its `spec.events`.
+    pub events: Vec<Occasion>,
+    /// Its `spec.stages`.
+    pub stages: Vec<String>,
+    /// Its `spec.upgradePlans`.
+    pub upgrade_plans: Vec<String>,
 }
 
 /// One message, which stays the same through all attempts.

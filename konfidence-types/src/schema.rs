@@ -22,6 +22,15 @@ pub(crate) fn strict(schema: &mut Schema) {
     schema.remove("additionalProperties");
 }
 
+/// Has the server store unknown fields at every depth, so that the controller can refuse them. Clients such as Helm let the
+/// server drop them in silence, which would lose a misspelt restriction (G13).
+pub(crate) fn keeping_unknown_fields(schema: &mut Schema) {
+    if schema.get("properties").is_some() {
+        schema.insert("x-kubernetes-preserve-unknown-fields".into(), true.into());
+    }
+    schemars::transform::transform_subschemas(&mut keeping_unknown_fields, schema);
+}
+
 /// Makes a list a map by `name`, so that the server refuses a name that stands twice.
 pub(crate) fn keyed_by_name(schema: &mut Schema) {
     schema.insert("x-kubernetes-list-type".into(), "map".into());

@@ -302,14 +302,34 @@ spec:
                       description: One check.
                       properties:
                         http:
-                          description: Requests that must get a certain status.
+                          description: Requests that must get a certain response.
                           properties:
+                            contains:
+                              description: A text that each body must contain. It has the placeholders of the path.
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
                             count:
                               description: "Number of requests in a row that must get it. Absent: 3."
                               format: int32
                               maximum: 100.0
                               minimum: 1.0
                               type: integer
+                            json:
+                              description: A value that each body must have, read as JSON.
+                              properties:
+                                equals:
+                                  description: The value. The number `1` does not equal the text `"1"`.
+                                  x-kubernetes-preserve-unknown-fields: true
+                                pointer:
+                                  description: The place as a JSON pointer, such as `/status` or `/checks/0/state`.
+                                  maxLength: 256
+                                  pattern: ^/
+                                  type: string
+                              required:
+                              - equals
+                              - pointer
+                              type: object
                             path:
                               description: >-
                                 The path, with a query if needed. It has the placeholders of a query of
@@ -398,11 +418,18 @@ spec:
                             min:
                               description: "The lowest good value: a number, with or without quotes."
                               x-kubernetes-preserve-unknown-fields: true
+                            minRequests:
+                              description: "Number of requests that the vector must have had during a step before a preset passes. Absent: 20."
+                              format: int32
+                              maximum: 1000000000.0
+                              minimum: 1.0
+                              type: integer
                             preset:
-                              description: "A ready-made query: `TraefikErrorRate` from 0 to 1, or `TraefikLatencyP99` in seconds."
+                              description: "A ready-made query: `TraefikErrorRate` or `TraefikClientErrorRise` from 0 to 1, or `TraefikLatencyP99` in seconds."
                               enum:
                               - TraefikErrorRate
                               - TraefikLatencyP99
+                              - TraefikClientErrorRise
                               type: string
                             query:
                               description: >-
@@ -416,6 +443,16 @@ spec:
                               maxLength: 63
                               pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                               type: string
+                            topBucket:
+                              description: "The highest bucket of Traefik's durations, beyond which `TraefikLatencyP99` cannot measure. Absent: `5s`."
+                              maxLength: 64
+                              type: string
+                              x-kubernetes-validations:
+                              - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                                messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                                rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
+                              - message: duration must be at most 876000h
+                                rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
                           required:
                           - server
                           type: object

@@ -34,6 +34,25 @@ spec:
           spec:
             description: The releases of a stage. They are in `spec`, which every backup restores.
             properties:
+              lifts:
+                description: Up to 50 times at which a policy ceased to cover the Stage, newest first.
+                items:
+                  description: "The end of a policy for one Stage: it was lifted, or moved to another target."
+                  properties:
+                    by:
+                      description: "The user who lifted it. Absent: it was edited."
+                      type: string
+                    policy:
+                      description: Name of the policy.
+                      type: string
+                    time:
+                      description: When the Stage was freed from it.
+                      format: date-time
+                      type: string
+                  required:
+                  - policy
+                  type: object
+                type: array
               releases:
                 description: Up to 200 releases, newest first.
                 items:
@@ -43,7 +62,7 @@ spec:
                       description: Whether that failure is an abort, by a check or a user.
                       type: boolean
                     approvedBy:
-                      description: The users who approved it, voted for it, or continued its rollout.
+                      description: The users who approved it, whose votes counted, or who continued its rollout.
                       items:
                         type: string
                       type: array
@@ -51,6 +70,15 @@ spec:
                       description: When the vector was assembled, or else first promoted in the project.
                       format: date-time
                       type: string
+                    deletedAt:
+                      description: When the Stage was found deleted after it.
+                      format: date-time
+                      type: string
+                    delivered:
+                      description: >-
+                        Whether anything reported the traffic of the stage. If not, its promotion
+                        stands for its serving.
+                      type: boolean
                     failedAt:
                       description: When it failed.
                       format: date-time
@@ -66,7 +94,7 @@ spec:
                       format: int64
                       type: integer
                     overrides:
-                      description: Its overrides.
+                      description: The overrides by which it passed closed gates.
                       items:
                         description: The override of some gates for a release.
                         properties:
@@ -88,7 +116,7 @@ spec:
                         type: object
                       type: array
                     previous:
-                      description: The vector before it.
+                      description: "The vector that it replaced: the last one that had served."
                       type: string
                     promotedAt:
                       description: When the stage was given it.
@@ -103,6 +131,14 @@ spec:
                     requestedBy:
                       description: "The user who asked for it. Absent: the flow did, or the client did not say."
                       type: string
+                    restoredAt:
+                      description: When that Stage was restored with it.
+                      format: date-time
+                      type: string
+                    retries:
+                      description: Number of aborted attempts of the same promotion before it.
+                      format: int64
+                      type: integer
                     rollback:
                       description: Whether it takes the release before it back.
                       type: boolean
@@ -114,6 +150,10 @@ spec:
                       type: string
                     stageUid:
                       description: The uid of the Stage or the Serving.
+                      type: string
+                    unknownSince:
+                      description: From this time until it served, it is unknown which vector had the traffic.
+                      format: date-time
                       type: string
                     vector:
                       description: The vector. In a pipeline, the source of the Product with its version.

@@ -21,7 +21,6 @@ rules:
   resources:
   - endpointslices
   verbs:
-  - get
   - list
   - watch
 - apiGroups:

@@ -26,13 +26,6 @@ rules:
 - apiGroups:
   - konfidence.cloud
   resources:
-  - gaterecords
-  verbs:
-  - get
-  - list
-- apiGroups:
-  - konfidence.cloud
-  resources:
   - landscapes
   verbs:
   - list

@@ -46,13 +46,6 @@ rules:
 - apiGroups:
   - konfidence.cloud
   resources:
-  - gaterecords
-  verbs:
-  - list
-  - watch
-- apiGroups:
-  - konfidence.cloud
-  resources:
   - landscapes
   verbs:
   - list

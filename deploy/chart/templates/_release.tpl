@@ -12,9 +12,15 @@ The release as JSON, joined from the values and the tables:
   {{- if $values.enabled }}
     {{- $table := $.Files.Get (printf "domains/%s/domain.yaml" $name) | fromYaml }}
     {{- range $table.implies }}{{ $_ := set $wanted . (set (get $wanted . | default dict) "enabled" true) }}{{ end }}
-    {{- range $other, $change := $table.changes }}{{ $_ := merge (get $wanted $other) $change }}{{ end }}
     {{- range $value, $meaning := $table.requires }}
       {{- if not (get $values $value) }}{{ fail (printf "domains.%s.%s is missing: set it to %s" $name $value $meaning) }}{{ end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- range $name, $values := $wanted }}
+  {{- if $values.enabled }}
+    {{- range $other, $change := ($.Files.Get (printf "domains/%s/domain.yaml" $name) | fromYaml).changes }}
+      {{- $_ := merge (get $wanted $other | default dict) $change }}
     {{- end }}
   {{- end }}
 {{- end }}

@@ -14,5 +14,5 @@ kind: ServiceAccount
 {{- end }}
 {{- include "konfidence.grantInScope" (list $ (printf "%s-controller-process" $release.prefix) $common.rules (keys $release.processes | sortAlpha)) }}
 {{- range $name, $domain := $release.domains }}
-{{- include "konfidence.grantInScope" (list $ (printf "%s-%s-controller" $release.prefix $name) .rules (list .account)) }}
+{{- include "konfidence.grantInScope" (list $ (printf "%s-%s-controller" $release.prefix $name) (concat .rules (.moreRules | default list)) (list .account)) }}
 {{- end }}

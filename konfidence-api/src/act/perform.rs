@@ -64,7 +64,7 @@ impl Performer<'_> {
             Ok(match &self.action.operation {
                 Operation::Approve(comment) => self.approve(comment).await?,
                 Operation::Stage(landscape, operation) => Box::pin(self.on_stage(landscape, operation)).await?,
-                Operation::Lift => done(&self.policies().lift(&self.key()).await?),
+                Operation::Lift => done(&self.policies().lift_as(&self.key(), user).await?),
                 Operation::ReportOrder(report) => {
                     let checks = Reconciler::over(
                         Verifications::default(),

@@ -17,6 +17,7 @@ pub(crate) enum StageOperation {
     Unfreeze { whole_landscape: bool },
     Override { promotion: Option<String>, gates: Vec<String>, reason: String, duration: Option<GoDuration> },
     Report(CheckReport),
+    Pause { reason: String },
     Continue { attempt: String, comment: String },
     Abort { vector: Option<String>, reason: String },
     Retry { vector: String },
@@ -34,6 +35,7 @@ impl StageOperation {
             Self::Unfreeze { .. } => "/projects/{project}/stages/{landscape}/{name}/unfreeze",
             Self::Override { .. } => "/projects/{project}/stages/{landscape}/{name}/override",
             Self::Report(_) => "/projects/{project}/stages/{landscape}/{name}/report",
+            Self::Pause { .. } => "/projects/{project}/stages/{landscape}/{name}/pause",
             Self::Continue { .. } => "/projects/{project}/stages/{landscape}/{name}/continue",
             Self::Abort { .. } => "/projects/{project}/stages/{landscape}/{name}/abort",
             Self::Retry { .. } => "/projects/{project}/stages/{landscape}/{name}/retry",
@@ -48,7 +50,7 @@ impl StageOperation {
             Self::Freeze { .. } | Self::Unfreeze { .. } => vec![policies.right("create"), policies.right("patch")],
             Self::Override { .. } => vec![policies.right("override"), record],
             Self::Report(_) => vec![record],
-            Self::Continue { .. } => vec![promotions.right("approve"), record],
+            Self::Pause { .. } | Self::Continue { .. } => vec![promotions.right("approve"), record],
             Self::Abort { .. } => vec![patch],
             Self::Retry { .. } => vec![promotions.right("approve"), patch],
             Self::RollBack { .. } => vec![promotions.right("promote"), promotions.right("create")],
@@ -59,6 +61,7 @@ impl StageOperation {
         match self {
             Self::Freeze { reason, .. }
             | Self::Override { reason, .. }
+            | Self::Pause { reason }
             | Self::Abort { reason, .. }
             | Self::RollBack { reason, .. } => Some(("reason", reason)),
             Self::Continue { comment, .. } => Some(("comment", comment)),
@@ -99,7 +102,7 @@ impl Performer<'_> {
                 done(&policies.freeze(project, &target(*whole_landscape), &author.name, reason, None).await?)
             }
             StageOperation::Unfreeze { whole_landscape } => {
-                done(&policies.unfreeze(project, &target(*whole_landscape)).await?)
+                done(&policies.unfreeze_as(project, &target(*whole_landscape), &author.name).await?)
             }
             StageOperation::Override { promotion, gates, reason, duration } => {
                 let promotion = match promotion.as_ref().map(|name| Key::<VectorPromotion>::new(project, name)) {
@@ -112,6 +115,7 @@ impl Performer<'_> {
                 done(&policies.override_gates(&stage, promotion.as_deref(), gates, duration, &author, reason).await?)
             }
             StageOperation::Report(report) => done(&policies.report(&stage, report, &author).await?),
+            StageOperation::Pause { reason } => edited(&policies.pause_rollout(&stage, &author, reason).await?),
             StageOperation::Continue { attempt, comment } => {
                 done(&policies.continue_rollout(&stage, attempt, &author, comment).await?)
             }

@@ -82,15 +82,16 @@ fn item(call: &Call, decision: &Decision) -> Markup {
 }
 
 pub(super) async fn search(call: &Call) -> Answer<Page> {
-    let (text, mut hits) = (call.parameter("q").trim(), read::search(call).await?);
+    let (text, (mut hits, is_reading)) = (call.parameter("q").trim(), read::search_so_far(call).await?);
     hits.sort_by_cached_key(Hit::order);
     let (shown, pager) = paged(call, &hits);
-    let lead = format!("{} for “{text}”.", plural(hits.len(), "result"));
+    let so_far = if is_reading { " so far. Components are still being read from their registries" } else { "" };
+    let lead = format!("{} for “{text}”{so_far}.", plural(hits.len(), "result"));
     let main = html! {
         (heading("Search", if text.is_empty() { "Objects of all kinds, in all your projects." } else { &lead }))
         section.card aria-label="Results" {
             @if shown.is_empty() {
-                (empty("search", if text.is_empty() { "What are you looking for?" } else { "Nothing was found." }, &html! {
+                (empty("search", if text.is_empty() { "What are you looking for?" } else if is_reading { "Still searching…" } else { "Nothing was found." }, &html! {
                     p { "Type a part of a name or of a vector into the field above. A version shows where it runs." }
                 }))
             } @else {

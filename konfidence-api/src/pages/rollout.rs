@@ -7,7 +7,7 @@ use maud::{Markup, html};
 
 use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, NOTE, WAITING, card, meter};
 use super::policies::{self, stage_link};
-use super::text::{Marks, at, countdown, sentence};
+use super::text::{Marks, at, countdown, sentence, span};
 
 pub(super) fn show(gates: &StageGates, marks: &Marks, now: Timestamp) -> Markup {
     let dialog = |name: &str| format!("{}?dialog={name}", stage_link(&gates.stage));
@@ -18,9 +18,14 @@ pub(super) fn show(gates: &StageGates, marks: &Marks, now: Timestamp) -> Markup 
         @if let Some(rollout) = &gates.rollout { (card("Rollout", &gates.stage.to_string(), &html! {
             div.body.stack { (state(rollout, marks, now)) }
             footer {
-                @if rollout.ends.is_some() && !rollout.is_in_place { span.grow.dim.small { "Preview with " code { (PREVIEW_HEADER) ": " (rollout.id) } } } @else { span.grow {} }
+                @if rollout.ends.is_some() && !rollout.is_in_place && !rollout.is_watched { span.grow.dim.small { "Preview with " code { (PREVIEW_HEADER) ": " (rollout.id) } } } @else { span.grow {} }
                 @if rollout.is_aborted { a.button href=(dialog("retry")) { "Retry…" } }
-                @if rollout.failure.is_none() { a.button href=(dialog("abort")) { "Abort…" } }
+                @if rollout.failure.is_none() && !rollout.is_watched {
+                    @if rollout.pause.is_none() && rollout.steps.len() >= usize::try_from(rollout.step).unwrap_or(0) {
+                        a.button href=(dialog("pause")) { "Pause…" }
+                    }
+                    a.button href=(dialog("abort")) { "Abort…" }
+                }
                 @if rollout.awaits_approval { a.button.primary href=(dialog("continue")) { "Continue…" } }
             }
         })) }
@@ -49,13 +54,15 @@ pub(super) fn state(rollout: &RolloutState, marks: &Marks, now: Timestamp) -> Ma
         }
         p {
             @if let Some(text) = rollout.failure.as_ref().or(rollout.waits_for.as_ref()) { (sentence(text)) " " }
-            @if let Some(end) = rollout.ends.filter(|end| *end > now) { "The step lasts another " b { (countdown(end, now)) } ". " }
+            @if let Some(end) = rollout.ends.filter(|end| *end > now) { (if rollout.is_watched { "The vector is active, and its checks go on for " } else { "The step lasts another " }) b { (countdown(end, now)) } ". " }
+            @if let Some(pause) = &rollout.pause { (sentence(pause)) " " }
             @if rollout.awaits_approval { "It needs an approver. " }
             @if let Some(deadline) = rollout.deadline { span.dim { "It times out at " (at(deadline)) "." } }
         }
         @if !rollout.checks.is_empty() { ul.effects aria-label="Checks" { @for check in &rollout.checks {
             @let look = match check.outcome { Outcome::Passed => DONE, Outcome::Failed => FAILED, _ => WAITING };
-            (look.item(&html! { b { (check.name) } p { (sentence(&check.message)) } (plot(check)) }))
+            @let is_said = check.outcome == Outcome::Failed && rollout.failure.as_ref().is_some_and(|it| it.contains(&check.message));
+            (look.item(&html! { b { (check.name) } @if !is_said { p { (sentence(&check.message)) } } (plot(check)) }))
         } } }
     }
 }
@@ -71,12 +78,21 @@ fn plot(check: &Reading) -> Markup {
         .into_iter()
         .filter_map(|(word, limit)| Some(format!("{word} {}", limit?)));
     let caption = format!("Last value {}; it has to be {}", last.1, limits.collect::<Vec<_>>().join(" and "));
-    html! {
+    let (top, length) = (if high > f64::MIN_POSITIVE { high } else { 0.0 }, span(last.0 - first.0));
+    html! { div.axes {
+        div.values.dim.small aria-hidden="true" { span { (rounded(top)) } span { (rounded(low)) } }
         svg.plot viewBox="0 0 1000 100" preserveAspectRatio="none" role="img" aria-label=(caption) {
             @for limit in check.min.into_iter().chain(check.max) { path.limit d={ "M0," (y(limit)) "H1000" } {} }
             path d={ "M" (points.join("L")) } {}
             path.dots d={ "M" (points.join("h0M")) "h0" } {}
         }
+        div.times.dim.small aria-hidden="true" { span { @if first.0 < last.0 { (length) " earlier" } } span { "last value" } }
+        }
         p.dim.small aria-hidden="true" { (caption) "." }
     }
+}
+
+/// Returns a value with three significant digits.
+fn rounded(value: f64) -> f64 {
+    format!("{value:.2e}").parse().unwrap_or(value)
 }

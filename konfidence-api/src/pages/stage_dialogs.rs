@@ -90,8 +90,8 @@ pub(super) async fn dialog(call: &Call, stage: &Stage, gates: Option<&StageGates
             let operation = StageOperation::Override { promotion, gates, reason: ANY.into(), duration: None };
             asking(call, ("Override", "An override is recorded, and raises an alert."), operation, fixed, body).await?
         }
-        (name @ ("continue" | "abort" | "retry"), _, Some(rollout)) => steer(call, name, rollout).await?,
-        ("continue" | "abort" | "retry", ..) => Dialog::gone("this rollout"),
+        (name @ ("pause" | "continue" | "abort" | "retry"), _, Some(rollout)) => steer(call, name, rollout).await?,
+        ("pause" | "continue" | "abort" | "retry", ..) => Dialog::gone("this rollout"),
         _ => return Ok(None),
     }))
 }
@@ -99,13 +99,22 @@ pub(super) async fn dialog(call: &Call, stage: &Stage, gates: Option<&StageGates
 async fn steer(call: &Call, name: &str, rollout: &RolloutState) -> Answer<Dialog> {
     let (vector, attempt) = (rollout.vector.clone(), rollout.attempt.clone());
     let next = rollout.steps.get(usize::try_from(rollout.step).unwrap_or(0)).map_or(100, |step| step.traffic);
-    let continuing = format!("Once this step has passed, the vector gets {next}% of the traffic.");
+    let continuing = match rollout.pause {
+        Some(_) => "This ends the pause.".into(),
+        None => format!("Once this step has passed, the vector gets {next}% of the traffic."),
+    };
     let (words, fixed, operation, field) = match name {
         "continue" => (
             ("Continue", &*continuing),
             json!({"attempt": attempt}),
             StageOperation::Continue { attempt, comment: String::new() },
             note("comment", "Comment", false),
+        ),
+        "pause" => (
+            ("Pause", "The vector keeps its share until an approver continues it. A failed check still aborts it."),
+            json!({}),
+            StageOperation::Pause { reason: ANY.into() },
+            note("reason", "Reason", true),
         ),
         "abort" => (
             ("Abort", "The new vector loses all its traffic at once."),

@@ -125,14 +125,24 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let mut said = facts::about(&explanation, &["wait", "serving", "reported", "withheld", "next"]);
     let is_delivered = look(&stage).1 != "Has its vector" && !wanted.is_empty() || status.active.is_some();
     said.retain(|fact| is_delivered && (fact.topic != "next" || fact.state == FactState::Active));
+    let spared = status.active.as_ref().filter(|_| read::is_served_after_failure(&stage));
+    // The card of the rollout has the cause.
+    let has_cause = gates.as_ref().and_then(|gates| gates.rollout.as_ref()).is_some_and(|it| it.failure.is_some());
+    said.retain(|fact| spared.is_none() || !has_cause && fact.topic == "wait");
 
     let lead = html! { "A Stage of the Landscape " (call.part) ", in the namespace " (stage.namespace().unwrap_or_default()) "." };
     let main = html! {
         (title(&call.name, Some(look(&stage)), &lead, &actions))
         div.split.wide {
             div.stack {
+                @if let Some(active) = spared {
+                    (DONE.callout(&html! {
+                        div.lead { "Users are served by " (marks.vector(&active.vector)) "." }
+                        div { (marks.vector(wanted)) " has not become active, and has no traffic." }
+                    }))
+                }
                 @if let Some(gates) = &gates { (policies::banner(gates)) (rollout::show(gates, &marks, now)) }
-                @if said.is_empty() {
+                @if said.is_empty() && spared.is_none() {
                     (NOTE.callout(&html! {
                         div.lead { (if wanted.is_empty() { "No vector has been promoted here yet." } else { "Nothing reports what it serves." }) }
                         div { "A deployer runs the vector that a Stage asks for, and the domain delivery switches traffic to it." }

@@ -150,14 +150,17 @@ impl Marks {
         }
         let version = split_vector(vector).filter(|(component, _)| self.component.as_deref() == Some(component));
         let shown = version.map_or(vector, |(_, version)| version);
-        // The milliseconds of an assembled version are the part that people do not read.
-        let milliseconds = shown.len().checked_sub(4).filter(|at| *at >= 14 && shown.ends_with('Z'));
-        let (read, rest) = milliseconds.and_then(|at| shown.split_at_checked(at)).unwrap_or((shown, ""));
+        // In an assembled version, the time of day is what tells two of one day apart.
+        let time = shown.rsplit_once('-').and_then(|(date, time)| Some((date, time.strip_suffix('Z')?)));
+        let time = time.filter(|(_, time)| time.len() == 9 && time.bytes().all(|it| it.is_ascii_digit()));
         html! { span class={ "version v" (colour(vector)) } title=(vector) {
-            @match self.versions.get(vector) {
-                Some(version) => code { (version) " " span.dim { (vector) } },
-                None if rest.is_empty() => code { (ends(read)) },
-                None => code { (read) span.dim { (rest) } },
+            @match (self.versions.get(vector), time) {
+                (Some(version), _) => code { (version) " " span.dim { (vector) } },
+                (None, None) => code { (ends(shown)) },
+                (None, Some((date, time))) => code {
+                    span.dim { (date) "-" } b.clock { span { (time[..2]) } span { (time[2..4]) } span { (time[4..6]) } }
+                    span.dim { (time[6..]) "Z" }
+                },
             }
         } }
     }

@@ -11,6 +11,8 @@ use crate::read::Call;
 
 /// The time that the figures cover.
 const MONTH: SignedDuration = SignedDuration::from_hours(30 * 24);
+/// Maximum number of lifted policies that are listed.
+const MAX_LIFTS: usize = 10;
 
 pub(super) fn outcome(releases: &[Release], index: usize) -> (Look, &'static str) {
     match history::outcome(releases, index) {
@@ -61,6 +63,9 @@ pub(super) fn show(call: &Call, history: &StageHistory) -> Markup {
                     @if !release.gap.is_empty() { p { (BLOCKED.line(&html! { "Gap: " (release.gap) "." })) } }
                 }))
             } }
+            @if !history.spec.lifts.is_empty() { ol.items aria-label="Lifted policies" { @for lift in history.spec.lifts.iter().take(MAX_LIFTS) {
+                (BLOCKED.item(&html! { p { (lift) @if let Some(time) = &lift.time { " " span.dim { (at(time.0)) } } } }))
+            } } }
             @if !pager.0.is_empty() { footer { (pager) } }
         },
     )

@@ -33,8 +33,9 @@ pub(crate) async fn failures(call: &Call, projects: &[String]) -> Answer<Vec<Fai
         for failed in placed {
             let (name, landscape) = (failed.stage.name_any(), &failed.landscape);
             let message = complaint(failed.stage.status.as_ref().map_or(&[], |status| &status.conditions));
+            let watch = konfidence_sdk::policy::failed_watch(&failed.stage, &failed.stage.spec.vector);
             let page = format!("stages/{}/{}", encode(landscape), encode(&name));
-            add("Stage", format!("{name} in {landscape}"), message.unwrap_or_default(), page);
+            add("Stage", format!("{name} in {landscape}"), message.or(watch.as_deref()).unwrap_or_default(), page);
         }
         if has_promotion && count::<VectorPromotionConfig>(call, project).await?.is_some_and(|number| number > 0) {
             let board = Board::of(&call.service, project).await?;

@@ -33,10 +33,11 @@ pub(crate) use self::failures::{Failure, failures};
 pub(crate) use self::pipelines::{named, order_tag, pipelines, voter};
 pub(crate) use self::projects::{home, projects, require_project};
 pub(crate) use self::registries::Registries;
-pub(crate) use self::search::{Hit, search};
+pub(crate) use self::search::{Hit, search, search_so_far};
 pub(crate) use self::service::{Area, Service, Setup};
 pub(crate) use self::stages::{
-    PlacedStage, Standing, gates, serving_vector, shown_vector, stage, stage_count, stages, standing,
+    PlacedStage, Standing, gates, is_served_after_failure, serving_vector, shown_vector, stage, stage_count, stages,
+    standing,
 };
 use crate::auth::Resource;
 use crate::digest::digest;

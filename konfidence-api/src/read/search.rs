@@ -45,6 +45,8 @@ struct Finder {
     hits: Vec<Hit>,
     /// Whether it also finds projects and components, which are no objects.
     is_for_console: bool,
+    /// Whether the components of a vector are still being read from its registry.
+    is_reading: bool,
 }
 
 impl Finder {
@@ -89,7 +91,9 @@ impl Finder {
             self.consider::<konfidence_sdk::types::Stage>(project, format!("{landscape}/{name}"), Some(vector), page);
             let serving = Some(super::serving_vector(&placed.stage))
                 .filter(|it| self.is_for_console && may_read && !it.is_empty());
-            let content = serving.and_then(|it| call.service.registries.vector(&within, it).known?.ok());
+            let content = serving.map(|it| call.service.registries.vector(&within, it).known);
+            self.is_reading |= matches!(content, Some(None));
+            let content = content.flatten().and_then(Result::ok);
             for component in content.iter().flat_map(|content| &content.components) {
                 let found = format!("{} {}", component.name, component.version);
                 if found.to_lowercase().contains(&self.text.replace(':', " ")) {
@@ -115,16 +119,22 @@ impl Finder {
 
 /// Returns what the user may read and the parameter `q` finds, in no order.
 pub(crate) async fn search(call: &Call) -> Answer<Vec<Hit>> {
+    Ok(search_so_far(call).await?.0)
+}
+
+/// Like [`search`], and also returns whether more may be found in a moment.
+pub(crate) async fn search_so_far(call: &Call) -> Answer<(Vec<Hit>, bool)> {
     let mut finder = Finder {
         text: call.parameter("q").trim().to_lowercase(),
         hits: Vec::new(),
         is_for_console: call.path == "/search",
+        is_reading: false,
     };
     if finder.text.len() > MAX_TEXT {
         return Err(Problem::bad_request("q has at most 1,024 bytes"));
     }
     if finder.text.is_empty() {
-        return Ok(Vec::new());
+        return Ok((Vec::new(), false));
     }
     for project in projects(call).await? {
         let base = format!("/p/{}", encode(&project));
@@ -152,5 +162,5 @@ pub(crate) async fn search(call: &Call) -> Answer<Vec<Hit>> {
     }
     finder.by_name::<UpgradePlan>(call, "", "/upgrade/plans").await?;
     finder.by_name::<UpgradeRun>(call, "", "/upgrade/runs").await?;
-    Ok(finder.hits)
+    Ok((finder.hits, finder.is_reading))
 }

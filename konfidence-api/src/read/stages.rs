@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::policy::{StageGates, StageName, is_marked};
+use konfidence_sdk::policy::{StageGates, StageName, failed_watch, is_marked};
 use konfidence_sdk::store::{Index, Key, ObjectStore, Query};
+use konfidence_sdk::types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, DEPLOYMENT_FAILING};
 use konfidence_sdk::types::policy::StagePolicy;
 use konfidence_sdk::types::{Landscape, Stage, condition, condition_type};
 use serde::Deserialize;
@@ -118,18 +119,33 @@ pub(crate) fn standing(stage: &Stage) -> (Standing, &'static str) {
         (Some("Deploying" | "VectorEmpty"), Some("GatewayAPIMissing")) if active.is_none() && !is_stalled => {
             (Standing::Well, "Has its vector")
         }
+        _ if failed_watch(stage, &stage.spec.vector).is_some() && ready.is_some_and(|it| it.reason == "Active") => {
+            (Standing::Failed, "Failed its checks")
+        }
+        _ if condition(conditions, ACTIVE_VECTOR_DOWN).is_some() => (Standing::Failed, "Not serving"),
+        _ if is_served_after_failure(stage) => (Standing::Failed, "Release failed"),
         (Some(reason), _) if reason != "Active" && is_stalled => (Standing::Failed, "Not ready"),
+        _ if condition(conditions, DEPLOYMENT_FAILING).is_some() => (Standing::Failed, "Deployment fails"),
         (Some("Active"), _) if active.is_none_or(|active| active.vector != stage.spec.vector) => {
             (Standing::Moving, "Deploying")
         }
-        (Some("Active"), Some("RouteProgrammed") | None) => (Standing::Well, "Serving"),
+        (Some("Active"), Some("RouteProgrammed" | "InPlace") | None) => (Standing::Well, "Serving"),
         (Some("Active"), Some("NoExposedResults")) => (Standing::Well, "Active"),
         (Some("Activating"), _) if is_marked(stage) => (Standing::Moving, "Rolling out"),
-        (Some("Active"), Some("RouteUpdating")) | (Some("Activating"), _) => (Standing::Moving, "Switching"),
+        (Some("Active"), Some("RouteUpdating" | "Updating")) | (Some("Activating"), _) => {
+            (Standing::Moving, "Switching")
+        }
         (Some("Deploying" | "MigrationRequired" | "VectorEmpty"), _) => (Standing::Moving, "Deploying"),
         (Some("Active"), _) => (Standing::Failed, "Not serving"),
         _ => (Standing::Failed, "Not ready"),
     }
+}
+
+/// Returns whether the wanted vector will not become active, and the active one has all users.
+pub(crate) fn is_served_after_failure(stage: &Stage) -> bool {
+    let reason = |type_| Some(&*condition(&stage.status.as_ref()?.conditions, type_)?.reason);
+    reason(condition_type::READY) == Some("ActivationFailed")
+        && matches!(reason(condition_type::SERVING), Some("RouteProgrammed" | "InPlace"))
 }
 
 /// Returns the vector that a Stage serves, or the one that it asks for if nothing reports that.

@@ -26,7 +26,7 @@ use crate::act::{Action, Done, Operation};
 use crate::auth::check_post;
 use crate::http::{BASE, Response, header, is_read, json, read_body, respond, respond_compressed};
 use crate::problem::{Answer, Problem};
-use crate::read::{Area, Call, variables};
+use crate::read::{Area, Call, require_project, variables};
 
 const JSON: &str = "application/json";
 
@@ -131,7 +131,9 @@ pub(crate) async fn answer(call: &Call, path: &str, head: &Parts, body: Incoming
     match &route.handler {
         Handler::Read(read) => {
             route.check(&call)?;
-            let body = read(call).await?;
+            let body = read(call.clone()).await?;
+            // After the read, so that only a user who may list learns which projects exist.
+            require_project(&call).await?;
             // It has the session's token.
             Ok(if route.path == "/me" { respond(200, JSON, body) } else { respond_compressed(head, 200, JSON, body) })
         }

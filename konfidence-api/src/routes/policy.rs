@@ -45,9 +45,15 @@ pub(super) fn routes() -> Vec<Route> {
         Route::post::<GateRecord, _>("Reports a result for a check of an Order", |_, body: Reporting| {
             Operation::ReportOrder(body.into())
         }),
-        Route::post::<GateRecord, _>("Approves a step of a rollout", |landscape, Continuing { attempt, comment }| {
-            StageOperation::Continue { attempt, comment }.within(landscape)
+        Route::post::<GateRecord, _>("Holds a rollout until it is continued", |landscape, Stopping { reason }| {
+            StageOperation::Pause { reason }.within(landscape)
         }),
+        Route::post::<GateRecord, _>(
+            "Approves a step of a rollout, or ends its pause",
+            |landscape, Continuing { attempt, comment }| {
+                StageOperation::Continue { attempt, comment }.within(landscape)
+            },
+        ),
         Route::post::<Stage, _>("Aborts a rollout", |landscape, Aborting { vector, reason }| {
             StageOperation::Abort { vector, reason }.within(landscape)
         }),

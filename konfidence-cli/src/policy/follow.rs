@@ -1,9 +1,9 @@
-//! `--wait` for a rollout: a line of progress on stderr for each change, until the vector is active or has failed.
+//! `--wait` for a rollout: a line of progress on stderr for each change, until the vector has passed or has failed.
 
 use std::time::Duration;
 
-use konfidence_sdk::policy::{RolloutState, StageName};
-use konfidence_types::condition_type::STALLED;
+use konfidence_sdk::policy::{RolloutState, StageName, failed_watch, is_proven};
+use konfidence_types::condition_type::{READY, STALLED};
 use konfidence_types::{GoDuration, Stage, StageReason, condition};
 
 use crate::application::is_in_place;
@@ -23,9 +23,9 @@ pub(crate) async fn follow(
     limit: GoDuration,
 ) -> Result<(), Failure> {
     let following = async {
-        let mut shown = String::new();
+        let (mut shown, mut is_watched) = (String::new(), false);
         loop {
-            let line = match look(cluster, stage, vector).await {
+            let line = match look(cluster, stage, vector, &mut is_watched).await {
                 Ok(None) => return Ok(()),
                 Ok(Some(line)) => line,
                 Err(Failure::Other(outage)) => format!("still trying: {outage}"),
@@ -43,15 +43,23 @@ pub(crate) async fn follow(
     })
 }
 
-/// Returns the line of progress, or `None` once the vector has been active.
-async fn look(cluster: &Cluster, name: &StageName, vector: &str) -> Result<Option<String>, Failure> {
+/// Returns the line of progress, or `None` once the vector has been active and has passed its watch.
+async fn look(
+    cluster: &Cluster,
+    name: &StageName,
+    vector: &str,
+    is_watched: &mut bool,
+) -> Result<Option<String>, Failure> {
     let stage = cluster.policies().stage(name).await?;
-    let active =
-        stage.status.as_ref().and_then(|status| status.active.as_ref()).filter(|active| active.vector == vector);
-    if active
-        .is_some_and(|active| stage.spec.vector != vector || Some(active.stage_generation) == stage.metadata.generation)
-    {
+    let (is_serving, is_proven) = (is_serving(&stage, vector), is_proven(&stage, vector));
+    if is_serving && is_proven {
         return Ok(None);
+    }
+    *is_watched |= is_serving;
+    if stage.spec.vector != vector && *is_watched {
+        let cause =
+            failed_watch(&stage, vector).map_or("before its watch had ended".into(), |it| format!("because {it}"));
+        return Err(Failure::Unsuccessful(format!("{name} has left {vector} for {} {cause}", stage.spec.vector)));
     }
     if stage.spec.vector != vector {
         return Err(Failure::Unsuccessful(format!(
@@ -70,6 +78,17 @@ async fn look(cluster: &Cluster, name: &StageName, vector: &str) -> Result<Optio
         (_, Some(gate)) => gate.fact().to_string(),
         (rollout, None) => rollout.as_ref().map(progress).unwrap_or_default(),
     }))
+}
+
+fn is_serving(stage: &Stage, vector: &str) -> bool {
+    let Some(status) = &stage.status else { return false };
+    // A Stage that has returned to its active vector keeps the earlier generation, and says so in `Ready`.
+    let is_ready = condition(&status.conditions, READY).is_some_and(|it| {
+        it.reason == StageReason::Active.as_str() && it.observed_generation == stage.metadata.generation
+    });
+    status.active.as_ref().filter(|active| active.vector == vector).is_some_and(|active| {
+        stage.spec.vector != vector || Some(active.stage_generation) == stage.metadata.generation || is_ready
+    })
 }
 
 /// Returns why the present vector of a Stage that is updated in place goes no further, which needs no rollout.

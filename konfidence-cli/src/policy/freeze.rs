@@ -56,7 +56,9 @@ impl Freeze {
         if let Some(target) = target(&cluster, &self.place).await? {
             let policy = cluster.policies().freeze(&cluster.namespace, &target, &by, &self.reason, until).await?;
             for it in cluster.policies().overview(&cluster.namespace).await? {
-                if target.covers(&it.stage.landscape, &it.stage.name) && it.rollout.is_some_and(|it| it.traffic > 0) {
+                if target.covers(&it.stage.landscape, &it.stage.name)
+                    && it.rollout.is_some_and(|it| it.traffic > 0 && !it.is_watched)
+                {
                     complain(format!(
                         "warning: the rollout in {0} goes on; `konfidence abort stage/{0} -n {1}` ends it",
                         it.stage, cluster.namespace
@@ -89,7 +91,8 @@ impl Unfreeze {
         );
         match target(&cluster, &self.place).await? {
             Some(target) => {
-                let policy = cluster.policies().unfreeze(&cluster.namespace, &target).await?;
+                let policy =
+                    cluster.policies().unfreeze_as(&cluster.namespace, &target, &cluster.caller().await?).await?;
                 for it in cluster.policies().overview(&cluster.namespace).await? {
                     let others = it.gates.iter().filter(|gate| gate.kind == GateKind::Freeze && !gate.is_open);
                     for gate in others.filter(|_| target.covers(&it.stage.landscape, &it.stage.name)) {
@@ -121,7 +124,16 @@ impl Lift {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.result.cluster.connect().await?;
         let key = Key::new(&cluster.namespace, &self.policy.name);
-        let policy = cluster.policies().lift(&key).await?;
+        let before = cluster.policies().overview(&cluster.namespace).await?;
+        let policy = cluster.policies().lift_as(&key, &cluster.caller().await?).await?;
+        for it in before.iter().filter(|it| it.policies.contains(&self.policy.name)) {
+            if it.rollout.as_ref().is_some_and(|rollout| rollout.failure.is_none()) {
+                complain(format!(
+                    "warning: the rollout in {0} keeps its steps and checks; `konfidence abort stage/{0} -n {1}` ends it",
+                    it.stage, cluster.namespace
+                ));
+            }
+        }
         self.result.report(&settled(&cluster, &policy).await?, format!("policy {key} is lifted and deleted"))
     }
 }

@@ -13,7 +13,7 @@ use kube::ResourceExt;
 pub(crate) use self::follow::follow;
 pub(crate) use self::freeze::{Freeze, Lift, Unfreeze};
 pub(crate) use self::records::{Override, Report};
-pub(crate) use self::rollout::{Abort, Continue, Rollback, retry};
+pub(crate) use self::rollout::{Abort, Continue, Pause, Rollback, retry};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::kind::Kind;

@@ -1,4 +1,4 @@
-//! `konfidence continue`, `abort`, `retry stage/NAME` and `rollback`.
+//! `konfidence pause`, `continue`, `abort`, `retry stage/NAME` and `rollback`.
 
 use clap::Args;
 use konfidence_sdk::project::Releases;
@@ -11,7 +11,33 @@ use crate::kind::Kind;
 use crate::name;
 use crate::outcome::{OutcomeArgs, ResultArgs};
 
-/// Approve the step at which the rollout of a stage waits
+/// Hold the rollout of a stage at its step and its share, until `konfidence continue`
+#[derive(Args)]
+pub(crate) struct Pause {
+    /// stage/NAME or stage/LANDSCAPE/NAME
+    #[arg(value_parser = Subject::of(&[Kind::Stages]))]
+    stage: Subject,
+
+    /// Why, readable by everyone
+    #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
+    reason: Option<String>,
+
+    #[command(flatten)]
+    result: ResultArgs,
+}
+
+impl Pause {
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let cluster = self.result.cluster.connect().await?;
+        let (stage, reason) = (self.stage.stage(&cluster).await?, self.reason.as_deref().unwrap_or_default());
+        let (done, _) =
+            cluster.act(async |author, _, policies| Ok(policies.pause_rollout(&stage, author, reason).await?)).await?;
+        let change = if done.changed { "is paused" } else { "was paused already" };
+        self.result.report(&*done.object, format!("the rollout of {} in {stage} {change}", done.object.spec.vector))
+    }
+}
+
+/// Approve the step at which the rollout of a stage waits, or end its pause
 #[derive(Args)]
 pub(crate) struct Continue {
     /// stage/NAME or stage/LANDSCAPE/NAME
@@ -36,14 +62,13 @@ impl Continue {
         let stage = self.stage.stage(&cluster).await?;
         let rollout =
             cluster.policies().gates(&stage).await?.rollout.filter(|it| self.step.is_none_or(|step| step == it.step));
-        let (attempt, step) = rollout.map(|it| (it.attempt, it.step)).unwrap_or_default();
+        let (attempt, step, pause) = rollout.map(|it| (it.attempt, it.step, it.pause)).unwrap_or_default();
+        let deed = pause.map_or_else(|| format!("approves step {step}"), |_| "resumes the rollout".into());
         let comment = self.comment.as_deref().unwrap_or_default();
         let (record, by) = cluster
             .act(async |author, _, policies| Ok(policies.continue_rollout(&stage, &attempt, author, comment).await?))
             .await?;
-        self.outcome
-            .result
-            .report(&*record, format!("{by} approves step {step} of {} in {stage}", record.spec.vector))?;
+        self.outcome.result.report(&*record, format!("{by} {deed} of {} in {stage}", record.spec.vector))?;
         self.outcome.follow(&cluster, &stage, &record.spec.vector).await
     }
 }

@@ -26,7 +26,9 @@ async fn another_site_or_host_is_refused_and_writes_nothing() {
     for sender in [api.clone(), api.with("content-type", "text/plain")] {
         assert_eq!(sender.send("POST", &target, "{}").await.outcome(), "415 unsupported-media-type");
     }
-    assert_eq!(api.get(&route).await.outcome(), "404 not-found");
+    for route in [&route, "/projects/nosuch/flows"] {
+        assert_eq!(api.get(route).await.outcome(), "404 not-found");
+    }
     assert_eq!(project.get("/flows/dev-to-test").await["state"], "Waiting");
     assert_eq!(api.with("host", "desk.example:8080").get("/me").await.status, 200, "--accept-hosts names it");
 

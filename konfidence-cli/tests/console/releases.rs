@@ -29,6 +29,8 @@ pub(crate) async fn all(tour: &Tour) {
     browser.click("main", "", "Retry").await;
     browser.confirm("Retry").await;
     browser.sees("main", &["Waits for traffic"]).await;
+    because(tour, "main", "Pause", "Lunch").await;
+    browser.sees("main", &["anna", "Lunch"]).await;
     because(tour, "main", "Abort", "Not today").await;
     browser.sees("main", &["aborted by anna: Not today"]).await;
     because(tour, ".title", "Roll back", "Cards are declined").await;

@@ -95,7 +95,7 @@ impl Flags {
     pub fn assemble(&self, chosen: impl IntoIterator<Item = Entry>, context: &Context) -> Parts {
         let chosen: Vec<_> = chosen.into_iter().map(|entry| entry.name).collect();
         let mut parts = Parts::default();
-        let context = &self.context(context);
+        let context = &Context { chosen: chosen.clone(), ..self.context(context) };
         for (_, flags) in ALL.iter().zip(&self.0).filter(|(entry, _)| chosen.contains(&entry.name)) {
             flags.assemble(context, &mut parts);
         }
@@ -158,6 +158,8 @@ pub struct Context {
     pub embedded_registry: Option<String>,
     /// The client behind [`registry`](Self::registry). [`Flags::assemble`] replaces it by one with its flags.
     pub(crate) registries: Arc<Registries>,
+    /// The names of the domains that are assembled together.
+    pub(crate) chosen: Vec<&'static str>,
 }
 
 impl Default for Context {
@@ -169,6 +171,7 @@ impl Default for Context {
             metrics: Metrics::default(),
             embedded_registry: None,
             registries: Arc::default(),
+            chosen: Vec::new(),
         }
     }
 }

@@ -16,11 +16,20 @@ pub(super) const ENTRY: Entry =
     Entry::new::<Flags>("promotion", "Promotes vectors").on_by_default().accepting_namespaces();
 
 #[derive(clap::Args, Debug, Default)]
-struct Flags {}
+struct Flags {
+    /// Lists a project's policies before the first promotion to a Stage. Set it if the domain policy runs in another process
+    #[arg(long)]
+    await_policies: bool,
+}
 
 impl Assemble for Flags {
     fn assemble(&self, context: &Context, parts: &mut Parts) {
-        parts.run(context.metrics.instrument(Promotions::default()));
+        let promotions = Promotions::default();
+        let mut controller = context.metrics.instrument(promotions.clone());
+        if self.await_policies || context.chosen.contains(&super::policy::ENTRY.name) {
+            controller = controller.beside(move |store, _| std::future::ready(promotions.await_policies(store)));
+        }
+        parts.run(controller);
         parts.explain_keys(Promotions::default());
         parts.explain::<VectorPromotion, _>(|store, clock, key| async move {
             Ok(Promotions::over(store).with_clock(clock).explain_promotion(&key).await?)

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use async_trait::async_trait;
-use konfidence_sdk::outgoing::{Destination, MAX_BODY, Outgoing, Request, Response, TIMEOUT};
+use konfidence_sdk::outgoing::{Destination, MAX_BODY, NoResponse, Outgoing, Request, Response, TIMEOUT};
 use konfidence_sdk::registry::{HostPattern, HostPolicy, RegistryError};
 use reqwest::Url;
 
@@ -113,13 +113,22 @@ impl Outgoing for HttpOutgoing {
     }
 
     async fn send(&self, request: &Request) -> Result<Response, String> {
-        let url = self.url(&request.destination)?;
+        self.probe(request).await.map_err(|failure| match failure {
+            NoResponse::Unreached(why) | NoResponse::Unfinished(why) => why,
+            other => format!("{other:?}"),
+        })
+    }
+
+    async fn probe(&self, request: &Request) -> Result<Response, NoResponse> {
+        let url = self.url(&request.destination).map_err(NoResponse::Unreached)?;
         let host = host(&url);
-        let failed = |error: RegistryError| format!("{host}: {error}");
+        let failed = |error: RegistryError| NoResponse::Unreached(format!("{host}: {error}"));
+        let unfinished = |error: reqwest::Error| NoResponse::Unfinished(format!("{host}: {}", classify(&error)));
         admit(&url, true).map_err(failed)?;
+        // Connecting has to time out first, or a host that drops packets would look like one that is slow to answer.
         let client = self
             .connections
-            .client(&url, self.file("ca.crt").map(String::into_bytes).as_slice(), TIMEOUT)
+            .client(&url, self.file("ca.crt").map(String::into_bytes).as_slice(), TIMEOUT / 2)
             .map_err(failed)?;
         let mut builder = match &request.body {
             Some(body) => client.post(url).body(body.clone()),
@@ -140,8 +149,10 @@ impl Outgoing for HttpOutgoing {
                 };
             }
         }
-        let mut answer =
-            builder.query(&request.query).timeout(TIMEOUT).send().await.map_err(|it| failed(classify(&it)))?;
+        let sent = builder.query(&request.query).timeout(request.timeout).send().await;
+        // A connection that ends before the head of a response may only have been idle for too long.
+        let mut answer = sent
+            .map_err(|it| if it.is_timeout() && !it.is_connect() { unfinished(it) } else { failed(classify(&it)) })?;
         let mut response = Response::new(answer.status().as_u16(), []);
         let headers = answer
             .headers()
@@ -149,7 +160,7 @@ impl Outgoing for HttpOutgoing {
             .filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.to_owned())));
         response.headers = headers.collect::<BTreeMap<_, _>>();
         while let Some(body) = &mut response.body
-            && let Some(chunk) = answer.chunk().await.map_err(|it| failed(classify(&it)))?
+            && let Some(chunk) = answer.chunk().await.map_err(unfinished)?
         {
             body.extend(chunk);
             response.body.take_if(|body| body.len() > MAX_BODY);

@@ -68,9 +68,18 @@ pub(super) fn by_child<'a, K>(_: &'a Read<'a>, changed: &'a Changed<K>) -> BoxFu
     keys(stage_of(changed.key.name()).map(|name| stage(changed.key.namespace(), name)))
 }
 
-pub(super) fn by_slice<'a>(_: &'a Read<'a>, changed: &'a Changed<EndpointSlice>) -> BoxFuture<'a, Found> {
-    let id = changed.readable().and_then(|slice| slice.labels().get(label::DEPLOYMENT_NAME));
-    keys(id.and_then(|id| stage_of(id)).map(|name| stage(changed.key.namespace(), name)))
+/// Returns the Stage that the label of a slice names, or else those whose record names its Service.
+pub(super) async fn by_slice(read: &Read<'_>, changed: &Changed<EndpointSlice>) -> Found {
+    let (namespace, label) = (changed.key.namespace(), |name| changed.readable()?.labels().get(name));
+    if let Some(name) = label(label::DEPLOYMENT_NAME).and_then(|id| stage_of(id)) {
+        return Ok(Keys::from([stage(namespace, name)]));
+    }
+    let routes_to_it = |it: &DeliveredStage| {
+        let record = it.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
+        record.is_some_and(|record| record.rules.iter().any(|rule| Some(&rule.service) == label(label::SERVICE_NAME)))
+    };
+    let stages = read.list(&Query::<DeliveredStage>::within(namespace)).await?.items;
+    Ok(stages.iter().filter(|it| routes_to_it(it)).map(|it| stage(namespace, &it.name_any())).collect())
 }
 
 /// Reduces a slice to what R97 reads: whether it has pods, a ready one, and ports. So its size does not depend on the
@@ -88,6 +97,7 @@ pub(super) fn keep_readiness(slice: &mut EndpointSlice) {
     let metadata = &mut slice.metadata;
     (metadata.annotations, metadata.managed_fields, metadata.owner_references) = (None, None, None);
     metadata.generation = None;
+    slice.labels_mut().retain(|name, _| [label::DEPLOYMENT_NAME, label::SERVICE_NAME].contains(&name.as_str()));
 }
 
 pub(super) async fn by_deployment(read: &Read<'_>, changed: &Changed<VectorDeployment>) -> Found {

@@ -3,14 +3,12 @@
 use std::fmt;
 
 use jiff::Timestamp;
-use konfidence_types::delivery::label::DEPLOYMENT_NAME;
 use konfidence_types::delivery::{
     ArtifactDeployment, DeliveredStage, DeploymentTarget, EndpointSlice, Service, StageVersion, VectorActivation,
     VectorDeployment, VectorMigration,
 };
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 use konfidence_types::{Stage, label};
-use kube::core::Expression;
 
 use super::{Action, Check, Delivery, MANAGER, Memory, Snapshot, affected, decide, load, route};
 use crate::event::Event;
@@ -126,11 +124,10 @@ impl Domain for Delivery {
         kinds.kind(class.optional().skipping_noise());
 
         kinds.kind(Row::<Service>::live().verbs([List]));
-        // Kubernetes copies the labels of a Service to its slices.
-        let slice = Row::<EndpointSlice>::watched(affected::by_slice)
-            .scoped(|_| CacheScope::Labels(Expression::Exists(DEPLOYMENT_NAME.into()).into()))
+        // A deployer in full mode need not label its Services, so all slices are watched.
+        let slice = Row::<EndpointSlice>::watched(|read, it| Box::pin(affected::by_slice(read, it)))
             .trimmed(affected::keep_readiness)
-            .indexed([load::SLICES_OF_VECTOR]);
+            .indexed([load::SLICES_OF_VECTOR, load::SLICES_OF_SERVICE]);
         kinds.kind(slice.reading(&["/endpoints", "/ports"]).skipping_noise());
         kinds.kind(listed::<ArtifactDeployment>().optional());
         kinds.kind(Row::<VectorMigration>::live().optional());

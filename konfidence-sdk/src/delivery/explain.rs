@@ -60,7 +60,7 @@ fn wanted(stage: &DeliveredStage) -> Fact {
     if vector.is_empty() {
         return Fact::new("wanted", Note, "wanted: no vector");
     }
-    let id = vector_id(&stage.name_any(), vector, stage.metadata.generation.unwrap_or(1));
+    let id = vector_id(&stage.name_any(), vector, super::snapshot::wanted_generation_of(stage));
     Fact::new("wanted", Note, format!("wanted: {vector} as {id}")).detail("vector", vector).detail("id", id)
 }
 

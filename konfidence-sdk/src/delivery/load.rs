@@ -23,7 +23,7 @@ type Read<'a> = Reader<'a, dyn DeliveryStore>;
 
 const SERVICES_OF_VECTOR: Index<Service> =
     Index::new("vector", |service| label_of(service, label::DEPLOYMENT_NAME)).labelled(label::DEPLOYMENT_NAME);
-const SLICES_OF_SERVICE: Index<EndpointSlice> =
+pub(super) const SLICES_OF_SERVICE: Index<EndpointSlice> =
     Index::new("service", |slice| label_of(slice, label::SERVICE_NAME)).labelled(label::SERVICE_NAME);
 pub(super) const SLICES_OF_VECTOR: Index<EndpointSlice> =
     Index::new("vector", |slice| label_of(slice, label::DEPLOYMENT_NAME)).labelled(label::DEPLOYMENT_NAME);
@@ -112,10 +112,16 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredSta
 
     // These are read by name as well, because only such a read is live after a write of the object has conflicted.
     let vector = &view.stage.spec.vector;
-    let current = (!vector.is_empty()).then(|| vector_id(name, vector, view.generation()));
+    let current = (!vector.is_empty()).then(|| vector_id(name, vector, view.wanted_generation()));
     let active = view.record().map(|record| vector_id(name, &record.vector, record.stage_generation));
     if let Some(id) = active.as_ref().filter(|_| settings.require_endpoints) {
-        view.active_slices = read.list(&Query::within(namespace).by(SLICES_OF_VECTOR, id)).await?.items;
+        let mut slices = read.list(&Query::within(namespace).by(SLICES_OF_VECTOR, id)).await?.items;
+        for rule in view.record().iter().flat_map(|record| &record.rules) {
+            if !slices.iter().any(|slice| slice.labels().get(label::SERVICE_NAME) == Some(&rule.service)) {
+                slices.extend(read.list(&Query::within(namespace).by(SLICES_OF_SERVICE, &rule.service)).await?.items);
+            }
+        }
+        view.active_slices = slices;
     }
     if let Some(id) = current.as_ref().filter(|_| settings.require_endpoints && current != active) {
         view.candidate_slices = read.list(&Query::within(namespace).by(SLICES_OF_VECTOR, id)).await?.items;

@@ -14,6 +14,7 @@ use kube::core::ResourceExt;
 
 use super::{MANAGER, Settings, vector_id};
 use crate::kernel::{Seen, controller_of, is_controlled_by};
+use crate::marks::wanted_generation;
 use crate::store::{Listed, Namespace, Object};
 
 /// All that one decision reads.
@@ -45,7 +46,7 @@ pub(super) struct StageView {
     pub(super) targets: Listed<DeploymentTarget>,
     /// The Gateways of the record, of the route and of the reference.
     pub(super) gateways: BTreeMap<GatewayRef, GatewayView>,
-    /// The `EndpointSlices` that have the id of the active vector in their label (R97).
+    /// The `EndpointSlices` that have the id of the active vector in their label, or belong to a Service of the record (R97).
     pub(super) active_slices: Vec<Arc<EndpointSlice>>,
     /// Those of the vector that the Stage asks for, unless that is the active one.
     pub(super) candidate_slices: Vec<Arc<EndpointSlice>>,
@@ -168,6 +169,11 @@ impl StageView {
         self.stage.metadata.generation.unwrap_or(1)
     }
 
+    /// Returns the generation from which the id of the wanted vector is made (G52).
+    pub(super) fn wanted_generation(&self) -> i64 {
+        wanted_generation_of(&self.stage)
+    }
+
     pub(super) fn status(&self) -> Option<&DeliveredStageStatus> {
         self.stage.status.as_ref()
     }
@@ -190,7 +196,7 @@ impl StageView {
     /// Returns the current generation, unless its vector is empty.
     pub(super) fn current(&self) -> Option<Generation<'_>> {
         let vector = &*self.stage.spec.vector;
-        (!vector.is_empty()).then(|| self.children(self.generation(), vector))
+        (!vector.is_empty()).then(|| self.children(self.wanted_generation(), vector))
     }
 
     pub(super) fn children<'a>(&'a self, number: i64, vector: &'a str) -> Generation<'a> {
@@ -243,6 +249,11 @@ impl StageView {
     pub(super) fn own_route(&self) -> Option<&HttpRoute> {
         if let Standing::Ours(route) = self.standing() { Some(route) } else { None }
     }
+}
+
+pub(super) fn wanted_generation_of(stage: &DeliveredStage) -> i64 {
+    let record = stage.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
+    wanted_generation(stage, &stage.spec.vector, record.map(|it| (&*it.vector, it.stage_generation)))
 }
 
 /// Returns whether `route` has our label and belongs to any Stage called `stage`.

@@ -8,14 +8,15 @@ use jiff::Timestamp;
 use konfidence_types::history::{StageHistory, StageHistorySpec};
 use konfidence_types::pipeline::{Preparation, Serving};
 use konfidence_types::policy::GateRecord;
-use konfidence_types::{Landscape, Stage, VectorPromotion};
+use konfidence_types::{Landscape, Stage, Time, VectorPromotion};
 use kube::ResourceExt;
 
 use super::orders::OrderFacts;
-use super::stages::StageFacts;
+use super::stages::{StageFacts, note_deletion};
 use super::{Histories, totals};
+use crate::condition::to_the_second;
 use crate::indexes::{LANDSCAPES_BY_NAMESPACE, PROMOTIONS_BY_TARGET};
-use crate::kernel::ApiVerb::{Create, Get, List, Patch};
+use crate::kernel::ApiVerb::{Create, Get, Patch};
 use crate::kernel::{
     CheckResult, Decision, Domain, DomainKey, Facts, Keys, KindUse, KindVisitor, NoEffect, Plan, Reader, Seen, Step,
     Write, domain_store, keys,
@@ -115,9 +116,15 @@ impl Domain for Histories {
         let stored = history.as_ref().map(|it| it.spec.clone()).unwrap_or_default();
         let mut spec = stored.clone();
         if let Some(stage) = stage {
-            stage.update(&mut spec.releases, facts.now);
+            // A restore would leave a new history alone, and the old one would be lost.
+            if let Some(end) = stage.awaits_history_until().filter(|end| history.is_none() && facts.now < *end) {
+                return Ok(Plan { wake_up: Some(end), ..Plan::default() });
+            }
+            stage.update(&mut spec, facts.now);
         } else if let Some(order) = order {
             order.update(&mut spec.releases, facts.now);
+        } else if let Some(last) = spec.releases.first_mut().filter(|_| facts.key.landscape.is_some()) {
+            note_deletion(last, Time(to_the_second(facts.now)));
         }
         if spec == stored || !facts.settled(())? {
             return Ok(Plan { gone: true, ..Plan::default() });
@@ -168,7 +175,6 @@ impl Domain for Histories {
         let promotion = Row::<VectorPromotion>::watched(|_, _| keys([])).reading(&["/spec", "/status/conditions"]);
         kinds
             .kind(promotion.indexed([PROMOTIONS_BY_TARGET, super::stages::PROMOTIONS_BY_VECTOR]).packed().verbs([Get]));
-        kinds.kind(Row::<GateRecord>::live().of_any_product().verbs([List]));
         let serving = Row::<Serving>::watched(|_, it| keys([Unit::order(it.key.namespace(), it.key.name())]));
         kinds.kind(serving.of_any_product().verbs([Get]));
         kinds.kind(Row::<Preparation>::live().of_any_product());

@@ -1,7 +1,7 @@
 //! The history of each stage: who released what, when it got the traffic, and why it lost it. `docs/spec/history.md` has the statements.
 //!
 //! ```text
-//!   Stage, its promotions and GateRecords ─┐
+//!   Stage with its journal, and promotions ┐
 //!                                          ├─► StageHistory ─► totals, `konfidence history`, notifications
 //!   Serving and its Preparations ──────────┘
 //! ```
@@ -30,6 +30,7 @@
 //! ```
 
 mod domain;
+mod journal;
 mod orders;
 mod queries;
 mod stages;

@@ -67,7 +67,7 @@ impl OrderFacts {
         let mut release = Release::default();
         (release.stage_uid, release.generation) = (self.serving.uid().unwrap_or_default(), entry.sequence);
         (release.vector, release.promotion) = (entry.preparation_name.clone(), entry.preparation_name.clone());
-        release.promoted_at = Some(entry.started_time.clone());
+        (release.promoted_at, release.delivered) = (Some(entry.started_time.clone()), Some(true));
         if is_newest && self.serving.spec.preparation_name.as_ref() == Some(&entry.preparation_name) {
             release.requested_by =
                 foreign(self.serving.annotations().get(annotation::PROMOTED_BY).map_or("", String::as_str));

@@ -1,11 +1,15 @@
 //! Questions about a list of releases, which is newest first.
 
 use jiff::Timestamp;
+use konfidence_types::Time;
 use konfidence_types::history::{Release, Totals};
 
 /// Returns since when a release has counted as deployed. Where nothing reports traffic, its promotion stands for that.
 fn deployed_at(release: &Release, all: &[Release]) -> Option<Timestamp> {
-    let is_unreported = || all.iter().all(|it| it.served_at.is_none() && it.failed_at.is_none());
+    let is_unreported = || match release.delivered {
+        Some(is_delivered) => !is_delivered && !release.aborted,
+        None => all.iter().all(|it| it.served_at.is_none() && it.failed_at.is_none() && it.delivered != Some(true)),
+    };
     release.served_at.as_ref().or_else(|| release.promoted_at.as_ref().filter(|_| is_unreported())).map(|time| time.0)
 }
 
@@ -13,9 +17,21 @@ fn is_rolled_back(releases: &[Release], index: usize) -> bool {
     index.checked_sub(1).is_some_and(|next| releases[next].rollback)
 }
 
-/// Returns the release that had the traffic at `time`, as far as the history knows (H6).
+/// Returns the release that had the traffic at `time`, if the history knows that (H6).
 pub fn serving_at(releases: &[Release], time: Timestamp) -> Option<&Release> {
-    releases.iter().find(|release| deployed_at(release, releases).is_some_and(|since| since <= time))
+    let has_come = |moment: &Option<Time>| moment.as_ref().is_some_and(|moment| moment.0 <= time);
+    for release in releases {
+        if has_come(&release.deleted_at) && !has_come(&release.restored_at) {
+            return None;
+        }
+        if deployed_at(release, releases).is_some_and(|since| since <= time) {
+            return Some(release);
+        }
+        if has_come(&release.unknown_since) {
+            return None;
+        }
+    }
+    None
 }
 
 /// Returns what became of the release at `index`: `Aborted`, `RolledBack`, `Failed`, `Served` or, if nothing is reported, `Promoted`.

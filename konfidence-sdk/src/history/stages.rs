@@ -2,23 +2,28 @@
 
 use std::sync::Arc;
 
-use jiff::Timestamp;
-use konfidence_types::history::{Release, ReleaseOverride};
-use konfidence_types::policy::{GateRecord, RecordType};
-use konfidence_types::{Condition, Stage, StageReason, Time, VectorPromotion, annotation, condition, condition_type};
+use jiff::{SignedDuration, Timestamp};
+use konfidence_types::history::{Release, StageHistorySpec};
+use konfidence_types::{
+    ActiveRecord, Condition, Stage, StageReason, Time, VectorPromotion, annotation, condition, condition_type,
+};
 use kube::ResourceExt;
 
 use super::Unit;
 use super::domain::Read;
+use super::journal::{add_approver, add_lifts, add_override, replay, retry_of};
+use crate::clock::after;
 use crate::condition::{foreign, to_the_second};
-use crate::indexes::{PROMOTIONS_BY_TARGET, RECORDS_BY_STAGE};
-use crate::marks::{Abort, MARK, Marked, REASON, REQUESTED_BY, ROLLBACK};
+use crate::indexes::PROMOTIONS_BY_TARGET;
+use crate::kernel::Seen;
+use crate::marks::journal::aborted_at;
+use crate::marks::{Abort, CLEARANCE, Marked, REASON, REQUESTED_BY, ROLLBACK, generation, is_active, vector_history};
 use crate::stages::namespace_of;
 use crate::store::{Index, Key, Query, StoreError};
 use crate::vector_version::Version;
 
-/// Maximum number of approvers and of overrides of one release.
-const MAX_NAMED: usize = 32;
+/// How long a restore may take between a Stage and its history.
+const RESTORE_TIME: SignedDuration = SignedDuration::from_hours(1);
 
 pub(super) const PROMOTIONS_BY_VECTOR: Index<VectorPromotion> = Index::<VectorPromotion>::new("vector", |it| {
     it["spec"]["vector"].as_str().map(str::to_owned).into_iter().collect()
@@ -34,7 +39,6 @@ pub(super) struct StageFacts {
     earlier: Vec<Arc<VectorPromotion>>,
     /// When its vector was first promoted in the project.
     first_promoted: Option<Time>,
-    records: Vec<Arc<GateRecord>>,
 }
 
 fn reported<'a>(promotion: &'a VectorPromotion, type_: &str) -> Option<&'a Condition> {
@@ -48,11 +52,12 @@ fn written_at(promotion: &VectorPromotion) -> Option<Time> {
 impl StageFacts {
     pub(super) async fn load(read: &Read<'_>, unit: &Unit, landscape: &str) -> Result<Option<Self>, StoreError> {
         let Some(namespace) = namespace_of(read, &unit.project, landscape).await? else { return Ok(None) };
-        let Some(stage) = read.get(&Key::<Stage>::new(namespace, &unit.name)).await?.found().cloned() else {
-            return Ok(None);
+        let stage = match read.get(&Key::<Stage>::new(namespace, &unit.name)).await? {
+            Seen::Found(stage) => stage,
+            Seen::Unreadable(unreadable) => return Err(StoreError::Unreadable(unreadable)),
+            Seen::Absent | Seen::NotServed => return Ok(None),
         };
-        let mut facts =
-            Self { stage: stage.clone(), writer: None, earlier: Vec::new(), first_promoted: None, records: Vec::new() };
+        let mut facts = Self { stage: stage.clone(), writer: None, earlier: Vec::new(), first_promoted: None };
         if !read.is_live() {
             return Ok(Some(facts));
         }
@@ -75,60 +80,93 @@ impl StageFacts {
         facts.earlier.sort_by_key(|it| (written_at(it), it.spec.sequence));
         let same = cached.list(&Query::within(project).by(PROMOTIONS_BY_VECTOR, &stage.spec.vector)).await?.items;
         facts.first_promoted = same.iter().filter_map(|it| it.creation_timestamp()).min();
-        if stage.has(&MARK) {
-            facts.records =
-                read.optional().list(&Query::within(project).by(RECORDS_BY_STAGE, unit.to_string())).await?.items;
-        }
         Ok(Some(facts))
     }
 
-    pub(super) fn update(&self, releases: &mut Vec<Release>, now: Timestamp) {
-        let (stage, now) = (&*self.stage, Time(to_the_second(now)));
-        let (uid, generation) = (stage.uid().unwrap_or_default(), stage.metadata.generation.unwrap_or(1));
+    /// Returns until when a history may still be restored for a Stage that has been restored (H4).
+    pub(super) fn awaits_history_until(&self) -> Option<Timestamp> {
+        let is_restored =
+            generation(&*self.stage) == 1 && self.stage.annotations().contains_key(annotation::PROMOTIONS);
+        let created = self.stage.creation_timestamp().filter(|_| is_restored && !self.stage.spec.vector.is_empty())?;
+        Some(after(created.0, RESTORE_TIME))
+    }
+
+    pub(super) fn update(&self, history: &mut StageHistorySpec, now: Timestamp) {
+        let (stage, releases, now) = (&*self.stage, &mut history.releases, Time(to_the_second(now)));
+        let (uid, generation) = (stage.uid().unwrap_or_default(), generation(stage));
+        add_lifts(stage, &mut history.lifts);
+        // A restore gives the same release a new Stage.
+        match releases.first_mut().filter(|last| last.stage_uid != uid) {
+            Some(last) if last.vector == stage.spec.vector && generation == 1 => {
+                (last.stage_uid, last.generation) = (uid.clone(), generation);
+            }
+            Some(last) => note_deletion(last, stage.creation_timestamp().unwrap_or(now.clone())),
+            None => {}
+        }
         if stage.spec.vector.is_empty() {
             return;
         }
-        match releases.first_mut() {
-            Some(last) if last.stage_uid == uid && last.generation >= generation => {}
-            // A restore gives the same release a new Stage.
-            Some(last) if last.stage_uid != uid && last.vector == stage.spec.vector && generation == 1 => {
-                (last.stage_uid, last.generation) = (uid.clone(), generation);
-            }
-            _ => self.add(releases, generation, &now),
+        if let Some(last) = releases.first_mut().filter(|last| last.stage_uid == uid && last.deleted_at.is_some()) {
+            last.restored_at.get_or_insert(now.clone());
         }
-        let status = stage.status.as_ref();
-        let active = status.and_then(|status| status.active.as_ref());
-        let ready = status
-            .and_then(|it| condition(&it.conditions, condition_type::READY))
-            .filter(|it| it.observed_generation == Some(generation));
-        let stalled = ready.and(status).and_then(|it| condition(&it.conditions, condition_type::STALLED));
+        self.note_results(releases);
+        if !releases.first().is_some_and(|last| last.stage_uid == uid && last.generation >= generation) {
+            self.add(releases, generation, &now);
+        }
+        self.note_present(releases, now);
+    }
+
+    fn reported(&self, type_: &str) -> Option<&Condition> {
+        condition(&self.stage.status.as_ref()?.conditions, type_)
+    }
+
+    fn active(&self) -> Option<&ActiveRecord> {
+        self.stage.status.as_ref()?.active.as_ref()
+    }
+
+    /// Returns whether the domain `delivery` reports the traffic of the Stage.
+    fn is_delivered(&self) -> bool {
+        self.active().is_some() || self.reported(condition_type::SERVING).is_some()
+    }
+
+    /// Notes what the journal and the record say, also about releases that have been replaced.
+    fn note_results(&self, releases: &mut Vec<Release>) {
+        replay(&self.stage, releases);
+        let Some(active) = self.active() else { return };
+        let served = releases.iter_mut().find(|it| {
+            self.stage.metadata.uid.as_ref() == Some(&it.stage_uid)
+                && (it.generation, &it.vector) == (active.stage_generation, &active.vector)
+        });
+        if let Some(served) = served.filter(|it| !it.aborted) {
+            served.served_at.get_or_insert(Time(to_the_second(active.activated_at.0)));
+        }
+    }
+
+    /// Notes what the Stage shows about its newest release. Without a policy, nothing writes that into the journal.
+    fn note_present(&self, releases: &mut Vec<Release>, now: Time) {
+        let stage = &*self.stage;
+        let ready = self.reported(condition_type::READY).filter(|it| it.observed_generation == Some(generation(stage)));
         let abort = Abort::of(stage, &stage.spec.vector);
         let is_going_on =
             ready.is_some_and(|it| matches!(it.reason.parse(), Ok(StageReason::Activating | StageReason::Active)));
         if releases[0].aborted && abort.is_none() && is_going_on {
-            let mut again = releases[0].clone();
-            (again.failed_at, again.failure, again.aborted, again.gap, again.requested_by) = Default::default();
-            (again.promoted_at, again.reason) = (Some(now.clone()), "the aborted rollout was retried".into());
-            releases.insert(0, again);
-        }
-        let before = releases[0].clone();
-        if let Some(active) = active
-            && let Some(served) = releases.iter_mut().find(|it| {
-                it.stage_uid == uid && (it.generation, &it.vector) == (active.stage_generation, &active.vector)
-            })
-            && !served.aborted
-        {
-            served.served_at.get_or_insert(Time(to_the_second(active.activated_at.0)));
+            releases.insert(0, retry_of(&releases[0], releases[0].retries.unwrap_or(0) + 1, now.clone()));
+            self.note_results(releases);
         }
         let last = &mut releases[0];
-        match (abort, stalled) {
+        if self.is_delivered() && last.served_at.is_none() {
+            last.delivered = Some(true);
+        }
+        // After a retry, the status shows the abort for a moment longer.
+        let is_own =
+            |it: &&Condition| last.retries.is_none() || Some(&it.last_transition_time) > last.promoted_at.as_ref();
+        match (abort, ready.and(self.reported(condition_type::STALLED)).filter(is_own)) {
             _ if last.served_at.is_some() || last.aborted => {}
+            // The vector has served throughout (G52).
+            _ if is_active(stage) => last.served_at.clone_from(&last.promoted_at),
             (Some(abort), _) => {
-                let noticed = ready
-                    .filter(|it| it.reason == StageReason::ActivationFailed.as_str())
-                    .map(|it| it.last_transition_time.clone());
-                (last.failed_at, last.failure, last.aborted) =
-                    (noticed.or(Some(now)), foreign(&abort.to_string()), true);
+                last.failed_at = aborted_at(stage).map(Time).or(Some(now)).max(last.promoted_at.clone());
+                (last.failure, last.aborted) = (foreign(&abort.to_string()), true);
             }
             (None, Some(stalled)) if last.failed_at.is_none() => {
                 (last.failed_at, last.failure) =
@@ -136,10 +174,13 @@ impl StageFacts {
             }
             _ => {}
         }
-        // Steps are continued and overridden after the promotion. They are added with the end, which costs no further write.
-        if *last != before {
-            self.add_records(last, self.writer.as_deref());
-        }
+    }
+
+    /// Returns whether `release`, which has been replaced, had the traffic as far as anything shows.
+    fn has_served(&self, release: &Release) -> bool {
+        let has_been_active = self.active().is_some_and(|active| active.stage_generation > release.generation)
+            && vector_history(&self.stage).contains(&release.vector);
+        release.served_at.is_some() || !release.aborted && (!self.is_delivered() || has_been_active)
     }
 
     /// Adds the release of the present generation, and those that were missed before it.
@@ -153,8 +194,9 @@ impl StageFacts {
                 && releases.iter().all(|known| known.promotion != it.name_any())
         };
         let found: Vec<_> = self.earlier.iter().rev().filter(is_new).take(missed).map(|it| Some(&**it)).collect();
-        let is_delivered = self.stage.status.as_ref().is_some_and(|status| status.active.is_some());
-        let mut gap = match missed - found.len() {
+        let lost = missed - found.len();
+        let mut unknown_since = same_stage.filter(|_| lost > 0).and_then(|last| last.promoted_at.clone());
+        let mut gap = match lost {
             0 if last.is_some() && same_stage.is_none() => "the Stage was created anew before this".into(),
             0 => String::new(),
             times => format!(
@@ -165,24 +207,42 @@ impl StageFacts {
         let all: Vec<_> = (1..=generation).rev().zip([self.writer.as_deref()].into_iter().chain(found)).collect();
         for (number, promotion) in all.into_iter().rev() {
             let mut release = self.release(promotion, now);
-            release.generation = number;
-            if gap.is_empty() {
-                release.previous = releases.first().map(|before| before.vector.clone()).unwrap_or_default();
-            }
-            // `promote` of the vector before the last is a rollback too.
-            release.rollback |=
-                releases.first().is_some_and(|before| before.previous == release.vector && !before.rollback);
+            (release.generation, release.unknown_since) = (number, unknown_since.take());
+            self.follow(releases, &mut release, gap.is_empty());
+            release.gap = std::mem::take(&mut gap);
+            releases.insert(0, release);
+            self.note_results(releases);
+            let release = &mut releases[0];
             let own = match promotion {
                 None => {
                     "no promotion that still exists has written it, so its author is unknown, and its time is when it was noticed"
                 }
-                Some(_) if number < generation && is_delivered => {
+                Some(_)
+                    if number < generation
+                        && self.active().is_some()
+                        && release.served_at.is_none()
+                        && !release.aborted =>
+                {
                     "it was recorded after it had been replaced, so its result may be missing"
                 }
                 Some(_) => "",
             };
-            release.gap = [&*std::mem::take(&mut gap), own].join("; ").trim_matches([';', ' ']).into();
-            releases.insert(0, release);
+            release.gap = [&*release.gap, own].join("; ").trim_matches([';', ' ']).into();
+        }
+    }
+
+    /// Relates a new release to those before it. `is_next`: none is missing in between.
+    fn follow(&self, releases: &mut [Release], release: &mut Release, is_next: bool) {
+        let Some(before) = releases.first_mut() else { return };
+        if self.is_delivered() && before.served_at.is_none() && self.has_served(before) {
+            before.unknown_since = before.unknown_since.take().or(before.promoted_at.clone());
+        }
+        // `promote` of the vector that the last one replaced is a rollback too.
+        release.rollback |= before.previous == release.vector && !before.rollback;
+        if is_next {
+            let served = releases.iter().find(|it| self.has_served(it));
+            let replaced = served.map(|it| if it.vector == release.vector { &releases[0] } else { it });
+            release.previous = replaced.map(|it| it.vector.clone()).unwrap_or_default();
         }
     }
 
@@ -190,6 +250,7 @@ impl StageFacts {
         let mut release = Release::default();
         release.stage_uid = self.stage.uid().unwrap_or_default();
         release.vector.clone_from(promotion.map_or(&self.stage.spec.vector, |it| &it.spec.vector));
+        release.delivered = Some(self.is_delivered());
         release.promoted_at = promotion.and_then(written_at).or(Some(now.clone()));
         let assembled = release
             .vector
@@ -208,28 +269,15 @@ impl StageFacts {
         release
             .approved_by
             .extend(promotion.status.as_ref().and_then(|it| Some(it.approval.as_ref()?.approved_by.clone())));
-        self.add_records(&mut release, Some(promotion));
+        let clearance = promotion.value(&CLEARANCE).unwrap_or_default();
+        clearance.voters.into_iter().for_each(|voter| add_approver(&mut release, voter));
+        clearance.overrides.into_iter().for_each(|used| add_override(&mut release, used));
         release
     }
+}
 
-    fn add_records(&self, release: &mut Release, promotion: Option<&VectorPromotion>) {
-        for record in self.records.iter().filter(|record| record.spec.vector == release.vector) {
-            let spec = &record.spec;
-            let is_later = spec.type_ != RecordType::Vote && record.creation_timestamp() >= release.promoted_at;
-            let mut overridden = ReleaseOverride::default();
-            (overridden.by, overridden.gates, overridden.reason) =
-                (spec.author.name.clone(), spec.gates.clone(), spec.reason.clone());
-            match spec.type_ {
-                _ if !is_later && promotion.and_then(|it| it.metadata.uid.as_ref()) != Some(&spec.attempt) => {}
-                RecordType::Vote | RecordType::Continue if !release.approved_by.contains(&overridden.by) => {
-                    release.approved_by.push(overridden.by);
-                }
-                RecordType::Override if !release.overrides.contains(&overridden) => release.overrides.push(overridden),
-                _ => {}
-            }
-        }
-        release.approved_by.sort();
-        release.approved_by.truncate(MAX_NAMED);
-        release.overrides.truncate(MAX_NAMED);
-    }
+/// Notes on the newest release that its Stage is gone.
+pub(super) fn note_deletion(release: &mut Release, time: Time) {
+    release.deleted_at.get_or_insert(time);
+    release.restored_at = None;
 }

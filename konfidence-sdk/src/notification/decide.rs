@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use konfidence_types::Time;
 use konfidence_types::condition_type::READY;
-use konfidence_types::notification::{Message, Notice, NotifierSpec, NotifierStatus, Occasion, Receiver};
+use konfidence_types::notification::{Message, Notice, NotifierStatus, Occasion, Receiver, Selection};
 use kube::ResourceExt;
 
 use super::domain::{Unanswered, time_of};
@@ -24,6 +24,7 @@ const MAX_PAUSE: SignedDuration = SignedDuration::from_hours(1);
 /// Time after which a Secret that was unusable is read again.
 const SECRET_AGAIN: SignedDuration = SignedDuration::from_secs(30);
 const SECRET_INVALID: &str = "SecretInvalid";
+const GONE: &str = "Gone";
 const STAGES_FOUND: &str = "StagesFound";
 
 /// The reason of `Ready` if there is no response, and why.
@@ -63,6 +64,7 @@ pub(super) fn decide(facts: &Facts<'_, Notifications>) -> Decision<Notifications
                 status.not_before.take_if(|_| action == Action::Delivered && stored.sending.is_some());
             }
         }
+        (None, ..) if notes.has_reason(READY, GONE) => {}
         (None, _, None) if status.outbox.is_empty() => {}
         (None, Some(end), _) => plan.wake_at(end),
         (None, None, None) => status.sending = Some(next_message(snapshot, &mut status)),
@@ -83,7 +85,7 @@ pub(super) fn decide(facts: &Facts<'_, Notifications>) -> Decision<Notifications
 }
 
 /// Returns whether an entry of `spec.stages` stands for `stage`.
-fn names(entry: &str, stage: &str) -> bool {
+pub(super) fn names(entry: &str, stage: &str) -> bool {
     let (place, name) = stage.split_once('/').unwrap_or_default();
     [stage, name, "*", &format!("{place}/*")]
         .contains(&entry.strip_prefix("stage/").filter(|_| place != "stage").unwrap_or(entry))
@@ -101,7 +103,7 @@ fn note_unknown_stages(snapshot: &Snapshot, notes: &mut Notes) {
     notes.set(STAGES_FOUND, false, "StageNotFound", message);
 }
 
-fn selects(spec: &NotifierSpec, notice: &Notice) -> bool {
+fn selects(spec: &Selection, notice: &Notice) -> bool {
     let fits = |entry: &String| names(entry, &notice.stage);
     (spec.events.is_empty() || spec.events.contains(&notice.event))
         && (spec.stages.is_empty() || notice.page.starts_with("/upgrade/") || spec.stages.iter().any(fits))
@@ -115,20 +117,24 @@ fn is_early(notice: &Notice, now: Timestamp) -> bool {
 fn collect(snapshot: &Snapshot, status: &mut NotifierStatus, now: Timestamp) {
     let notifier = &snapshot.notifier;
     let since = status.since.clone().or(notifier.creation_timestamp()).map(|time| time.0).unwrap_or_default();
+    let (spec, mut selected) = (notifier.spec.clone(), Selection::default());
+    (selected.events, selected.stages, selected.upgrade_plans) = (spec.events, spec.stages, spec.upgrade_plans);
     let mut new: Vec<_> = snapshot
         .notices
         .iter()
         .filter(|(id, it)| {
-            time_of(it) >= since && !is_early(it, now) && !status.seen.contains_key(id) && selects(&notifier.spec, it)
+            time_of(it) >= since && !is_early(it, now) && !status.seen.contains_key(id) && selects(&selected, it)
         })
         .collect();
     new.sort_by_key(|(_, notice)| time_of(notice));
     // What an edit has just selected is old news.
-    let is_edited =
-        status.observed_generation.is_some_and(|seen| seen > 0 && Some(seen) != notifier.metadata.generation);
+    let before = status.selected.replace(selected.clone()).unwrap_or_else(|| selected.clone());
+    let had_plan = |plan: &String| before.upgrade_plans.iter().any(|it| it == plan || it == "*");
+    let has_new_plan = !selected.upgrade_plans.iter().all(had_plan);
     for (id, notice) in new {
         status.seen.insert(id.clone(), time_of(notice).as_second());
-        status.outbox.extend((!is_edited).then(|| notice.clone()));
+        let was_selected = selects(&before, notice) && !(has_new_plan && notice.page.starts_with("/upgrade/"));
+        status.outbox.extend(was_selected.then(|| notice.clone()));
     }
     // People are not asked for what has been decided meanwhile.
     let still_waits = |notice: &Notice| {
@@ -213,6 +219,11 @@ fn note(notes: &mut Notes, answer: &Answer) -> Action {
         Ok(status) if is_hopeless(status) => (
             "Refused",
             format!("the receiver answered {status}, so that message is dropped; check spec.type and the Secret"),
+        ),
+        Ok(410) => (
+            GONE,
+            "the receiver answered 410, so nothing more is sent; correct the Secret and run `konfidence notify test`"
+                .into(),
         ),
         Ok(status @ (408 | 429 | 500..)) => {
             ("Unavailable", format!("the receiver answered {status}; messages are kept until it recovers"))

@@ -21,6 +21,8 @@ const MAX_LISTED: usize = 10;
 const MAX_BYTES: usize = 17_000;
 /// What a format adds to a notice at most, besides its page once more in a link.
 const OVERHEAD: usize = 400;
+/// How long a receiver may take. Standard Webhooks recommends 15 to 30 seconds.
+const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
 /// Returns how many of the first notices fit into one message.
 pub(super) fn fitting(notices: &[Notice], is_for_people: bool) -> usize {
@@ -85,7 +87,7 @@ impl Address {
                 .encode(signer.chain_update(format!("{}.{time}.{body}", message.id)).finalize().into_bytes());
             request.headers.extend([("webhook-timestamp", time), ("webhook-signature", format!("v1,{signature}"))]);
         }
-        request.body = Some(body);
+        (request.body, request.timeout) = (Some(body), TIMEOUT);
         request
     }
 }

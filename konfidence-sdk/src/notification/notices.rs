@@ -3,21 +3,24 @@
 use std::sync::Arc;
 
 use konfidence_types::condition_type::{APPROVED, READY, STALLED, SUCCEEDED};
-use konfidence_types::history::StageHistory;
+use konfidence_types::history::{Lift, StageHistory};
 use konfidence_types::notification::Occasion::{Aborted, Failed, NeedsApproval, Overridden, RolledBack, Serves};
 use konfidence_types::notification::{Notice, Notifier, Occasion};
 use konfidence_types::pipeline::{Order, Preparation, Product, QueuedReason, Serving, condition_type::QUEUED};
-use konfidence_types::policy::{GateRecord, StagePolicy};
+use konfidence_types::policy::StagePolicy;
 use konfidence_types::upgrade::{RunState, UpgradeRun};
 use konfidence_types::{
     Condition, Conditions, Landscape, Stage, StageReason, SucceededReason, Time, VectorPromotion, VectorTemplate,
     condition,
 };
 use kube::ResourceExt;
+use serde_json::json;
 
+use super::decide::names;
 use super::domain::{NotificationStore, Read};
 use crate::condition::cut;
-use crate::marks::{ALLOWANCE, Abort, Marked, REASON, REQUESTED_BY, ROLLBACK};
+use crate::marks::journal::{Decision, JOURNAL};
+use crate::marks::{ALLOWANCE, Abort, GATED, Marked, REASON, REQUESTED_BY, ROLLBACK};
 use crate::naming::fnv;
 use crate::stages::namespace_of;
 use crate::store::{Index, Key, Object, ObjectStore, Query, StoreError};
@@ -29,8 +32,6 @@ const MAX_TEXT: usize = 500;
 pub(super) const PROMOTIONS_BY_STATE: Index<VectorPromotion> =
     Index::<VectorPromotion>::new("state", |it| Vec::from_iter(it["status"]["state"].as_str().map(str::to_owned)))
         .typed(|it| Vec::from_iter(it.status.as_ref().and_then(|status| status.state.clone())));
-pub(super) const RECORDS_BY_TYPE: Index<GateRecord> =
-    Index::new("type", |it| Vec::from_iter(it["spec"]["type"].as_str().map(str::to_owned)));
 
 /// What some notices are about.
 #[derive(Default)]
@@ -63,7 +64,7 @@ where
 pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<Vec<(String, Notice)>, StoreError> {
     let project = &*notifier.namespace().unwrap_or_default();
     let mut notices = Notices { project: project.into(), templates: all(read, project).await?, found: Vec::new() };
-    let (histories, policies) = (all::<StageHistory>(read, project).await?, all::<StagePolicy>(read, project).await?);
+    let (histories, policies) = (all::<StageHistory>(read, project).await?, policies(read, project).await?);
     for history in &histories {
         notices.of_history(history);
     }
@@ -72,20 +73,10 @@ pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<V
             notices.of_promotion(&promotion, &policies, &histories);
         }
     }
-    for record in read.list(&Query::within(project).by(RECORDS_BY_TYPE, "Override")).await?.items {
-        let spec = &record.spec;
-        let title = format!(
-            "{} overrides {} of {} for {}",
-            spec.author.name,
-            spec.gates.join(", "),
-            spec.stage,
-            version(&spec.vector)
-        );
-        let subject = notices.in_stage(&*record, &spec.stage, &spec.vector);
-        notices.add(&subject, Overridden, record.metadata.creation_timestamp.as_ref(), &title, &spec.reason);
-    }
-    for (name, stage) in named_stages(read, project).await? {
-        notices.of_stage(&name, &stage);
+    let stages = named_stages(read, project).await?;
+    for (name, stage) in &stages {
+        notices.of_journal(name, stage);
+        notices.of_stage(name, stage);
     }
     for template in notices.templates.clone() {
         notices.if_stalled(
@@ -96,7 +87,12 @@ pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<V
         );
     }
     for policy in &policies {
-        notices.if_stalled(&**policy, policy.conditions(), "", "stages");
+        // It closes its Stages, so it is news for a Notifier that selects one of them.
+        let closed = stages.iter().map(|(name, _)| name).find(|stage| {
+            stage.split_once('/').is_some_and(|(landscape, name)| policy.spec.target.covers(landscape, name))
+                && notifier.spec.stages.iter().any(|entry| names(entry, stage))
+        });
+        notices.if_stalled(&**policy, policy.conditions(), closed.map_or("", String::as_str), "stages");
     }
     notices.of_pipelines(read, &histories).await?;
     let plans = &notifier.spec.upgrade_plans;
@@ -106,6 +102,18 @@ pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<V
         }
     }
     Ok(notices.found)
+}
+
+/// Returns the policies of a project. Of one that does not parse, the spec has only its target.
+async fn policies(read: &Read<'_>, project: &str) -> Result<Vec<Arc<StagePolicy>>, StoreError> {
+    let listed = read.list(&Query::<StagePolicy>::within(project)).await?;
+    let reduced = listed.unreadable.iter().filter_map(|it| {
+        let mut raw = (*it.raw).clone();
+        let target = &raw["spec"]["target"];
+        raw["spec"] = json!({"target": {"landscape": target["landscape"], "stages": target["stages"].as_array().unwrap_or(&Vec::new())}});
+        serde_json::from_value(raw).ok().map(Arc::new)
+    });
+    Ok(listed.items.into_iter().chain(reduced).collect())
 }
 
 /// Returns the Stages and Orders of a project, named as notices name them.
@@ -167,7 +175,8 @@ impl Notices {
 
     fn change_in(&self, histories: &[Arc<StageHistory>], stage: &str, to: &str) -> String {
         let mut releases = histories.iter().filter(|it| it.spec.stage == stage).flat_map(|it| &it.spec.releases);
-        self.change(releases.find(|it| !it.aborted).map_or("", |it| &it.vector), to)
+        let served = releases.find(|it| it.served_at.is_some() || !it.aborted && it.delivered != Some(true));
+        self.change(served.map_or("", |it| &it.vector), to)
     }
 
     fn of_history(&mut self, history: &StageHistory) {
@@ -185,6 +194,9 @@ impl Notices {
                 &detail,
             );
             self.add(&subject, Serves, release.served_at.as_ref(), &format!("{stage} serves {version}"), &detail);
+            let is_unreported = release.delivered == Some(false) && !release.rollback;
+            let given = release.promoted_at.as_ref().filter(|_| is_unreported && release.served_at.is_none());
+            self.add(&subject, Serves, given, &format!("{version} is promoted to {stage}"), &detail);
             self.add(
                 &subject,
                 Aborted,
@@ -224,7 +236,8 @@ impl Notices {
                 );
             }
             None if condition(conditions, APPROVED).is_some_and(|it| it.status == "False")
-                || covering.any(|it| it.spec.gates.iter().any(|gate| gate.approvals.is_some())) =>
+                || promotion.has(&GATED)
+                    && covering.any(|it| it.spec.gates.iter().any(|gate| gate.approvals.is_some())) =>
             {
                 subject.page = format!("{}?dialog=approve&of={}", subject.page, promotion.name_any());
                 let [by, reason] =
@@ -242,6 +255,29 @@ impl Notices {
                 );
             }
             _ => {}
+        }
+    }
+
+    fn of_journal(&mut self, name: &str, stage: &Stage) {
+        for entry in stage.value(&JOURNAL).unwrap_or_default() {
+            let (mut subject, version) = (self.in_stage(stage, name, &entry.vector), version(&entry.vector));
+            let (event, title, detail) = match entry.decision {
+                Decision::Overridden(used) => (
+                    Overridden,
+                    format!("{} overrides {} of {name} for {version}", used.by, used.gates.join(", ")),
+                    used.reason,
+                ),
+                Decision::Lifted { policy, by } => {
+                    let mut lift = Lift::default();
+                    (lift.policy, lift.by, subject.vector) = (policy, by, "");
+                    (Overridden, format!("{name}: {lift}"), "Its gates and checks no longer apply there.".into())
+                }
+                Decision::Recalled(cause) => (Failed, format!("{version} has failed in {name}"), cause),
+                _ => continue,
+            };
+            // A restored Stage has a new uid and the same journal.
+            subject.identity.clone_from(&title);
+            self.add(&subject, event, Some(&Time(entry.time)), &title, &detail);
         }
     }
 

@@ -47,6 +47,7 @@ impl RolloutState {
             self.active.as_ref().map(|_| format!(", and the active vector {}%", 100 - traffic)).unwrap_or_default();
         match usize::try_from(self.step).unwrap_or(0) {
             _ if let Some(failure) = &self.failure => format!("has failed: {failure}"),
+            _ if self.is_watched => "is active, and its checks go on".into(),
             0 => "is being deployed".into(),
             step if step > steps => "has passed its steps".into(),
             step => format!("is at step {step} of {steps}: it has {traffic}% of the traffic{rest}"),
@@ -72,7 +73,7 @@ impl RolloutState {
         }));
         root.facts.extend(self.waits_for.iter().map(|text| Fact::new("wait", Waiting, text)));
         root.facts.extend(
-            self.ends.filter(|_| !self.is_in_place).map(|_| {
+            self.ends.filter(|_| !self.is_in_place && !self.is_watched).map(|_| {
                 Fact::new("preview", Note, format!("preview: send the header `{PREVIEW_HEADER}: {}`", self.id))
             }),
         );
@@ -86,7 +87,11 @@ impl RolloutState {
         }));
         if self.awaits_approval {
             let remedy = Remedy::ContinueRollout { namespace, stage, step: self.step };
-            root.facts.push(Fact::new("wait", Blocked, "waits for an approver").reason("Approval").remedied([remedy]));
+            let (reason, text) = self
+                .pause
+                .as_ref()
+                .map_or(("Approval", "waits for an approver".into()), |it| ("Paused", format!("is {it}")));
+            root.facts.push(Fact::new("wait", Blocked, text).reason(reason).remedied([remedy]));
         } else if self.is_aborted {
             root.facts.push(
                 Fact::new("wait", Blocked, "promote another vector, or try again")

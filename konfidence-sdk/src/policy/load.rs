@@ -10,8 +10,9 @@ use kube::ResourceExt;
 
 use super::affected::{POLICIES_BY_LANDSCAPE, POLICIES_BY_UPSTREAM};
 use super::checks::Evidence;
+use super::progress::PROGRESS;
 use super::records::Records;
-use super::snapshot::{Policy, StageView};
+use super::snapshot::{LIFTED_BY, Policy, StageView};
 use super::{PolicyStore, StageName, Unit, mistakes};
 use crate::indexes::PROMOTIONS_BY_TARGET;
 use crate::kernel::{Reader, Seen};
@@ -69,10 +70,14 @@ pub(super) async fn load(read: &Read<'_>, unit: &Unit) -> Result<Snapshot, Store
             Some(view) => Subject::Stage(Box::new(view)),
             None => Subject::Records(Records::load(read, &name.project, name.to_string()).await?),
         },
-        Unit::Policy(key) => match read.get(key).await?.found() {
-            Some(policy) => Subject::Policy(Box::new(policy_view(read, key.namespace(), policy).await?)),
-            None => Subject::Nothing,
-        },
+        Unit::Policy(key) => {
+            let policy = match read.get(key).await? {
+                Seen::Found(policy) => Policy::of(&policy),
+                Seen::Unreadable(policy) => Policy::unreadable(&policy),
+                _ => return Ok(Snapshot(Subject::Nothing)),
+            };
+            Subject::Policy(Box::new(policy_view(read, key.namespace(), policy).await?))
+        }
         Unit::Project(name) => match read.get(&Key::<Namespace>::cluster(name)).await?.present() {
             Some(namespace) => {
                 Subject::Project(namespace.clone(), Policy::all(&read.list(&Query::within(name)).await?))
@@ -120,23 +125,25 @@ pub(super) async fn guarded(read: &Read<'_>, project: &str) -> Result<BTreeMap<S
         .unwrap_or_default())
 }
 
-/// Returns the policies that the mark or the Namespace names for a Stage, and that do not exist (G10).
-async fn missing(
+/// Returns the policies that the mark or the Namespace names for a Stage and that no longer cover it: those that are missing (G10),
+/// and those of the mark that were lifted or moved.
+async fn departed(
     read: &Read<'_>,
     name: &StageName,
     stage: &Stage,
     present: &[Policy],
-) -> Result<BTreeSet<String>, StoreError> {
-    ablate!(ForgetsMissingPolicies => return Ok(BTreeSet::new()));
+) -> Result<(BTreeSet<String>, BTreeMap<String, String>), StoreError> {
+    ablate!(ForgetsMissingPolicies => return Ok(Default::default()));
     let (marked, mut listed) =
         (stage.value(&MARK).unwrap_or_default().policies, guarded(&read.not_live(), &name.project).await?);
     listed.retain(|_, target| target.covers(&name.landscape, &name.name));
-    let mut missing = BTreeSet::new();
+    let (mut missing, mut lifted) = (BTreeSet::new(), BTreeMap::new());
     for policy in marked.keys().chain(listed.keys()).collect::<BTreeSet<_>>() {
         if present.iter().any(|it| it.name == *policy) {
             continue;
         }
-        let is_missing = match read.get(&Key::<StagePolicy>::new(&name.project, policy)).await? {
+        let seen = read.get(&Key::<StagePolicy>::new(&name.project, policy)).await?;
+        let is_missing = match &seen {
             Seen::Found(it) if it.spec.lifted => false,
             // It has appeared since the list, which must not open the Stage for a moment.
             Seen::Found(it) if it.spec.target.covers(&name.landscape, &name.name) => true,
@@ -150,9 +157,14 @@ async fn missing(
             Seen::Absent => marked.contains_key(policy) || guarded(read, &name.project).await?.contains_key(policy),
             _ => true,
         };
-        missing.extend(is_missing.then(|| policy.clone()));
+        if is_missing {
+            missing.insert(policy.clone());
+        } else if marked.contains_key(policy) {
+            let by = seen.found().filter(|it| it.spec.lifted).and_then(|it| it.value(&LIFTED_BY));
+            lifted.insert(policy.clone(), crate::condition::foreign(&by.unwrap_or_default()));
+        }
     }
-    Ok(missing)
+    Ok((missing, lifted))
 }
 
 /// The Stage is read first, so a write on its version rests on policies that are at least as new as its mark.
@@ -171,12 +183,20 @@ pub(super) async fn stage_view(read: &Read<'_>, name: &StageName) -> Result<Opti
         .filter(|it| name.other(&it.landscape, &it.name) == *name)
         .map(|it| it.duration.unwrap_or_default())
         .collect();
-    // Records never change, so an old cache can only lack one. That opens nothing, unless it is the report of a failure.
-    let has_reports =
-        policies.iter().any(|it| it.gates().iter().any(|gate| gate.reported.is_some()) || it.rollout().is_some());
+    // Records never change, so an old cache can only lack one. That opens nothing, unless it is the report of a failure, a pause,
+    // or an override that a change of a policy outdates.
+    let marked = stage.value(&MARK).unwrap_or_default().policies;
+    let needs_all = stage.has(&PROGRESS)
+        || policies.iter().any(|it| {
+            it.gates().iter().any(|gate| gate.reported.is_some())
+                || it.rollout().is_some()
+                || marked.get(&it.name) != Some(&it.version)
+        });
+    let (missing, lifted) = departed(read, name, &stage, &policies).await?;
     let mut view = StageView {
-        missing: missing(read, name, &stage, &policies).await?,
-        records: Records::load(if has_reports { read } else { &cached }, project, name.to_string()).await?,
+        missing,
+        lifted,
+        records: Records::load(if needs_all { read } else { &cached }, project, name.to_string()).await?,
         name: name.clone(),
         stage,
         policies,
@@ -232,8 +252,8 @@ async fn promotions(read: &Read<'_>, view: &mut StageView) -> Result<(), StoreEr
     Ok(())
 }
 
-async fn policy_view(read: &Read<'_>, project: &str, object: &Arc<StagePolicy>) -> Result<PolicyView, StoreError> {
-    let (cached, mut policy, mut missing_upstream) = (read.not_live(), Policy::of(object), None);
+async fn policy_view(read: &Read<'_>, project: &str, mut policy: Policy) -> Result<PolicyView, StoreError> {
+    let (cached, mut missing_upstream) = (read.not_live(), None);
     mistakes::examine(&cached, project, &mut policy).await?;
     for upstream in policy.upstream() {
         let name = StageName::new(project, &upstream.landscape, &upstream.name);

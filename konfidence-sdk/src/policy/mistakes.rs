@@ -8,9 +8,10 @@ use kube::ResourceExt;
 
 use super::affected::POLICIES_BY_LANDSCAPE;
 use super::load::{Read, policies_of};
-use super::snapshot::{Policy, is_in_place};
+use super::snapshot::Policy;
 use super::{StageName, checks};
 use crate::calendar::Calendar;
+use crate::marks::is_in_place;
 use crate::store::{Query, StoreError};
 
 /// Parses the windows of `policy`, and notes its first mistake.
@@ -84,10 +85,20 @@ fn of_rollout(rollout: &Rollout) -> Option<String> {
             return Some(format!("step {number} names the unknown check {name:?}; add it to rollout.checks"));
         }
     }
-    let unused =
-        rollout.checks.iter().find(|check| !rollout.steps.iter().any(|step| step.checks.contains(&check.name)));
-    let unused = unused
-        .map(|check| format!("check {} would never run; name it in the checks of a step, or remove it", check.name));
+    let watched = rollout.watch.as_ref().map_or(&[][..], |watch| &watch.checks);
+    for name in watched {
+        match rollout.checks.iter().find(|check| check.name == *name) {
+            None => return Some(format!("the watch names the unknown check {name:?}; add it to rollout.checks")),
+            Some(check) if check.prometheus.is_none() && check.http.is_none() => {
+                return Some(format!("the watch names check {name}, which ends by itself; name it in a step instead"));
+            }
+            Some(_) => {}
+        }
+    }
+    let named: Vec<_> = rollout.steps.iter().flat_map(|step| &step.checks).chain(watched).collect();
+    let unused = rollout.checks.iter().find(|check| !named.contains(&&check.name)).map(|check| {
+        format!("check {} would never run; name it in the checks of a step or of the watch, or remove it", check.name)
+    });
     unused.or_else(|| rollout.checks.iter().find_map(checks::mistake))
 }
 

@@ -38,6 +38,7 @@ mod load;
 mod mistakes;
 mod operations;
 mod overview;
+mod progress;
 mod records;
 mod snapshot;
 mod steps;
@@ -65,7 +66,7 @@ pub use verification::{VerificationStore, Verifications};
 use crate::clock::SystemClock;
 use crate::event::NoEvents;
 use crate::kernel::{Background, Reconciler};
-use crate::marks::{ABORTED, MARK, Marked};
+use crate::marks::{ABORTED, MARK, Marked, RECALLED, is_unproven};
 
 /// A Stage as its project names it. Formats as `LANDSCAPE/NAME`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
@@ -111,6 +112,19 @@ pub fn is_marked(stage: &Stage) -> bool {
 /// Returns whether the vectors of a Stage go through steps.
 pub fn has_rollout(stage: &Stage) -> bool {
     stage.value(&MARK).is_some_and(|mark| mark.rollout)
+}
+
+/// Returns why `vector` has failed its watch in `stage`, until the Stage has gone back from it.
+pub fn failed_watch(stage: &Stage, vector: &str) -> Option<String> {
+    stage
+        .value(&RECALLED)
+        .filter(|recall| recall.vector == vector && !is_proven(stage, vector))
+        .map(|recall| recall.reason)
+}
+
+/// Returns whether `vector` has passed its watch in `stage`, or has none. Until then it is not promoted onward.
+pub fn is_proven(stage: &Stage, vector: &str) -> bool {
+    !is_unproven(stage, vector)
 }
 
 /// The domain of stage policies.

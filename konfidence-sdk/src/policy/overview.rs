@@ -7,11 +7,12 @@ use kube::ResourceExt;
 use serde::Serialize;
 
 use super::gates::Gates;
+use super::progress::Progress;
 use super::snapshot::{Policy, StageView};
 use super::{GateState, Policies, Reading, Refusal, StageName, load};
 use crate::clock::after;
 use crate::kernel::{Reader, Reconciler};
-use crate::marks::{MARK, Marked};
+use crate::marks::{MARK, Marked, Recall, is_in_place};
 use crate::store::{Query, StoreError};
 
 /// Maximum number of changes of windows and freezes that are followed within the coming week.
@@ -36,7 +37,7 @@ pub struct StageGates {
     pub open_times: Vec<(Timestamp, Timestamp)>,
     /// The gates that keep a deployed vector from its first traffic.
     pub holding_traffic: Vec<GateState>,
-    /// Its rollout, until the vector is active.
+    /// Its rollout, until the vector is active and has passed its watch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutState>,
 }
@@ -55,6 +56,7 @@ pub struct PromotionGates {
 }
 
 /// A running or aborted rollout.
+#[allow(clippy::struct_excessive_bools, reason = "they are independent facts")]
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -63,7 +65,7 @@ pub struct RolloutState {
     pub vector: String,
     /// Its id, which is the value of the preview header.
     pub id: String,
-    /// Identifies this step of this attempt.
+    /// Identifies what an approver would continue: this step of this attempt, or its pause.
     pub attempt: String,
     /// The vector that has the rest of the traffic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -83,14 +85,14 @@ pub struct RolloutState {
     /// When the step times out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline: Option<Timestamp>,
-    /// Whether the step is programmed, and an approver has yet to continue it.
+    /// Whether an approver has to continue it: it is paused, or its step is programmed and needs an approval.
     pub awaits_approval: bool,
     /// The checks of the step. Their values are about a minute old at most, or two while a server is slow.
     pub checks: Vec<Reading>,
     /// What delivery waits for, while the step is not programmed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,
-    /// Why the vector has lost its traffic.
+    /// Why the vector has lost its traffic, or has not passed its watch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
     /// Whether that is an abort, which can be retried.
@@ -98,13 +100,19 @@ pub struct RolloutState {
     /// Whether the Stage is updated in place, where the vector has all users from its first step on, and no preview.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_in_place: bool,
+    /// Whether the vector is active, and the checks of the watch go on. The times and the checks are then those of the watch.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_watched: bool,
+    /// Who has paused it, and why.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pause: Option<String>,
 }
 
 impl StageGates {
     pub(super) fn of(view: &StageView, now: Timestamp) -> Self {
         let (gates, mark) = (Gates::new(view, now), view.mark());
         let promotions = view.pending().into_iter();
-        let is_before_traffic = if super::snapshot::is_in_place(&view.stage) {
+        let is_before_traffic = if is_in_place(&view.stage) {
             view.is_changing() && view.activation.is_none() && !view.has_failed()
         } else {
             view.candidate().is_some() && !view.has_users()
@@ -157,30 +165,49 @@ fn open_times(policies: &[Policy], now: Timestamp) -> Vec<(Timestamp, Timestamp)
 fn rollout(view: &StageView) -> Option<RolloutState> {
     let progress = view
         .progress()
-        .filter(|it| !it.has_ended || view.has_failed())
-        .or_else(|| view.abort().map(|_| super::snapshot::Progress::default()))?;
-    let (run, active) = (view.run(), view.active_vector());
-    let failure =
-        view.has_failed().then(|| view.abort().map_or_else(|| view.delivery_says().into(), |abort| abort.to_string()));
-    let traffic = view.routed().map_or(0, |routed| routed.traffic);
+        .filter(|it| !it.has_ended || it.is_watched || view.has_failed())
+        .or_else(|| view.abort().map(|_| Progress::default()))?;
+    let (run, pause, is_watched) = (view.run(), view.pause(), !view.is_changing());
+    let (active, failure) = (view.active_vector().filter(|_| !is_watched), failure(view, &progress));
+    let traffic = view.routed().map_or(if is_watched { 100 } else { 0 }, |routed| routed.traffic);
     Some(RolloutState {
         vector: view.vector().into(),
         id: view.id(),
-        attempt: progress.attempt(),
+        attempt: pause.as_ref().map_or_else(|| progress.attempt(), |pause| pause.name_any()),
         active: active.map(|active| active.vector.clone()),
         step: progress.step,
         traffic: if active.is_none() && traffic > 0 { 100 } else { traffic },
         deadline: progress.deadline().filter(|_| failure.is_none()),
-        awaits_approval: run.is_some() && view.awaits_continue(&progress),
-        waits_for: (run.is_none() && failure.is_none()).then(|| view.delivery_says().into()),
+        awaits_approval: pause.is_some() || (run.is_some() && view.awaits_continue(&progress)),
+        waits_for: (run.is_none() && failure.is_none() && !is_watched).then(|| view.delivery_says().into()),
         since: run.as_ref().map(|run| run.since),
         ends: run.map(|run| run.end()),
         failure,
         is_aborted: view.abort().is_some(),
-        is_in_place: super::snapshot::is_in_place(&view.stage),
+        is_in_place: is_in_place(&view.stage),
+        is_watched,
+        pause: pause.map(|it| {
+            format!("paused by {}: {}", it.spec.author.name, it.spec.reason).trim_end_matches([':', ' ']).into()
+        }),
         steps: progress.rollout.steps,
         checks: progress.readings,
     })
+}
+
+fn failure(view: &StageView, progress: &Progress) -> Option<String> {
+    if view.has_failed() {
+        return Some(view.abort().map_or_else(|| view.delivery_says().into(), |abort| abort.to_string()));
+    }
+    match Recall::of(&view.stage) {
+        Some(Recall { reason, to: Some(to), .. }) => Some(format!(
+            "{reason}; the Stage goes back to {to}, unless the config that promoted the vector is suspended or gone"
+        )),
+        Some(Recall { reason, .. }) => Some(format!("{reason}; there is no vector to go back to, so promote a corrected one")),
+        None => progress.has_ended.then(|| {
+            "its watch has ended without evidence; it keeps its users, and is promoted onward only if a gatekeeper overrides `steps`"
+                .into()
+        }),
+    }
 }
 
 impl Reconciler<Policies> {

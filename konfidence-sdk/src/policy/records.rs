@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_types::policy::{GateRecord, RecordType, Subjects};
 use kube::ResourceExt;
 
-use super::{Action, MAX_OVERRIDE, Overridden, Policies};
+use super::{Action, GateState, MAX_OVERRIDE, Overridden, Policies};
 use crate::clock::after;
 use crate::indexes::RECORDS_BY_STAGE;
 use crate::kernel::{Plan, Reader, Step, Write};
@@ -21,6 +21,10 @@ pub(super) struct Records(Vec<Arc<GateRecord>>);
 
 fn created(record: &GateRecord) -> Timestamp {
     record.creation_timestamp().map(|time| time.0).unwrap_or_default()
+}
+
+fn end_of_override(record: &GateRecord) -> Timestamp {
+    record.spec.duration.map_or(Timestamp::MIN, |it| after(created(record), it.min(MAX_OVERRIDE).as_signed_duration()))
 }
 
 impl Records {
@@ -64,24 +68,32 @@ impl Records {
         Some((report.passed, text.trim_end_matches([':', ' ']).into()))
     }
 
-    /// Returns the override of a gate that lasts longest, if it is not from before `time` and lasts beyond it (G28).
+    /// Returns the names of the overrides that last beyond `now`.
+    pub(super) fn overrides_at(&self, now: Timestamp) -> Vec<String> {
+        let overrides = self.0.iter().filter(|it| it.spec.type_ == RecordType::Override && now < end_of_override(it));
+        overrides.map(|record| record.name_any()).collect()
+    }
+
+    /// Returns the override of `gate` that lasts longest, if it is not from before `time`, lasts beyond it, and is not among the
+    /// `outdated` ones (G28).
     pub(super) fn overridden(
         &self,
         attempt: &str,
-        gate: &str,
-        overriders: Option<&Subjects>,
+        gate: &GateState,
         time: std::ops::Range<Timestamp>,
+        outdated: &[String],
     ) -> Option<Overridden> {
         let valid = self.of(RecordType::Override, attempt).filter_map(|record| {
-            let spec = &record.spec;
-            let until = after(created(record), spec.duration?.min(MAX_OVERRIDE).as_signed_duration());
-            let is_entitled = spec.as_gatekeeper || overriders.is_some_and(|it| it.includes(&spec.author));
+            let (spec, until) = (&record.spec, end_of_override(record));
+            let is_entitled =
+                spec.as_gatekeeper || gate.overriders.as_ref().is_some_and(|it| it.includes(&spec.author));
             (is_entitled
-                && spec.gates.iter().any(|it| it == gate)
+                && spec.gates.contains(&gate.name)
                 && !spec.reason.trim().is_empty()
                 && time.start <= created(record)
-                && time.end < until)
-                .then(|| Overridden { by: spec.author.name.clone(), reason: spec.reason.clone(), until })
+                && time.end < until
+                && !outdated.contains(&record.name_any()))
+            .then(|| Overridden { by: spec.author.name.clone(), reason: spec.reason.clone(), until })
         });
         valid.max_by_key(|it| it.until)
     }

@@ -3,64 +3,34 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use jiff::Timestamp;
-use konfidence_types::delivery::condition_type::IN_PLACE;
 use konfidence_types::delivery::{ActivationPhase, ActivationReason, VectorActivation};
 use konfidence_types::extension::Extension;
-use konfidence_types::policy::{Gate, PolicyTarget, Rollout, RolloutStep, ServedIn, StagePolicy};
+use konfidence_types::policy::{Gate, PolicyTarget, Rollout, ServedIn, StagePolicy};
 use konfidence_types::{
     Condition, GoDuration, SourceRef, Stage, SucceededReason, VectorPromotion, VectorPromotionConfig, condition,
     condition_type,
 };
 use kube::ResourceExt;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
+use super::StageName;
 use super::checks::Evidence;
 use super::records::Records;
-use super::{Reading, StageName};
 use crate::calendar::Calendar;
-use crate::marks::{Abort, CLEARED, Cleared, Mark, Marked};
+use crate::marks::{Abort, CLEARED, Cleared, MARK, Mark, Marked, Recall, wanted_generation_of};
 use crate::naming::{fnv, vector_id};
 use crate::store::{Listed, Unreadable};
 
-/// Stage: its latest rollout, until the vector is active.
-pub(super) const PROGRESS: Extension<Progress> = Extension::new("konfidence.cloud/rollout");
+/// Stage: for each policy, the names of the overrides that were given before its last change (G28).
+pub(super) const OUTDATED: Extension<BTreeMap<String, Vec<String>>> = Extension::new("konfidence.cloud/outdated");
+/// Policy: the user who has lifted it.
+pub(super) const LIFTED_BY: Extension<String> = Extension::new("konfidence.cloud/lifted-by");
 /// Stage: the vectors that it has served, newest first, each with the longest time that a gate asks for and it has reached.
 pub(super) const SERVED: Extension<Vec<(String, GoDuration)>> = Extension::new("konfidence.cloud/served");
 /// Stage: the vector that was active last. A restore keeps it, unlike the status (G46).
 pub(super) const VERIFIED: Extension<String> = Extension::new("konfidence.cloud/verified");
 /// Policy: a command has lifted it, and the controller deletes it when its marks are gone (G11).
 pub(super) const DELETE_WHEN_LIFTED: Extension<bool> = Extension::new("konfidence.cloud/delete-when-lifted");
-
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub(super) struct Progress {
-    /// The vector id.
-    pub(super) id: String,
-    /// The uid of the activation; empty before there is one.
-    pub(super) activation: String,
-    /// The copy that this attempt follows, whatever becomes of the policy.
-    pub(super) rollout: Rollout,
-    /// From 1. It is 0 during the deployment, and beyond the steps during the switch.
-    pub(super) step: i32,
-    /// The start of its timeout. `None` while a window or a freeze holds it.
-    pub(super) entered: Option<Timestamp>,
-    pub(super) has_ended: bool,
-    pub(super) readings: Vec<Reading>,
-    /// When the readings were stored.
-    pub(super) read_at: Timestamp,
-}
-
-impl Progress {
-    pub(super) fn current_step(&self) -> Option<&RolloutStep> {
-        self.rollout.steps.get(usize::try_from(self.step).ok()?.checked_sub(1)?)
-    }
-
-    /// Returns what the records of this step are bound to.
-    pub(super) fn attempt(&self) -> String {
-        format!("{}/{}", self.activation, self.step)
-    }
-}
 
 /// A policy, readable or not.
 #[derive(Clone, Debug, Default)]
@@ -69,7 +39,9 @@ pub(super) struct Policy {
     /// Its uid and generation.
     pub(super) version: String,
     pub(super) target: PolicyTarget,
+    /// Of one that cannot be read, only the target.
     pub(super) object: Option<Arc<StagePolicy>>,
+    pub(super) is_unreadable: bool,
     /// Why it closes its Stages as a whole.
     pub(super) mistake: Option<String>,
     pub(super) calendar: Calendar,
@@ -89,13 +61,18 @@ impl Policy {
 
     pub(super) fn unreadable(policy: &Unreadable) -> Self {
         let target = &policy.raw["spec"]["target"];
+        let target = PolicyTarget::new(
+            target["landscape"].as_str().unwrap_or_default(),
+            Vec::deserialize(&target["stages"]).unwrap_or_default(),
+        );
+        let mut readable = (*policy.raw).clone();
+        readable["spec"] = serde_json::json!({"target": target});
         Self {
             name: policy.object.name.clone(),
             version: format!("{}/{}", policy.object.uid, policy.raw["metadata"]["generation"]),
-            target: PolicyTarget::new(
-                target["landscape"].as_str().unwrap_or_default(),
-                Vec::deserialize(&target["stages"]).unwrap_or_default(),
-            ),
+            target,
+            is_unreadable: true,
+            object: StagePolicy::deserialize(readable).ok().map(Arc::new),
             mistake: Some(format!("it cannot be read ({}); correct it, or upgrade Konfidence", policy.message)),
             ..Self::default()
         }
@@ -131,6 +108,8 @@ pub(super) struct StageView {
     pub(super) policies: Vec<Policy>,
     /// The policies that covered it, and were deleted without being lifted.
     pub(super) missing: BTreeSet<String>,
+    /// The policies of its mark that were lifted or moved, each with the user who did that if known.
+    pub(super) lifted: BTreeMap<String, String>,
     /// The times that the gates of other Stages want it to serve a vector.
     pub(super) wanted_times: BTreeSet<GoDuration>,
     pub(super) records: Records,
@@ -148,17 +127,24 @@ pub(super) struct StageView {
 }
 
 impl StageView {
-    /// Returns the mark that the Stage should have.
+    /// Returns the mark that the Stage should have. A rollout that has begun keeps it, also without a policy (G40).
     pub(super) fn mark(&self) -> Option<Mark> {
         let present = self.policies.iter().map(|policy| (policy.name.clone(), policy.version.clone()));
         let policies: BTreeMap<_, _> =
             present.chain(self.missing.iter().map(|name| (name.clone(), String::new()))).collect();
-        (!policies.is_empty()).then(|| Mark {
+        let attempt = self.attempt();
+        let is_under_way = attempt.is_some() || self.awaits_return();
+        (!policies.is_empty() || is_under_way).then(|| Mark {
             digest: fnv(&serde_json::json!(policies).to_string(), 25),
             policies,
-            rollout: self.rollout().is_some()
-                || (self.is_doubtful() && self.stage.value(&crate::marks::MARK).is_some_and(|it| it.rollout)),
-            keep_previous: self.policies.iter().find_map(|policy| policy.rollout()?.keep_previous),
+            rollout: is_under_way
+                || self.rollout().is_some()
+                || (self.is_doubtful() && self.stage.value(&MARK).is_some_and(|it| it.rollout)),
+            keep_previous: self
+                .policies
+                .iter()
+                .find_map(|policy| policy.rollout()?.keep_previous)
+                .or_else(|| attempt?.rollout.keep_previous),
         })
     }
 
@@ -167,9 +153,23 @@ impl StageView {
         !self.missing.is_empty() || self.policies.iter().any(|policy| policy.mistake.is_some())
     }
 
-    /// Returns the rollout of its policies, if it has steps.
+    /// Returns a policy whose gates are unknown.
+    pub(super) fn unknown_policy(&self) -> Option<&String> {
+        self.missing.first().or_else(|| self.policies.iter().find(|it| it.is_unreadable).map(|it| &it.name))
+    }
+
+    /// Returns the policy whose rollout has steps or a watch.
+    pub(super) fn rollout_policy(&self) -> Option<&Policy> {
+        self.policies.iter().find(|it| it.rollout().is_some_and(|it| !it.steps.is_empty() || it.watch.is_some()))
+    }
+
     pub(super) fn rollout(&self) -> Option<&Rollout> {
-        self.policies.iter().filter_map(Policy::rollout).find(|rollout| !rollout.steps.is_empty())
+        self.rollout_policy()?.rollout()
+    }
+
+    /// Returns whether its watch has failed, and promotion has yet to take it back (G54).
+    pub(super) fn awaits_return(&self) -> bool {
+        Recall::of(&self.stage).is_some_and(|recall| recall.to.is_some())
     }
 
     pub(super) fn vector(&self) -> &str {
@@ -177,7 +177,7 @@ impl StageView {
     }
 
     pub(super) fn id(&self) -> String {
-        vector_id(&self.name.name, self.vector(), self.stage.metadata.generation.unwrap_or(1))
+        vector_id(&self.name.name, self.vector(), wanted_generation_of(&self.stage))
     }
 
     pub(super) fn active_vector(&self) -> Option<&konfidence_types::ActiveRecord> {
@@ -209,11 +209,6 @@ impl StageView {
             .map(|(_, wait)| (activation, wait))
     }
 
-    /// Returns the stored progress of the vector that it asks for.
-    pub(super) fn progress(&self) -> Option<Progress> {
-        self.stage.value(&PROGRESS).filter(|progress| self.is_changing() && progress.id == self.id())
-    }
-
     /// Returns the promotion that wrote the vector.
     pub(super) fn cleared(&self) -> Option<Cleared> {
         self.stage.value(&CLEARED).filter(|cleared| cleared.vector == self.vector())
@@ -233,11 +228,6 @@ impl StageView {
         };
         self.promotions.iter().filter(|it| is_pending(it) && it.metadata.deletion_timestamp.is_none()).collect()
     }
-}
-
-/// Returns whether delivery reports that `stage` is updated in place (D40).
-pub(super) fn is_in_place(stage: &Stage) -> bool {
-    stage.status.as_ref().is_some_and(|status| condition(&status.conditions, IN_PLACE).is_some())
 }
 
 pub(super) fn promotion_condition<'a>(promotion: &'a VectorPromotion, type_: &str) -> Option<&'a Condition> {

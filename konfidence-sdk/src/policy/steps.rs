@@ -25,7 +25,7 @@ pub enum Action {
     Withdraw,
     /// Writes the allowance of an activation, or the progress of its rollout (G40).
     Allow,
-    /// Aborts a rollout (G44).
+    /// Aborts a rollout (G44), or recalls an active vector (G54).
     Abort,
     /// Starts the requests of a check.
     Probe,

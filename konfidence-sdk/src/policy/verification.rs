@@ -91,6 +91,8 @@ pub(super) async fn load(
         stage: key.name().into(),
         namespace: entry.target_namespace.clone(),
         services: None,
+        previous: Vec::new(),
+        has_preview: false,
         owner: (namespace.into(), controller_reference(&*serving)),
     };
     let records = Records::load(&read, namespace, stage_of(key.name())).await?;

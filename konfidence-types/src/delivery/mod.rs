@@ -80,6 +80,10 @@ pub mod condition_type {
     pub const GATEWAY_PENDING: &str = "GatewayPending";
     /// Stage: its vectors replace each other in place, and it has no route (D40).
     pub const IN_PLACE: &str = "InPlace";
+    /// Stage: the active vector cannot take requests while another one is on its way (R97).
+    pub const ACTIVE_VECTOR_DOWN: &str = "ActiveVectorDown";
+    /// Stage: the deployer reports a failure with this reason, and has not given up (R99).
+    pub const DEPLOYMENT_FAILING: &str = "DeploymentFailing";
     /// StageVersion: its vector became the Stage's active one.
     pub const VECTOR_ACTIVATED: &str = "VectorActivated";
     /// VectorDeployment: the workloads are running.

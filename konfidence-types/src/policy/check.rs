@@ -24,7 +24,7 @@ pub struct Check {
     /// A query whose values must stay within limits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prometheus: Option<PrometheusCheck>,
-    /// Requests that must get a certain status.
+    /// Requests that must get a certain response.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http: Option<HttpCheck>,
     /// A Job that must complete.
@@ -49,7 +49,7 @@ pub struct PrometheusCheck {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2048))]
     pub query: Option<String>,
-    /// A ready-made query: `TraefikErrorRate` from 0 to 1, or `TraefikLatencyP99` in seconds.
+    /// A ready-made query: `TraefikErrorRate` or `TraefikClientErrorRise` from 0 to 1, or `TraefikLatencyP99` in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preset: Option<Preset>,
     /// The lowest good value: a number, with or without quotes.
@@ -70,16 +70,25 @@ pub struct PrometheusCheck {
     /// The time between two values, at least `1s`. Absent: `15s`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval: Option<GoDuration>,
+    /// Number of requests that the vector must have had during a step before a preset passes. Absent: 20.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 1_000_000_000))]
+    pub min_requests: Option<i32>,
+    /// The highest bucket of Traefik's durations, beyond which `TraefikLatencyP99` cannot measure. Absent: `5s`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub top_bucket: Option<GoDuration>,
 }
 
 /// A ready-made query over the exposed Services of the new vector.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Preset {
-    /// The share of responses with a status of 500 or above in the last minute, of the worst Service.
+    /// The share of the last minute's requests that got a status of 500 or above or were given up, of the worst Service.
     TraefikErrorRate,
     /// The 99th percentile of the duration of requests in the last minute, in seconds.
     TraefikLatencyP99,
+    /// By how much the share of responses with a status of 4xx exceeds that of the previous vector, on the worst path.
+    TraefikClientErrorRise,
 }
 
 /// A series of GET requests. In a rollout through a route they have the stage header and the preview header.
@@ -112,6 +121,27 @@ pub struct HttpCheck {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 100))]
     pub count: Option<i32>,
+    /// A text that each body must contain. It has the placeholders of the path.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 1024))]
+    pub contains: Option<String>,
+    /// A value that each body must have, read as JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub json: Option<JsonValue>,
+}
+
+/// A value at one place of a JSON document.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(transform = schema::strict)]
+#[non_exhaustive]
+pub struct JsonValue {
+    /// The place as a JSON pointer, such as `/status` or `/checks/0/state`.
+    #[schemars(length(max = 256), regex(pattern = "^/"))]
+    pub pointer: String,
+    /// The value. The number `1` does not equal the text `"1"`.
+    #[schemars(schema_with = "schema::any_json")]
+    pub equals: Value,
 }
 
 /// A Job.

@@ -10,12 +10,12 @@ mod record;
 mod rollout;
 mod stage_policy;
 
-pub use check::{Check, HttpCheck, JobCheck, Outcome, Preset, PrometheusCheck};
+pub use check::{Check, HttpCheck, JobCheck, JsonValue, Outcome, Preset, PrometheusCheck};
 pub use gate::{Approvals, Freeze, Gate, ServedIn, Subjects, TimeGate, Window};
 #[doc(hidden)]
 pub use job::{Job, JobSpec, JobStatus};
 pub use record::{Author, GateRecord, GateRecordSpec, RecordType};
-pub use rollout::{Rollout, RolloutStep, Verification, VerificationState};
+pub use rollout::{Rollout, RolloutStep, Verification, VerificationState, Watch};
 pub use stage_policy::{PolicyTarget, StagePolicy, StagePolicySpec, StagePolicyStatus};
 
 use crate::catalogue::Kind;

@@ -1,4 +1,4 @@
-//! `GateRecord`: one vote, report, override or continuation.
+//! `GateRecord`: one vote, report, override, pause or continuation.
 
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
@@ -17,7 +17,7 @@ use crate::{GoDuration, schema};
     category = "konfidence",
     category = "kden",
     derive = "PartialEq",
-    doc = "A vote, a report, an override, or the continuation of a rollout. Commands create it.",
+    doc = "A vote, a report, an override, or the pause or the continuation of a rollout. Commands create it.",
     selectable = ".spec.stage",
     selectable = ".spec.type",
     printcolumn(name = "Type", type_ = "string", json_path = ".spec.type"),
@@ -37,7 +37,7 @@ use crate::{GoDuration, schema};
 ))]
 #[non_exhaustive]
 pub struct GateRecordSpec {
-    /// `Vote`, `Report`, `Override` or `Continue`.
+    /// `Vote`, `Report`, `Override`, `Pause` or `Continue`.
     #[serde(rename = "type")]
     pub type_: RecordType,
     /// The Stage as `LANDSCAPE/NAME`, or the stage of a pipeline as `Order/NAME`.
@@ -46,8 +46,8 @@ pub struct GateRecordSpec {
     /// The vector, or the Preparation of a pipeline.
     #[schemars(length(min = 1, max = 4096), regex(pattern = schema::NO_CONTROL_CHARACTERS))]
     pub vector: String,
-    /// The attempt that it is bound to: the uid of a promotion, or that of an activation with the number of a step. Absent
-    /// in the report for a gate.
+    /// The attempt that it is bound to: the uid of a promotion, that of an activation with the number of a step, or the
+    /// name of the pause that it ends. Absent in the report for a gate.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 128))]
     pub attempt: String,
@@ -84,8 +84,10 @@ pub enum RecordType {
     Report,
     /// A promotion may pass closed gates.
     Override,
-    /// A rollout may leave a step.
+    /// A rollout may leave a step, or a pause ends.
     Continue,
+    /// A rollout stays at its step.
+    Pause,
 }
 
 /// A Kubernetes user. Admission checks that the name and the groups are the caller's.

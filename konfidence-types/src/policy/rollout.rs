@@ -17,11 +17,12 @@ pub struct Rollout {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 20))]
     pub steps: Vec<RolloutStep>,
-    /// The checks that steps can name.
+    /// The checks that the steps and the watch can name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), transform = schema::keyed_by_name)]
     pub checks: Vec<Check>,
-    /// How long the deployment before the steps, and the switch after them, may each take. Absent: `30m`.
+    /// How long the deployment before the steps and the switch after them may each take, and how much longer than its
+    /// duration the watch. Absent: `30m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<GoDuration>,
     /// How long the previous vector keeps running, so that a rollback moves the traffic at once.
@@ -30,6 +31,26 @@ pub struct Rollout {
     /// The users who may let a promotion end a running rollout, besides gatekeepers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub overriders: Option<Subjects>,
+    /// How long a step with users may go on while a query or its requests give no evidence. Absent: `3m`, unless the step
+    /// has a `timeout`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub evidence_timeout: Option<GoDuration>,
+    /// The checks that run through all steps, and go on after the vector has become active.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub watch: Option<Watch>,
+}
+
+/// Checks whose failure takes an active vector back. It is promoted onward only when they have passed.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(transform = schema::strict)]
+#[non_exhaustive]
+pub struct Watch {
+    /// Names of checks of the kinds `prometheus` and `http`.
+    #[schemars(length(min = 1, max = 8), inner(length(max = 63)))]
+    pub checks: Vec<String>,
+    /// For how long they go on after the vector has become active.
+    pub duration: GoDuration,
 }
 
 /// One share of the traffic, and what has to hold at that share.

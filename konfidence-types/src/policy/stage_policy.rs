@@ -31,7 +31,7 @@ use crate::{Condition, schema};
 )]
 #[cfg_attr(feature = "cel", kube(cel))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[schemars(transform = schema::strict)]
+#[schemars(transform = schema::strict, transform = schema::keeping_unknown_fields)]
 #[non_exhaustive]
 pub struct StagePolicySpec {
     /// The Stages that it covers.

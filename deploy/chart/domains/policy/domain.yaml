@@ -6,3 +6,9 @@ ownNamespace: true
 credentialsFlag: --check-credentials
 flags:
   servers: --check-servers
+# A Stage that is applied together with its policy has no mark yet.
+changes:
+  promotion:
+    switches: [--await-policies]
+    moreRules:
+    - {apiGroups: [konfidence.cloud], resources: [stagepolicies], verbs: [list]}

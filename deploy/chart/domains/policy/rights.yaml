@@ -29,11 +29,21 @@ policies:
     rules:
     - reserved: the status of a StagePolicy
 
+  policy-lifts:
+    resources: [stagepolicies]
+    operations: [CREATE, UPDATE]
+    rules:
+    - expression: >-
+        !('konfidence.cloud/lifted-by' in variables.changedAnnotations)
+        || object.metadata.?annotations[?'konfidence.cloud/lifted-by'].orValue(request.userInfo.username) == request.userInfo.username
+      messageExpression: "'the author of a lift must be your own user name, ' + request.userInfo.username"
+
   gate-records:
     resources: [gaterecords]
     operations: [CREATE]
     rules:
     - {action: voting or continuing a rollout, needs: approve, when: "object.spec.type in ['Vote', 'Continue']"}
+    - {action: pausing a rollout, needs: approve, when: object.spec.type == 'Pause'}
     - {action: overriding a gate, needs: override, when: object.spec.type == 'Override'}
     - action: overriding a gate whose overriders do not include you is for gatekeepers, and
       needs: keepGates

@@ -229,7 +229,8 @@ policies:
     rules:
     - reserved: what the policies of a Stage record on it
       when: >-
-        ['mark', 'cleared', 'allowance', 'rollout', 'served', 'verified', 'rolled-back']
+        ['mark', 'cleared', 'allowance', 'rollout', 'served', 'verified', 'rolled-back',
+        'journal', 'outdated', 'recalled', 'returned', 'unproven']
         .exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)
     - action: retrying an aborted rollout
       needs: approve

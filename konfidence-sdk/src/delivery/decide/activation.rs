@@ -132,7 +132,7 @@ impl<'a> Rules<'a> {
             return Ok(false);
         };
         let (id, uid) = (deployment.name_any(), deployment.uid().unwrap_or_default());
-        let planned = |rules| ActivationPlan::new(&id, &uid, self.view.generation(), rules);
+        let planned = |rules| ActivationPlan::new(&id, &uid, self.view.wanted_generation(), rules);
         if let Some(record) = self.record.filter(|_| self.is_active(&id, Some(&uid))) {
             let plan = planned(record.rules.clone());
             let step = self.finish(activation, Some(&plan), Succeeded, AlreadyActive, "the vector was active already");

@@ -20,7 +20,8 @@ const VECTOR_HASH: usize = 25;
 impl Rules<'_> {
     pub(super) fn create_children(&mut self) -> Checked<bool> {
         let active = self.record.map(|record| self.view.children(record.stage_generation, &record.vector));
-        let missing: Vec<_> = active.iter().chain(&self.current).filter_map(|it| self.missing_child(it)).collect();
+        let wanted = self.current.as_ref().filter(|_| !self.is_discarded());
+        let missing: Vec<_> = active.iter().chain(wanted).filter_map(|it| self.missing_child(it)).collect();
         let stage = &self.view.stage;
         Ok(missing.into_iter().any(|step| self.draft.propose([confirm_stage(stage)], step))
             || self.create_activation()?)
@@ -47,7 +48,7 @@ impl Rules<'_> {
     }
 
     fn create_activation(&mut self) -> Checked<bool> {
-        let Some(current) = &self.current else { return Ok(false) };
+        let Some(current) = self.current.as_ref().filter(|_| !self.is_discarded()) else { return Ok(false) };
         let (Some(version), Some(deployment)) = (current.version.own(), current.ready_deployment()) else {
             return Ok(false);
         };

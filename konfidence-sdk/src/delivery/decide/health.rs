@@ -6,11 +6,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_types::RouteRule;
-use konfidence_types::delivery::{EndpointSlice, label};
+use konfidence_types::condition_type::READY;
+use konfidence_types::delivery::{ActiveVector, EndpointSlice, label};
 use kube::core::ResourceExt;
 
 use super::{Checked, Rules};
+use crate::condition::foreign;
 use crate::delivery::Check;
+use crate::delivery::snapshot::reported;
 
 /// A Service of the active vector that cannot take requests.
 pub(super) struct Outage {
@@ -43,16 +46,29 @@ impl Rules<'_> {
     pub(super) fn find_outage(&self) -> Checked<Option<Outage>> {
         let Some(record) = self.record.filter(|_| self.view.settings.require_endpoints) else { return Ok(None) };
         let watched = by_service(&self.view.active_slices);
-        // In assisted mode every Service has the label, so one without watched slices may have been deleted.
-        let is_assisted = self.view.targets.items.iter().any(|target| target.is_assisted());
         let is_doubtful = |rule: &&RouteRule| {
-            watched.get(&*rule.service).map_or(is_assisted, |slices| !slices.iter().any(|it| it.takes_requests(None)))
+            watched.get(&*rule.service).is_none_or(|slices| !slices.iter().any(|it| it.takes_requests(None)))
         };
         if let Some(outage) = self.exposed_outage(record.rules.iter().filter(is_doubtful))? {
             return Ok(Some(outage));
         }
         Ok(inner_outage(&self.view.active_slices, &record.rules)
             .map(|service| Outage { message: self.describe(&format!("Service {service}")), is_exposed: false }))
+    }
+
+    /// Returns why the active vector cannot take requests while another one is on its way. `Ready` is about that other one.
+    pub(super) fn downtime_beside(&self, record: Option<&ActiveVector>) -> Option<String> {
+        let record =
+            record.filter(|it| self.current.as_ref().is_some_and(|current| current.id != it.vector_deployment))?;
+        // In place, the next vector replaces the workloads of the active one.
+        if self.is_in_place() {
+            return None;
+        }
+        let active = self.view.children(record.stage_generation, &record.vector);
+        let ready = active.deployment.own().and_then(|it| reported(it, READY)).filter(|it| it.status == "False");
+        let reported =
+            ready.map(|it| format!("the active vector {} is not ready: {}", active.id, foreign(&it.message)));
+        self.outage.as_ref().map(|outage| outage.message.clone()).or(reported)
     }
 
     /// Returns the first Service of `rules` that a live read finds down.

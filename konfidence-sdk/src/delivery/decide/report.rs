@@ -2,7 +2,7 @@
 
 use konfidence_types::condition_type::{READY, SERVING, STALLED};
 use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
-use konfidence_types::delivery::condition_type::{GATEWAY_PENDING, OVERDUE};
+use konfidence_types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, DEPLOYMENT_FAILING, GATEWAY_PENDING, OVERDUE};
 use konfidence_types::delivery::{
     ActivationPhase, ActivationReason, ActiveVector, DeliveryEvent, DeploymentReason, VectorDeployment,
 };
@@ -41,6 +41,9 @@ impl Rules<'_> {
         if matches!(reason, StageReason::Deploying | StageReason::MigrationRequired | StageReason::NameOccupied) {
             message = self.draft.mark_overdue(&mut notes, stored, reason.as_str(), &message);
         }
+        if let Some(downtime) = self.downtime_beside(self.record) {
+            message = format!("{message}; meanwhile {downtime}");
+        }
         if self.migration.is_some() {
             self.draft.look_again(stored, reason.as_str());
         }
@@ -76,10 +79,6 @@ impl Rules<'_> {
 
     /// Asks for another pass if the active vector's route, or its move, waits for something that no watch reports.
     fn watch_obstacles(&mut self) {
-        if self.outage.as_ref().is_some_and(|outage| outage.is_exposed) {
-            // The slices of a Service may lack the label by which they are watched.
-            self.draft.look_again(self.view.condition(SERVING), ServingReason::BackendNotReady.as_str());
-        }
         if self.record.is_none_or(|record| record.rules.is_empty()) {
             return;
         }
@@ -169,14 +168,19 @@ impl Rules<'_> {
         }
     }
 
-    /// Returns the deployer's reason and message for the current vector.
-    pub(super) fn deployer_says(&self) -> String {
+    /// Returns the condition in which the deployer says most about the current vector.
+    fn deployer_report(&self) -> Option<&Condition> {
         let deployment = self.current.as_ref().and_then(|current| current.deployment.own());
         // That reason only repeats `VectorDeployed`, which has the cause.
         let ready = deployment
             .and_then(|it| reported(it, READY))
             .filter(|it| it.reason != DeploymentReason::VectorNotDeployed.as_str());
-        match ready.or_else(|| reported(deployment?, VECTOR_DEPLOYED)) {
+        ready.or_else(|| reported(deployment?, VECTOR_DEPLOYED))
+    }
+
+    /// Returns the deployer's reason and message for the current vector.
+    pub(super) fn deployer_says(&self) -> String {
+        match self.deployer_report() {
             // The Stage has that reason itself.
             Some(it) if it.reason == StageReason::Deploying.as_str() && !it.message.is_empty() => foreign(&it.message),
             Some(it) => foreign(format!("{}: {}", it.reason, it.message).trim_end_matches([':', ' '])),
@@ -193,9 +197,24 @@ impl Rules<'_> {
             matches!(reason, ServingReason::RouteProgrammed | ServingReason::InPlace | ServingReason::Updating);
         notes.set(SERVING, (reason != ServingReason::RouteUpdating).then_some(serves), reason, message);
         self.note_in_place(notes);
+        self.note_failures(notes, record);
         match self.gateway_pending() {
             Some((reason, message)) => _ = notes.set(GATEWAY_PENDING, true, reason, message),
             None => notes.remove(GATEWAY_PENDING),
+        }
+    }
+
+    /// Sets or removes the conditions for two failures that the reason of `Ready` does not show (R97, R99).
+    fn note_failures(&self, notes: &mut Notes, record: Option<&ActiveVector>) {
+        match self.downtime_beside(record) {
+            Some(message) => _ = notes.set(ACTIVE_VECTOR_DOWN, true, StageReason::ActiveVectorNotReady, message),
+            None => notes.remove(ACTIVE_VECTOR_DOWN),
+        }
+        let is_failure =
+            |it: &&Condition| it.status == "False" && ["Failed", "Error"].iter().any(|end| it.reason.ends_with(end));
+        match self.deployer_report().filter(is_failure).filter(|_| notes.has_reason(READY, StageReason::Deploying)) {
+            Some(report) => _ = notes.set(DEPLOYMENT_FAILING, true, report.reason.as_str(), self.deployer_says()),
+            None => notes.remove(DEPLOYMENT_FAILING),
         }
     }
 

@@ -1,13 +1,14 @@
-//! The retirement of vectors: after the drain (R56), or because too many never became active (R58).
+//! The retirement of vectors: after the drain (R56), because too many never became active (R58), or after an abort (G52).
 
 use std::cmp::Reverse;
 
 use jiff::{SignedDuration, Timestamp};
-use konfidence_types::Conditions;
 use konfidence_types::annotation::FENCED;
+use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::condition_type::VECTOR_ACTIVATED;
 use konfidence_types::delivery::{ActiveVector, StageVersion};
 use konfidence_types::gateway::HttpRoute;
+use konfidence_types::{Conditions, StageReason};
 use kube::core::ResourceExt;
 use serde_json::json;
 
@@ -23,6 +24,8 @@ use crate::store::{Key, Version};
 const KEPT_FOR_INSPECTION: usize = 3;
 /// Number of formerly active StageVersions that stay while the active one is not ready.
 const KEPT_AS_FALLBACK: usize = 3;
+/// How long an aborted vector goes on running beside the active one, for inspection and a quick retry.
+const KEPT_AFTER_ABORT: SignedDuration = SignedDuration::from_hours(1);
 
 /// Why a StageVersion other than the current one stays, or that it does not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,10 +48,26 @@ pub(in crate::delivery) enum Kept {
 }
 
 impl<'a> Rules<'a> {
-    /// Returns the StageVersions other than the current one, newest first.
+    /// Returns when the vector that the Stage asks for is retired because of its abort.
+    fn end_of_aborted(&self) -> Option<Timestamp> {
+        let ready = self.view.condition(READY).filter(|it| it.observed_generation == Some(self.view.generation()))?;
+        let is_aborted = ready.reason == StageReason::ActivationFailed.as_str() && self.abort().is_some();
+        (is_aborted && self.record.is_some() && !self.is_in_place())
+            .then(|| self.draft.end_of(&since(ready), KEPT_AFTER_ABORT))
+    }
+
+    /// Returns whether that time has come.
+    pub(super) fn is_discarded(&self) -> bool {
+        self.end_of_aborted().is_some_and(|end| end <= self.draft.now())
+    }
+
+    /// Returns the StageVersions other than the current one, newest first. A discarded one is no longer current.
     pub(in crate::delivery) fn other_versions(&self) -> Vec<(&'a StageVersion, Kept)> {
         let view = self.view;
-        let is_current = |version: &StageVersion| self.current.as_ref().is_some_and(|it| it.id == version.name_any());
+        let (is_discarded, has_returned) = (self.is_discarded(), view.wanted_generation() != view.generation());
+        let is_current = |version: &StageVersion| {
+            !is_discarded && self.current.as_ref().is_some_and(|it| it.id == version.name_any())
+        };
         let mut versions: Vec<_> = view.own_versions().filter(|version| !is_current(version)).collect();
         versions.sort_by_key(|it| Reverse((view.counted(it.spec.stage_generation), it.spec.stage_generation)));
         let is_down = self.outage.is_some()
@@ -76,6 +95,10 @@ impl<'a> Rules<'a> {
                     successors.extend(was_active.then_some(version));
                     kept
                 }
+                Some(record) if is_discarded || has_returned => match self.drain(record) {
+                    Kept::Drained => Kept::Surplus,
+                    draining => draining,
+                },
                 _ if newer < KEPT_FOR_INSPECTION => Kept::ForInspection,
                 _ => Kept::Surplus,
             };
@@ -113,7 +136,7 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// Reads the endpoints of the active vector live if a vector that it replaced is about to go. Not all are watched.
+    /// Reads the endpoints of the active vector live if a vector that it replaced is about to go.
     pub(super) fn confirm_health_before_retirement(&mut self) -> Checked<()> {
         let is_due = || self.other_versions().iter().any(|(_, kept)| *kept == Kept::Drained);
         if let Some(record) =
@@ -126,6 +149,9 @@ impl<'a> Rules<'a> {
 
     /// Plans one retirement, or the fence before it.
     pub(super) fn retire(&mut self) -> bool {
+        if let Some(end) = self.end_of_aborted() {
+            self.draft.has_come(end);
+        }
         self.other_versions().into_iter().any(|(version, kept)| match kept {
             Kept::Draining(end) => {
                 self.draft.plan.wake_at(end);

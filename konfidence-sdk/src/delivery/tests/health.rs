@@ -59,7 +59,7 @@ fn r97_a_deleted_service_is_noticed_in_assisted_mode() {
     let world = World::serving();
     world.add_target("services", "konfidence.cloud/services", &json!({}));
     world.delete::<EndpointSlice>(&world.active());
-    assert!(world.pass().wake_up.is_some());
+    world.pass();
     assert_eq!(world.stage("Serving"), "False/BackendNotReady");
 }
 
@@ -75,7 +75,7 @@ fn r56_the_old_vector_stays_while_the_active_one_is_down() {
             );
         }
         set_ready(&world, &new, false);
-        assert!(world.after(3600).wake_up.is_some());
+        world.after(3600);
         assert!(world.explain().to_string().contains("stays while the active vector is not ready"), "{is_watched}");
         assert!(!world.get::<StageVersion>(&old).is_null());
         set_ready(&world, &new, true);

@@ -2,9 +2,10 @@
 
 use konfidence_types::delivery::STAGE_HEADER;
 use konfidence_types::policy::{HttpCheck, Outcome, PREVIEW_HEADER};
+use serde_json::Value;
 
 use super::{Reading, Run};
-use crate::outgoing::{Destination, Outgoing, Request};
+use crate::outgoing::{Destination, NoResponse, Outgoing, Request, Response};
 
 /// Returns the verdict on one series of requests, or why there is none.
 pub(super) async fn measure(outgoing: &dyn Outgoing, run: &Run, check: &HttpCheck) -> Result<Reading, String> {
@@ -14,24 +15,54 @@ pub(super) async fn measure(outgoing: &dyn Outgoing, run: &Run, check: &HttpChec
         Some(host) => Destination::Service(host.clone(), path.clone()),
         None => Destination::Server(check.server.clone(), path.clone()),
     });
-    if run.services.is_some() {
-        request.headers = vec![(STAGE_HEADER, run.stage.clone()), (PREVIEW_HEADER, run.id.clone())];
-    }
+    request.headers.extend(run.services.is_some().then(|| (STAGE_HEADER, run.stage.clone())));
+    request.headers.extend(run.has_preview.then(|| (PREVIEW_HEADER, run.id.clone())));
+    let failed = |why: String| Ok(Reading::new(Outcome::Failed, format!("{path} {why}")));
     for _ in 0..count {
-        let response = outgoing
-            .send(&request)
-            .await
-            .map_err(|why| super::unanswered(host.as_ref().unwrap_or(&check.server), &why))?;
+        let response = match outgoing.probe(&request).await {
+            Ok(response) => response,
+            Err(NoResponse::Unfinished(why)) => return failed(format!("was not answered whole and in time ({why})")),
+            Err(NoResponse::Unreached(why)) => {
+                return Err(super::unanswered(host.as_ref().unwrap_or(&check.server), &why));
+            }
+        };
         // A Gateway may report a route before it applies it, and the active vector must not answer for the new one.
-        if run.services.is_some() && !response.headers.get(PREVIEW_HEADER).is_some_and(|id| id.contains(&run.id)) {
+        if run.has_preview && !response.headers.get(PREVIEW_HEADER).is_some_and(|id| id.contains(&run.id)) {
             return Err(format!(
                 "the response to {path}, with the status {}, is not from the preview; check the path, and that server {} is the Gateway of the Stage",
                 response.status, check.server
             ));
         }
         if i32::from(response.status) != expected {
-            return Ok(Reading::new(Outcome::Failed, format!("{path} answered {}, not {expected}", response.status)));
+            return failed(format!("answered {}, not {expected}", response.status));
+        }
+        if let Some(fault) = fault_of_body(run, check, &response) {
+            return failed(fault);
         }
     }
     Ok(Reading::new(Outcome::Passed, format!("{count} of {count} requests to {path} got {expected}")))
+}
+
+/// Says what the body lacks, without quoting it (G64).
+fn fault_of_body(run: &Run, check: &HttpCheck, response: &Response) -> Option<String> {
+    if check.contains.is_none() && check.json.is_none() {
+        return None;
+    }
+    let Some(body) = &response.body else { return Some("answered with more than 1 MiB, which is not searched".into()) };
+    let body = String::from_utf8_lossy(body);
+    if let Some(wanted) = check.contains.as_ref().map(|it| run.fill(it)).filter(|wanted| !body.contains(wanted)) {
+        return Some(format!("answered without the text {wanted:?}"));
+    }
+    let wanted = check.json.as_ref()?;
+    let Ok(document) = serde_json::from_str::<Value>(body.trim_start_matches('\u{feff}')) else {
+        return Some("answered with a body that is not JSON".into());
+    };
+    // 1 and 1.0 are the same number.
+    let is_equal =
+        |found: &Value| *found == wanted.equals || (found.is_number() && found.as_f64() == wanted.equals.as_f64());
+    match document.pointer(&wanted.pointer) {
+        Some(found) if is_equal(found) => None,
+        Some(_) => Some(format!("answered with another value than {} at {}", wanted.equals, wanted.pointer)),
+        None => Some(format!("answered without a value at {}", wanted.pointer)),
+    }
 }

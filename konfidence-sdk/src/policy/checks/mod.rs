@@ -1,10 +1,11 @@
-//! The checks of rollouts and of pipelines (G60 to G64). Only positive evidence passes one.
+//! The checks of rollouts and of pipelines (G60 to G65). Only positive evidence passes one.
 //!
 //! Requests run in the background as *probes*, and their results live in the memory of the process. Each probe judges the whole
 //! time of its run, or the present, so a restart only repeats it.
 
 mod http;
 mod job;
+mod presets;
 mod probes;
 mod prometheus;
 
@@ -84,6 +85,9 @@ pub struct Reading {
     /// The highest good value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max: Option<f64>,
+    /// Whether it is inconclusive because its server, its query or its requests tell nothing about the vector.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_evidence: bool,
 }
 
 impl Reading {
@@ -93,6 +97,10 @@ impl Reading {
 
     fn inconclusive(message: impl Into<String>) -> Self {
         Self::new(Outcome::Inconclusive, message)
+    }
+
+    fn without_evidence(message: impl Into<String>) -> Self {
+        Self { lacks_evidence: true, ..Self::inconclusive(message) }
     }
 
     fn at(self, time: Timestamp) -> Self {
@@ -126,6 +134,10 @@ pub(super) struct Run {
     pub(super) namespace: String,
     /// The exposed Services. `None` in a pipeline and in place, where there is no route and no preview.
     pub(super) services: Option<Vec<String>>,
+    /// For each of those, the Service of the previous vector on the same path, or an empty name.
+    pub(super) previous: Vec<String>,
+    /// Whether the route has a rule for the preview header, which it loses when the vector becomes active.
+    pub(super) has_preview: bool,
     /// The namespace and the owner of its Jobs.
     pub(super) owner: (String, OwnerReference),
 }
@@ -153,9 +165,11 @@ fn unanswered(server: &str, why: &str) -> String {
 pub(super) fn mistake(check: &Check) -> Option<String> {
     let text = check.http.as_ref().map(|it| &it.path).or(check.prometheus.as_ref().and_then(|it| it.query.as_ref()));
     // `${1}` belongs to `label_replace`.
-    let is_unknown = text.is_some_and(|text| {
-        Run::default().fill(text).split("${").skip(1).any(|rest| !rest.starts_with(char::is_numeric))
-    });
+    let has_unknown =
+        |text: &String| Run::default().fill(text).split("${").skip(1).any(|rest| !rest.starts_with(char::is_numeric));
+    // Argo Rollouts and Flagger write theirs in double braces.
+    let is_unknown = text.is_some_and(|text| has_unknown(text) || text.contains("{{"))
+        || check.http.as_ref().and_then(|it| it.contains.as_ref()).is_some_and(has_unknown);
     let unknown =
         is_unknown.then(|| "has an unknown placeholder; use ${id}, ${stage}, ${namespace} or ${services}".to_owned());
     unknown

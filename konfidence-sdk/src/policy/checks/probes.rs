@@ -103,7 +103,7 @@ impl Checks {
                 (_, Some(requests)) => http::measure(&*outgoing, &run, requests).await,
                 _ => Err("it needs one of prometheus, http, job and reported".into()),
             };
-            Ok(reading.unwrap_or_else(Reading::inconclusive).at(at))
+            Ok(reading.unwrap_or_else(Reading::without_evidence).at(at))
         };
         let before = memory.probes.get(&probe.check.name).map(|(_, before)| before);
         let started = RetriedJob::start(background, key, before, work);

@@ -1,10 +1,10 @@
 //! The check `prometheus`: one range query over the whole run (G61).
 
 use jiff::{SignedDuration, Timestamp};
-use konfidence_types::policy::{Outcome, Preset, PrometheusCheck};
+use konfidence_types::policy::{Outcome, PrometheusCheck};
 use serde_json::Value;
 
-use super::{Reading, Run};
+use super::{Reading, Run, presets};
 use crate::clock::after;
 use crate::condition::{cut, to_the_second};
 use crate::outgoing::{Destination, Outgoing, Request, Response};
@@ -16,24 +16,6 @@ const MAX_POINTS: usize = 60;
 /// What an infinite value is stored as, since JSON has none.
 const LARGEST: f64 = 1e15;
 
-/// The exposed Services of a vector in the metrics of Traefik, whose label has changed with version 3.7.6.
-const SERVICES: &str = r#"service=~"(.*-svc-)?${namespace}-(${services})-(http-)?[0-9]+@kubernetesgateway""#;
-
-/// Returns a query over the requests of the last minute, but none from before the Unix time `begin`.
-fn preset(preset: Preset, begin: i64) -> String {
-    // `rate` misses the first errors of a series, and those of a new vector are always the first.
-    let increase = |label: &str, name: &str, codes: &str| {
-        let series = format!("traefik_service_{name}{{{SERVICES}{codes}}}");
-        let earlier = format!("({series} offset 1m and on () vector(time()) >= {}) or {series} @ {begin}", begin + 60);
-        format!("sum by ({label}) (({series} - ({earlier})) >= 0 or {series})")
-    };
-    let [errors, all] = [r#",code=~"5..""#, ""].map(|codes| increase("service", "requests_total", codes));
-    match preset {
-        Preset::TraefikErrorRate => format!("max(({errors} or 0 * {all}) / {all})"),
-        _ => format!("histogram_quantile(0.99, {})", increase("le", "request_duration_seconds_bucket", "")),
-    }
-}
-
 /// Returns `min` and `max`, or what is wrong with them.
 pub(super) fn limits(check: &PrometheusCheck) -> Result<(Option<f64>, Option<f64>), String> {
     let number = |limit: &Value| {
@@ -43,7 +25,7 @@ pub(super) fn limits(check: &PrometheusCheck) -> Result<(Option<f64>, Option<f64
     match (check.min.as_ref().map(number).transpose()?, check.max.as_ref().map(number).transpose()?) {
         (None, None) => Err("can never fail; give it min or max".into()),
         (Some(min), Some(max)) if min > max => Err("can never pass; its min is above its max".into()),
-        limits => Ok(limits),
+        (min, max) => presets::mistake(check, min, max).map_or(Ok((min, max)), Err),
     }
 }
 
@@ -58,6 +40,35 @@ pub(super) fn start(run: &Run, check: &PrometheusCheck) -> Timestamp {
     to_the_second(after(after(run.since, check.delay.unwrap_or_default().as_signed_duration()), lead))
 }
 
+/// The answer to a range query.
+struct Values {
+    /// Of each series, the values with their Unix times.
+    series: Vec<Vec<(i64, f64)>>,
+    /// Why good values prove nothing.
+    doubt: Option<String>,
+}
+
+/// Why a query has no values.
+enum Unmeasured {
+    /// It can never pass.
+    Invalid(String),
+    Unanswered(String),
+}
+
+async fn query(
+    outgoing: &dyn Outgoing,
+    server: &str,
+    query: String,
+    [start, end, step]: [i64; 3],
+) -> Result<Values, Unmeasured> {
+    let mut request = Request::to(Destination::Server(server.into(), "/api/v1/query_range".into()));
+    request.query =
+        vec![("query", query), ("start", start.to_string()), ("end", end.to_string()), ("step", step.to_string())];
+    let response =
+        outgoing.send(&request).await.map_err(|why| Unmeasured::Unanswered(super::unanswered(server, &why)))?;
+    values(&response, server).map_err(if response.status == 400 { Unmeasured::Invalid } else { Unmeasured::Unanswered })
+}
+
 /// Returns the verdict on the values until `now`, or why there is none.
 pub(super) async fn measure(
     outgoing: &dyn Outgoing,
@@ -65,41 +76,59 @@ pub(super) async fn measure(
     check: &PrometheusCheck,
     now: Timestamp,
 ) -> Result<Reading, String> {
-    let (start, step, (min, max)) = (start(run, check).as_second(), interval(run, check).as_secs(), limits(check)?);
-    let query =
-        check.query.clone().or(check.preset.filter(|_| run.services.is_some()).map(|it| preset(it, start - step)));
-    let query = run.fill(&query.ok_or("a preset needs the route of a Stage; write a query")?);
-    let end = now.as_second().min(start + step * MAX_VALUES);
-    let mut request = Request::to(Destination::Server(check.server.clone(), "/api/v1/query_range".into()));
-    request.query =
-        vec![("query", query), ("start", start.to_string()), ("end", end.to_string()), ("step", step.to_string())];
-    let response = outgoing.send(&request).await.map_err(|why| super::unanswered(&check.server, &why))?;
-    let mut values = match series(&response, &check.server) {
-        // It can never pass, so users are not left with an unwatched vector until the timeout.
-        Err(why) if response.status == 400 => return Ok(Reading::new(Outcome::Failed, why)),
-        values => values?,
+    let (start, step) = (start(run, check).as_second(), interval(run, check).as_secs());
+    let (begin, end) = (start - step, now.as_second().min(start + step * MAX_VALUES));
+    let preset = check.preset.filter(|_| run.services.is_some()).map(|it| presets::query(it, run, begin));
+    let text = check.query.clone().or(preset).ok_or("a preset needs the route of a Stage; write a query")?;
+    let reading = match query(outgoing, &check.server, run.fill(&text), [start, end, step]).await {
+        Ok(values) => judge(run, check, values, [start, end, step])?,
+        // Users are not left with an unwatched vector until the timeout.
+        Err(Unmeasured::Invalid(why)) => return Ok(Reading::new(Outcome::Failed, why)),
+        Err(Unmeasured::Unanswered(why)) => return Err(why),
     };
+    if reading.outcome != Outcome::Passed || check.preset.is_none() {
+        return Ok(reading);
+    }
+    let counted = query(outgoing, &check.server, run.fill(&presets::requests(begin)), [end, end, step]).await;
+    let counted = counted.map_err(|(Unmeasured::Invalid(why) | Unmeasured::Unanswered(why))| why)?;
+    let requests = counted.series.iter().flatten().map(|(_, number)| *number).fold(0.0, f64::max);
+    let needed = check.min_requests.unwrap_or(presets::MIN_REQUESTS);
+    if requests < f64::from(needed) {
+        let message = format!("the vector has had {requests} of the {needed} requests that minRequests asks for");
+        return Ok(Reading { outcome: Outcome::Inconclusive, message, ..reading });
+    }
+    Ok(reading)
+}
 
+/// Bad values count whatever else is wrong with the answer. Good ones count only in one complete series.
+fn judge(run: &Run, check: &PrometheusCheck, answer: Values, [start, end, step]: [i64; 3]) -> Result<Reading, String> {
+    let (min, max) = limits(check)?;
     let is_bad = |value: f64| min.is_some_and(|min| value < min) || max.is_some_and(|max| value > max);
-    values.retain(|(_, value)| value.is_finite() || is_bad(*value));
-    let bad: Vec<_> = values.iter().map(|(_, value)| *value).filter(|value| is_bad(*value)).collect();
+    let mut values: Vec<_> =
+        answer.series.into_iter().flatten().filter(|(_, it)| it.is_finite() || is_bad(*it)).collect();
+    values.sort_by_key(|(time, value)| (*time, !is_bad(*value)));
+    values.dedup_by_key(|(time, _)| *time);
+    let mut bad = values.iter().map(|(_, value)| *value).filter(|value| is_bad(*value));
     // A value that is missing is made up for by a later one, so gaps prolong the run.
     let needed = usize::try_from((run.end().as_second() - start) / step + 1).unwrap_or(1);
-    let reading = match (bad.get(usize::try_from(check.failure_limit.unwrap_or(0)).unwrap_or(0)), values.last()) {
-        (Some(value), _) => {
+    let recent = values.last().filter(|(time, _)| *time > end - step);
+    let reading = match (bad.nth(usize::try_from(check.failure_limit.unwrap_or(0)).unwrap_or(0)), answer.doubt, recent)
+    {
+        (Some(value), ..) => {
             let (side, limit) =
-                max.filter(|max| value > max).map_or(("below", min.unwrap_or_default()), |max| ("above", max));
-            Reading::new(Outcome::Failed, format!("the value {} is {side} {limit}", rounded(*value)))
+                max.filter(|max| value > *max).map_or(("below", min.unwrap_or_default()), |max| ("above", max));
+            Reading::new(Outcome::Failed, format!("the value {} is {side} {limit}", rounded(value)))
         }
-        (None, Some((time, value))) if *time > end - step && is_bad(*value) => {
+        (None, Some(doubt), _) => Reading::without_evidence(doubt),
+        (None, None, Some((_, value))) if is_bad(*value) => {
             Reading::inconclusive("the last value is beyond its limits")
         }
-        (None, Some((time, _))) if *time > end - step && values.len() >= needed => {
+        (None, None, Some(_)) if values.len() >= needed => {
             Reading::new(Outcome::Passed, "its values are within their limits")
         }
-        (None, Some((time, _))) if *time > end - step => Reading::inconclusive("it is good so far"),
-        (None, _) => {
-            Reading::inconclusive("the query gives NaN or no recent value; check that the vector gets requests")
+        (None, None, Some(_)) => Reading::inconclusive("it is good so far"),
+        (None, None, None) => {
+            Reading::without_evidence("the query gives NaN or no recent value; check that the vector gets requests")
         }
     };
     // Of neighbouring values a bad one is kept, so that the plot shows why a check has failed.
@@ -114,8 +143,7 @@ fn rounded(value: f64) -> f64 {
     format!("{value:.3e}").parse().unwrap_or(value)
 }
 
-/// Returns the values of the only series of a response.
-fn series(response: &Response, server: &str) -> Result<Vec<(i64, f64)>, String> {
+fn values(response: &Response, server: &str) -> Result<Values, String> {
     let body = response
         .body
         .as_deref()
@@ -133,16 +161,19 @@ fn series(response: &Response, server: &str) -> Result<Vec<(i64, f64)>, String> 
             response.status
         ));
     }
-    if answer["warnings"].get(0).is_some() {
-        return Err(format!("server {server} warns that its data may be incomplete; run the query there"));
-    }
-    match answer["data"]["result"].as_array().map_or(&[][..], Vec::as_slice) {
-        [] => Err("the query gives no series; check its labels, and that the vector gets requests".into()),
-        [series] => {
-            #[allow(clippy::cast_possible_truncation, reason = "the times are whole seconds")]
-            let point = |pair: &Value| Some((pair[0].as_f64()? as i64, pair[1].as_str()?.parse().ok()?));
-            Ok(series["values"].as_array().into_iter().flatten().filter_map(point).collect())
+    #[allow(clippy::cast_possible_truncation, reason = "the times are whole seconds")]
+    let point = |pair: &Value| Some((pair[0].as_f64()? as i64, pair[1].as_str()?.parse().ok()?));
+    let points = |series: &Value| series["values"].as_array().into_iter().flatten().filter_map(point).collect();
+    let series: Vec<_> = answer["data"]["result"].as_array().into_iter().flatten().map(points).collect();
+    // Prometheus begins its hints on the text of a query so. Other warnings are about stores that have not answered.
+    let is_hint = |warning: &Value| warning.as_str().is_some_and(|it| it.starts_with("PromQL "));
+    let doubt = match series.len() {
+        _ if !answer["warnings"].as_array().into_iter().flatten().all(is_hint) => {
+            Some(format!("server {server} warns that its data may be incomplete; run the query there"))
         }
-        several => Err(format!("the query gives {} series; aggregate them with sum or max", several.len())),
-    }
+        0 => Some("the query gives no series; check its labels, and that the vector gets requests".into()),
+        1 => None,
+        several => Some(format!("the query gives {several} series; aggregate them with sum or max")),
+    };
+    Ok(Values { series, doubt })
 }

@@ -1,14 +1,16 @@
 //! The one clearance of a Stage (G5, G6).
 
+use std::collections::BTreeSet;
+
 use jiff::SignedDuration;
-use konfidence_types::{SucceededReason, VectorPromotion, annotation, condition_type};
+use konfidence_types::{SucceededReason, VectorPromotion};
 use kube::ResourceExt;
 
-use super::{Checked, Rules, warnings};
+use super::{Checked, Rules, overrides, warning};
 use crate::clock::after;
-use crate::kernel::{Step, Write, controller_of, is_controlled_by};
-use crate::marks::{CLEARANCE, Clearance, GATED, Marked, awaits_source};
-use crate::policy::snapshot::{outcome, promotion_condition};
+use crate::kernel::{Step, Write};
+use crate::marks::{CLEARANCE, Clearance, GATED, Marked};
+use crate::policy::snapshot::outcome;
 use crate::policy::{Action, GateState, Live};
 use crate::store::ObjectRef;
 
@@ -28,7 +30,7 @@ impl Rules<'_> {
             Some(self.gates.of_promotion(promotion)).filter(|it| it.iter().all(GateState::passes))
         };
         let mut startable: Vec<_> =
-            pending.iter().map(|it| &***it).filter(|it| !is_busy && self.could_start(it)).collect();
+            pending.iter().map(|it| &***it).filter(|it| !is_busy && self.gates.could_start(it)).collect();
         // The newest chooses the config. Within that the sequence decides, because a restore shuffles the times of creation.
         let config = startable.iter().find(|it| open(it).is_some()).map(|it| &it.spec.vector_promotion_config_name);
         startable.retain(|it| Some(&it.spec.vector_promotion_config_name) == config);
@@ -50,14 +52,17 @@ impl Rules<'_> {
         }
         self.confirm()?;
         let longest = after(self.now, LIFETIME);
+        let voters: BTreeSet<_> = gates.iter().flat_map(|gate| &gate.votes).flat_map(|votes| &votes.voters).collect();
         let clearance = Clearance {
             digest: mark.digest,
             stage_uid: view.stage.uid().unwrap_or_default(),
             stage_generation: view.stage.metadata.generation.unwrap_or(1),
             until: self.gates.next_change(&gates).map_or(longest, |end| end.min(longest)),
             rollback: self.gates.is_rollback(promotion),
+            voters: voters.into_iter().cloned().collect(),
+            overrides: overrides(&gates),
         };
-        let warnings = warnings(&ObjectRef::of(promotion), &gates);
+        let warnings: Vec<_> = gates.iter().filter_map(|gate| warning(&ObjectRef::of(promotion), gate)).collect();
         let action = if warnings.is_empty() { Action::Clear } else { Action::Override };
         self.plan.push(
             Step::write(action, Write::edit(promotion, |it| it.put(&CLEARANCE, Some(&clearance))))
@@ -69,19 +74,5 @@ impl Rules<'_> {
     fn confirm(&self) -> Checked {
         ablate!(ClearsOnCaches => return Ok(()));
         self.facts.settled(Live).map(drop)
-    }
-
-    /// Returns whether nothing but the policies holds a promotion. One that cannot start would block the Stage with its clearance.
-    fn could_start(&self, promotion: &VectorPromotion) -> bool {
-        let needs_approval =
-            promotion.spec.require_approval || promotion.annotations().contains_key(annotation::REQUIRES_APPROVAL);
-        let config = self.view.configs.get(&promotion.spec.vector_promotion_config_name);
-        promotion.has(&GATED)
-            && promotion_condition(promotion, condition_type::APPROVED)
-                .map_or(!needs_approval, |it| it.status == "True")
-            && !awaits_source(promotion)
-            && config.is_none_or(|it| it.spec.suspend != Some(true) && it.metadata.deletion_timestamp.is_none())
-            && (controller_of(promotion).is_none()
-                || config.is_some_and(|config| is_controlled_by(promotion, &**config)))
     }
 }

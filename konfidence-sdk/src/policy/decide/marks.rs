@@ -1,10 +1,14 @@
 //! What Namespaces and Stages say about their policies, and a Stage about the vectors that it has served.
 
+use std::collections::BTreeMap;
+
 use super::{Checked, Rules};
 use crate::clock::after;
 use crate::kernel::{Facts, Step, Write};
-use crate::marks::{ALLOWANCE, GUARDED, MARK, Marked, is_rolled_back};
-use crate::policy::snapshot::{PROGRESS, Policy, SERVED, VERIFIED};
+use crate::marks::journal::{Decision, JOURNAL, Journal};
+use crate::marks::{ALLOWANCE, GUARDED, MARK, Mark, Marked, RECALLED, UNPROVEN, is_rolled_back};
+use crate::policy::progress::PROGRESS;
+use crate::policy::snapshot::{OUTDATED, Policy, SERVED, VERIFIED};
 use crate::policy::{Action, Live, Policies};
 use crate::stages::Serving;
 use crate::store::Namespace;
@@ -37,17 +41,39 @@ impl Rules<'_> {
         let (stage, wanted) = (&*self.view.stage, self.view.mark());
         // One that does not parse may be of a newer release, so only a policy replaces it.
         if stage.value(&MARK) != wanted && self.facts.settled(Live)? {
+            let (outdated, mut journal) = (wanted.as_ref().map(|mark| self.outdated(mark)), Journal::of(stage));
+            for (policy, by) in self.view.lifted.clone() {
+                journal.note(Decision::Lifted { policy, by }, self.now);
+            }
             let write = Write::edit(stage, |stage| {
                 stage.put(&MARK, wanted.as_ref());
+                stage.put(&OUTDATED, outdated.as_ref().filter(|all| !all.is_empty()));
+                stage.put(&JOURNAL, journal.entries());
                 if wanted.is_none() {
                     stage.put(&ALLOWANCE, None);
                     stage.put(&PROGRESS, None);
                     stage.put(&VERIFIED, None);
+                    stage.put(&UNPROVEN, None);
+                    stage.put(&RECALLED, None);
                 }
             });
             self.plan.push(Step::write(Action::Mark, write));
         }
         Ok(())
+    }
+
+    /// Returns for each policy of `mark` the overrides that were given before it was as it is now (G28).
+    fn outdated(&self, mark: &Mark) -> BTreeMap<String, Vec<String>> {
+        let (stage, given) = (&*self.view.stage, self.view.records.overrides_at(self.now));
+        let (marked, stored) =
+            (stage.value(&MARK).unwrap_or_default().policies, stage.value(&OUTDATED).unwrap_or_default());
+        let of_policies = mark.policies.iter().map(|(policy, version)| {
+            let is_outdated = |name: &&String| {
+                marked.get(policy) != Some(version) || stored.get(policy).is_some_and(|names| names.contains(name))
+            };
+            (policy.clone(), given.iter().filter(is_outdated).cloned().collect::<Vec<_>>())
+        });
+        of_policies.filter(|(_, names)| !names.is_empty()).collect()
     }
 
     /// G26. The write is conditional, so it succeeds only if the Stage has served without a break until now.

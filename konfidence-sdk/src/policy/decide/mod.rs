@@ -3,7 +3,8 @@
 //! | file | decides |
 //! |---|---|
 //! | `marks` | the mark (G2), and the record of what the Stage has served (G26) |
-//! | `rollout` | the allowance, the steps and the abort (G24, G40 to G46) |
+//! | `rollout`, `step` | the allowance, the steps and the abort (G24, G40 to G46) |
+//! | `watch` | the checks after the commit, and the recall (G53, G54) |
 //! | `clearance` | which promotion may start (G5) |
 //!
 //! `marks` also decides for a project, and `status` for a policy.
@@ -12,14 +13,17 @@ mod clearance;
 mod marks;
 mod rollout;
 mod status;
+mod step;
+mod watch;
 
 use jiff::Timestamp;
+use konfidence_types::history::ReleaseOverride;
 
 use super::gates::Gates;
 use super::load::Subject;
 use super::snapshot::StageView;
 use super::steps::STYLE;
-use super::{GateState, Live, Overridden, Policies};
+use super::{GateState, Live, Policies};
 use crate::event::{Event, Severity};
 use crate::kernel::{Decision, Facts, LiveChecks, Plan};
 use crate::store::ObjectRef;
@@ -64,12 +68,24 @@ pub(super) fn decide(facts: &Facts<'_, Policies>) -> Decision<Policies> {
     Ok(plan)
 }
 
-/// Returns a warning for each closed gate that an override lets `object` pass (G28).
-fn warnings(object: &ObjectRef, gates: &[GateState]) -> Vec<Event> {
-    gates.iter().filter_map(|gate| Some(warning(object, &gate.name, gate.overridden.as_ref()?))).collect()
+/// Returns a warning if an override lets `object` pass `gate` (G28).
+fn warning(object: &ObjectRef, gate: &GateState) -> Option<Event> {
+    let overridden = gate.overridden.as_ref()?;
+    let note = format!("gate {} is passed by an override of {}: {}", gate.name, overridden.by, overridden.reason);
+    Some(STYLE.event(object.clone(), Severity::Warning, "GateOverridden", note))
 }
 
-fn warning(object: &ObjectRef, gate: &str, overridden: &Overridden) -> Event {
-    let note = format!("gate {gate} is passed by an override of {}: {}", overridden.by, overridden.reason);
-    STYLE.event(object.clone(), Severity::Warning, "GateOverridden", note)
+/// Returns the overrides of `gates`, each with the gates that it has opened.
+fn overrides(gates: &[GateState]) -> Vec<ReleaseOverride> {
+    let mut names = std::collections::BTreeMap::<_, std::collections::BTreeSet<_>>::new();
+    for (gate, it) in gates.iter().filter_map(|gate| Some((gate, gate.overridden.as_ref()?))) {
+        names.entry((&it.by, &it.reason)).or_default().insert(gate.name.clone());
+    }
+    let used = names.into_iter().map(|((by, reason), gates)| {
+        let mut used = ReleaseOverride::default();
+        (used.by, used.reason, used.gates) =
+            (by.clone(), crate::condition::foreign(reason), gates.into_iter().collect());
+        used
+    });
+    used.collect()
 }

@@ -19,9 +19,10 @@ use serde::Serialize;
 
 pub(super) use self::approvals::counts;
 pub use self::served::has_gone_back;
-use super::snapshot::{Policy, StageView};
+use super::snapshot::{OUTDATED, Policy, StageView};
 use crate::kernel::Remedy;
 use crate::kernel::gate::Verdict;
+use crate::marks::{Marked, Recall};
 
 /// The name under which a gatekeeper overrides the steps of a rollout.
 pub(super) const STEPS: &str = "steps";
@@ -182,13 +183,25 @@ impl<'a> Gates<'a> {
     }
 
     pub(super) fn of_promotion(&self, promotion: &VectorPromotion) -> Vec<GateState> {
+        // Like an abort, the return from a failed vector waits for nothing (G54).
+        if Recall::of(&self.view.stage).is_some_and(|recall| recall.is_answered_by(promotion)) {
+            return Vec::new();
+        }
         let gates = self.common.iter().cloned().chain(self.of_vector(Some(promotion))).chain(self.built_in(promotion));
         self.with_overrides(&promotion.uid().unwrap_or_default(), gates)
     }
 
     /// Returns the gates before the first traffic of the vector that the Stage asks for (G24).
     pub(super) fn of_traffic(&self) -> Vec<GateState> {
-        self.with_overrides(&self.view.written_attempt(), self.common.iter().cloned())
+        let gates = if self.is_returning() { &[][..] } else { &self.common };
+        self.with_overrides(&self.view.written_attempt(), gates.iter().cloned())
+    }
+
+    /// Returns the steps and the watch as a gate, if an override skips them.
+    pub(super) fn skipped_steps(&self) -> Option<GateState> {
+        let policy = self.view.rollout_policy().map(|policy| policy.name.clone()).unwrap_or_default();
+        let steps = GateState { policy, ..GateState::built_in(STEPS, "RolloutRunning", String::new()) };
+        self.with_overrides(&self.view.written_attempt(), [steps].into_iter()).pop().filter(GateState::passes)
     }
 
     /// Returns a time before which `gates` stay as they are, unless an object changes.
@@ -198,12 +211,18 @@ impl<'a> Gates<'a> {
     }
 
     fn with_overrides(&self, attempt: &str, gates: impl Iterator<Item = GateState>) -> Vec<GateState> {
+        let outdated = self.view.stage.value(&OUTDATED).unwrap_or_default();
         let overridden = |gate: &GateState| {
-            // An override of one emergency stop does not open the next.
+            // An override of one emergency stop does not open the next, also not on a Stage that has lost its annotations.
             let policy = self.view.policies.iter().find(|it| it.name == gate.policy);
             let since =
                 policy.and_then(|it| it.object.as_ref()?.creation_timestamp()).map_or(Timestamp::MIN, |time| time.0);
-            self.view.records.overridden(attempt, &gate.name, gate.overriders.as_ref(), since..self.now)
+            self.view.records.overridden(
+                attempt,
+                gate,
+                since..self.now,
+                outdated.get(&gate.policy).map_or(&[], Vec::as_slice),
+            )
         };
         gates.map(|gate| GateState { overridden: overridden(&gate).filter(|_| !gate.is_open), ..gate }).collect()
     }

@@ -5,7 +5,7 @@ use konfidence_types::policy::ServedIn;
 
 use super::{GateKind, GateState, Gates};
 use crate::clock::after;
-use crate::marks::{Abort, Marked, is_rolled_back, vector_history};
+use crate::marks::{Abort, Marked, is_rolled_back, is_unproven, vector_history};
 use crate::policy::snapshot::SERVED;
 use crate::stages::Serving;
 
@@ -43,6 +43,9 @@ impl Gates<'_> {
         };
         if has_gone_back(stage, vector) {
             return closed("RolledBack", "has gone back from it");
+        }
+        if is_unproven(stage, vector) {
+            return closed("NotServed", "has not seen it pass its watch");
         }
         let (served, history) = (stage.value(&SERVED).unwrap_or_default(), vector_history(stage));
         let has_served = |vector: &str| served.iter().any(|(served, time)| served == vector && *time >= duration);

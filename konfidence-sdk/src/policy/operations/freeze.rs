@@ -10,7 +10,7 @@ use konfidence_types::policy::{Freeze, Gate, PolicyTarget, StagePolicy, StagePol
 use super::{Refusal, check_reason, not_found, refused};
 use crate::kernel::{Reader, Reconciler, operate};
 use crate::marks::{MARK, Marked};
-use crate::policy::snapshot::DELETE_WHEN_LIFTED;
+use crate::policy::snapshot::{DELETE_WHEN_LIFTED, LIFTED_BY};
 use crate::policy::{GateKind, GateState, Policies, StageName, load};
 use crate::store::{Key, ObjectStore, Patch};
 
@@ -88,7 +88,17 @@ impl Reconciler<Policies> {
     ///
     /// A [`Refusal`] if there is none.
     pub async fn unfreeze(&self, project: &str, target: &PolicyTarget) -> Result<Arc<StagePolicy>, Refusal> {
-        self.lift(&Key::new(project, name_of(target))).await.map_err(|refusal| match refusal {
+        self.unfreeze_as(project, target, "").await
+    }
+
+    /// Like [`unfreeze`](Self::unfreeze), and records `by` as [`lift_as`](Self::lift_as) does.
+    pub async fn unfreeze_as(
+        &self,
+        project: &str,
+        target: &PolicyTarget,
+        by: &str,
+    ) -> Result<Arc<StagePolicy>, Refusal> {
+        self.lift_as(&Key::new(project, name_of(target)), by).await.map_err(|refusal| match refusal {
             Refusal::Rule { .. } => refused(
                 "NotFrozen",
                 format!("there is no emergency stop {}: `konfidence get policies` shows those of stages and landscapes, and a freeze in another policy ends when you edit that", name_of(target)),
@@ -104,6 +114,11 @@ impl Reconciler<Policies> {
     ///
     /// A [`Refusal`] if neither it nor a mark of it exists.
     pub async fn lift(&self, key: &Key<StagePolicy>) -> Result<Arc<StagePolicy>, Refusal> {
+        self.lift_as(key, "").await
+    }
+
+    /// Like [`lift`](Self::lift), and records `by` for the histories of the Stages. On a cluster it has to be the caller, or empty.
+    pub async fn lift_as(&self, key: &Key<StagePolicy>, by: &str) -> Result<Arc<StagePolicy>, Refusal> {
         let listed = load::guarded(&Reader::cached(self.store()), key.namespace()).await?.remove(key.name());
         let stages = self.stages(key.namespace()).await?;
         let marked = stages
@@ -115,6 +130,7 @@ impl Reconciler<Policies> {
             policy.spec.target = target.clone().unwrap_or_else(|| policy.spec.target.clone());
             policy.spec.lifted = true;
             policy.put(&DELETE_WHEN_LIFTED, Some(&true));
+            policy.put(&LIFTED_BY, Some(&by.to_owned()).filter(|by| !by.is_empty()));
             Ok(())
         })
         .await

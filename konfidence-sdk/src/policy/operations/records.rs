@@ -131,6 +131,15 @@ impl Reconciler<Policies> {
         if let Some(cast) = view.records.of(RecordType::Vote, &uid).find(|vote| vote.spec.author == author) {
             return Ok(Some(Edited { object: cast.clone(), changed: false }));
         }
+        if let Some(policy) =
+            view.unknown_policy().filter(|_| gates.iter().all(|it| counts(it, promotion, &author).is_err()))
+        {
+            let message = format!(
+                "no vote for promotion {} can be cast while policy {policy} is missing or unreadable: approve it again once that is mended",
+                Key::of(promotion)
+            );
+            return Err(refused("VoteWouldNotCount", message));
+        }
         let Some(counted) = gates.iter().map(|gate| counts(gate, promotion, &author)).min() else { return Ok(None) };
         ensure_pending(&view, promotion)?;
         counted.map_err(|why| {
@@ -175,7 +184,9 @@ impl Reconciler<Policies> {
                 ensure_pending(&view, it)?;
                 (all.of_promotion(it), &*it.spec.vector, it.uid().unwrap_or_default(), ObjectRef::of(it))
             }
-            _ if view.is_changing() && view.activation.is_some() | view.rollout().is_some() => {
+            _ if view.progress().is_some()
+                || (view.is_changing() && view.activation.is_some() | view.rollout().is_some()) =>
+            {
                 (all.of_traffic(), view.vector(), view.written_attempt(), ObjectRef::of(&*view.stage))
             }
             _ => {
@@ -185,7 +196,8 @@ impl Reconciler<Policies> {
                 ));
             }
         };
-        let known: Vec<_> = all.iter().map(|gate| &*gate.name).chain(view.rollout().map(|_| STEPS)).collect();
+        let has_steps = view.rollout().is_some() || view.progress().is_some();
+        let known: Vec<_> = all.iter().map(|gate| &*gate.name).chain(has_steps.then_some(STEPS)).collect();
         if gates.is_empty() || gates.iter().any(|gate| !known.contains(&&**gate)) {
             return Err(bad_request(
                 "UnknownGate",

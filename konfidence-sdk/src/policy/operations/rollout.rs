@@ -1,26 +1,55 @@
-//! Continuing, aborting and retrying a rollout.
+//! Pausing, continuing, aborting and retrying a rollout.
 
 use std::sync::Arc;
 
 use konfidence_types::Stage;
 use konfidence_types::policy::{Author, GateRecord, RecordType};
+use kube::ResourceExt;
 
 use super::records::{spec, with_groups};
 use super::{Refusal, check_reason, refused};
 use crate::event::Severity;
 use crate::kernel::{Edited, Reconciler, operate};
-use crate::marks::{ABORTED, Abort, Marked};
+use crate::marks::{ABORTED, Abort, Marked, is_active};
+use crate::policy::progress::Progress;
 use crate::policy::steps::STYLE;
 use crate::policy::{Policies, StageName};
 use crate::store::{Key, ObjectRef, Patch};
 
 impl Reconciler<Policies> {
-    /// Approves the step that `attempt` names, which is that of a [`RolloutState`](crate::policy::RolloutState). Its duration and
+    /// Keeps a rollout at its step and its share until it is [continued](Self::continue_rollout). Its checks go on and can abort
+    /// it, but no timeout of the step runs.
+    ///
+    /// # Errors
+    ///
+    /// A [`Refusal`] unless a vector is on its way through steps.
+    pub async fn pause_rollout(
+        &self,
+        stage: &StageName,
+        author: &Author,
+        comment: &str,
+    ) -> Result<Edited<GateRecord>, Refusal> {
+        let view = self.view(stage).await?;
+        if let Some(object) = view.pause() {
+            return Ok(Edited { object, changed: false });
+        }
+        if !view.is_changing() || view.has_failed() || view.attempt().is_none_or(|it| it.is_beyond_steps()) {
+            let message =
+                format!("Stage {stage} has no rollout that is before or at a step: `konfidence freeze` stops new ones");
+            return Err(refused("NoRollout", message));
+        }
+        let mut spec =
+            spec(RecordType::Pause, stage.to_string(), view.vector(), view.pause_attempt(), with_groups(author, []));
+        spec.reason = check_reason(comment, false)?;
+        Ok(Edited { object: self.record(&view, spec).await?, changed: true })
+    }
+
+    /// Approves the step or ends the pause that `attempt` names, which is that of a [`RolloutState`](crate::policy::RolloutState). Its duration and
     /// its checks still apply.
     ///
     /// # Errors
     ///
-    /// A [`Refusal`] unless that step waits for an approval.
+    /// A [`Refusal`] unless that waits for an approver.
     pub async fn continue_rollout(
         &self,
         stage: &StageName,
@@ -32,10 +61,9 @@ impl Reconciler<Policies> {
         if let Some(abort) = view.abort() {
             return Err(refused("NotWaiting", format!("in Stage {stage} {abort}; `konfidence retry` begins it again")));
         }
-        if !view
-            .progress()
-            .is_some_and(|it| it.attempt() == attempt && view.run().is_some() && view.awaits_continue(&it))
-        {
+        let awaits_approval =
+            |it: Progress| it.attempt() == attempt && view.run().is_some() && view.awaits_continue(&it);
+        if !view.progress().is_some_and(awaits_approval) && view.pause().is_none_or(|it| it.name_any() != attempt) {
             return Err(refused(
                 "NotWaiting",
                 format!("no such step of Stage {stage} waits for an approval: `konfidence status` shows its rollout"),
@@ -63,10 +91,8 @@ impl Reconciler<Policies> {
         operate(|| async {
             // Only the Stage is read, so that nothing else can stand in the way.
             let found = self.stage(stage).await?;
-            let (wanted, active) = (&found.spec.vector, found.status.as_ref().and_then(|it| it.active.as_ref()));
-            let is_active =
-                active.is_some_and(|it| it.vector == *wanted && Some(it.stage_generation) == found.metadata.generation);
-            if is_active || wanted.is_empty() || vector.is_some_and(|vector| vector != wanted) {
+            let wanted = &found.spec.vector;
+            if is_active(&found) || wanted.is_empty() || vector.is_some_and(|vector| vector != wanted) {
                 return Err(refused(
                     "NoRollout",
                     format!("Stage {stage} has no such rollout: `konfidence rollback` takes an active vector back"),

@@ -3,18 +3,25 @@
 //! The choice of the next promotion looks only at whether it has a clearance. Whether that is still valid depends on the
 //! Stage and the clock, so an invalid one stops the whole config until the policy domain renews or withdraws it (R3).
 
+use jiff::{SignedDuration, Timestamp};
 use konfidence_types::{Stage, TargetRef, VectorPromotion, annotation};
 use kube::ResourceExt;
 
 use super::Deciding;
 use super::member::Member;
+use crate::clock::after;
 use crate::kernel::Seen;
-use crate::marks::{self, ABORTED, CLEARANCE, CLEARED, Cleared, GATED, GUARDED, MARK, Marked, ROLLBACK, ROLLED_BACK};
+use crate::marks::journal::{Decision, JOURNAL, Journal};
+use crate::marks::{
+    self, ABORTED, Abort, CLEARANCE, CLEARED, Cleared, GATED, GUARDED, MARK, Marked, RETURNED, ROLLBACK, ROLLED_BACK,
+};
 use crate::promotion::snapshot::Snapshot;
 use crate::promotion::steps::{Action, Write, step};
 
 /// Maximum number of rolled back vectors that a Stage remembers.
 const MAX_ROLLED_BACK: usize = 20;
+/// How often a policy that has marked nothing yet is read again. No watch reports its deletion.
+const POLICY_PACE: SignedDuration = SignedDuration::from_secs(10);
 
 /// Returns whether the mark of a Stage may be on its way although its policy is enforced already (G3).
 pub(crate) fn is_new(stage: &Stage) -> bool {
@@ -28,6 +35,7 @@ impl Snapshot {
         let project = self.namespaces.get(self.key.namespace()).and_then(Seen::found).filter(|_| is_new(stage));
         let guarded = project.and_then(|project| GUARDED.read(&project.metadata));
         stage.has(&MARK)
+            || is_new(stage) && self.policy_targets.iter().any(|it| it.covers(&target.landscape, &target.name))
             || guarded.is_some_and(|all| {
                 all.ok().is_none_or(|all| all.values().any(|it| it.covers(&target.landscape, &target.name)))
             })
@@ -58,6 +66,9 @@ impl Deciding<'_> {
             let target = &member.stored.spec.target;
             let Ok(stage) = self.snapshot.target_stage(target) else { continue };
             let is_guarded = self.snapshot.is_guarded(target, stage);
+            if is_guarded && !self.snapshot.policy_targets.is_empty() {
+                self.plan.wake_at(after(self.now, POLICY_PACE));
+            }
             if is_guarded != member.stored.has(&GATED) {
                 let write = Write::edit(&*member.stored, |promotion| {
                     promotion.put(&GATED, is_guarded.then_some(&true));
@@ -84,8 +95,16 @@ impl Deciding<'_> {
 }
 
 /// Returns the annotations of `stage` that change with the vector of `promotion`. `None` removes one.
-pub(super) fn changed_marks(promotion: &VectorPromotion, stage: &Stage) -> Vec<(&'static str, Option<String>)> {
-    let (vector, mut changed) = (&promotion.spec.vector, Vec::new());
+pub(super) fn changed_marks(
+    promotion: &VectorPromotion,
+    stage: &Stage,
+    now: Timestamp,
+) -> Vec<(&'static str, Option<String>)> {
+    let (vector, mut changed, mut journal) = (&promotion.spec.vector, Vec::new(), Journal::of(stage));
+    if !marks::is_active(stage) {
+        journal.note_abort(stage, now);
+    }
+    journal.turn_to(vector);
     if let Some(clearance) = promotion.value(&CLEARANCE) {
         let cleared = Cleared {
             promotion: promotion.uid().unwrap_or_default(),
@@ -94,11 +113,20 @@ pub(super) fn changed_marks(promotion: &VectorPromotion, stage: &Stage) -> Vec<(
             rollback: clearance.rollback,
         };
         changed.push((CLEARED.name(), serde_json::to_string(&cleared).ok()));
+        clearance.overrides.into_iter().for_each(|used| journal.note(Decision::Overridden(used), now));
+    }
+    if journal.entries() != stage.value(&JOURNAL).as_ref() {
+        changed.extend(journal.entries().map(|entries| (JOURNAL.name(), serde_json::to_string(entries).ok())));
     }
     if *vector == stage.spec.vector {
         return changed;
     }
     changed.extend(stage.has(&ABORTED).then_some((ABORTED.name(), None)));
+    if returns_to(stage, vector) {
+        changed.push((RETURNED.name(), Some(true.to_string())));
+    } else if stage.has(&RETURNED) {
+        changed.push((RETURNED.name(), None));
+    }
     if promotion.has(&ROLLBACK) || marks::is_rolled_back(stage, vector) {
         let left = promotion.has(&ROLLBACK).then(|| stage.spec.vector.clone());
         let all = left.into_iter().chain(stage.value(&ROLLED_BACK).unwrap_or_default());
@@ -106,4 +134,12 @@ pub(super) fn changed_marks(promotion: &VectorPromotion, stage: &Stage) -> Vec<(
         changed.push((ROLLED_BACK.name(), serde_json::to_string(&all).ok()));
     }
     changed
+}
+
+/// Returns whether `vector` has kept serving beside the aborted vector of `stage` (G52).
+fn returns_to(stage: &Stage, vector: &str) -> bool {
+    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    active.is_some_and(|it| it.vector == vector)
+        && Abort::of(stage, &stage.spec.vector).is_some()
+        && !marks::is_in_place(stage)
 }

@@ -9,6 +9,7 @@ use super::Deciding;
 use super::creation::Creation;
 use super::exhausted::exhausted;
 use super::member::Member;
+use crate::annotations::unknown_annotations;
 use crate::clock::MAX_CLOCK_SKEW;
 use crate::condition::{Moves, foreign, merge, with};
 use crate::kernel::Seen;
@@ -158,6 +159,7 @@ impl Deciding<'_> {
     fn ready_message(&self, config: &VectorPromotionConfig) -> String {
         let gate = describe_gates(config);
         let flow = format!("promotes from {} to {} {gate}", config.spec.source, config.spec.target);
+        let flow = unknown_annotations(config).fold(flow, |flow, warning| format!("{flow}; {warning}"));
         match &self.creation {
             Creation::Suspended => format!("{flow}; suspended: nothing is created or started"),
             Creation::Held { promotion, overrules } => format!(

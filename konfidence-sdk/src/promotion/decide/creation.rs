@@ -37,6 +37,8 @@ pub(crate) enum Creation {
     NoDrift,
     /// The newest live promotion pins the source's vector already.
     Pinned { promotion: String },
+    /// This promotion takes the target back from a vector that has failed its watch (G54).
+    Recalling { promotion: String },
     /// A user rejected the promotion of this vector (P18).
     Rejected { promotion: String },
     /// A manual promotion overrules this vector (P52).

@@ -59,6 +59,9 @@ impl Deciding<'_> {
             Ok(target) => target,
             Err(missing) => return Ok(Creation::Unresolved(missing)),
         };
+        if let Some(verdict) = self.recall(config, target)? {
+            return Ok(verdict);
+        }
         let source = match self.snapshot.source(&config.spec.source) {
             Ok(source) => source,
             Err(missing) => return Ok(Creation::Unresolved(missing)),
@@ -138,16 +141,10 @@ impl Deciding<'_> {
             };
             annotations.insert(annotation::CORRECTIONS.to_owned(), corrections.to_string());
         }
-        let sequence = self.highest_sequence.saturating_add(1);
-        if sequence > MAX_SEQUENCE {
-            return Ok(Creation::Exhausted);
-        }
-        if self.views_are_stale(config, target)? {
-            return Ok(Creation::StaleView);
-        }
-        if self.next_name_is_taken() {
-            return Ok(Creation::NameTaken { sequence });
-        }
+        let sequence = match self.next_sequence(config, target)? {
+            Ok(sequence) => sequence,
+            Err(verdict) => return Ok(verdict),
+        };
         let new = NewPromotion {
             sequence,
             vector: source.vector.clone(),
@@ -161,6 +158,24 @@ impl Deciding<'_> {
             promotion.annotations_mut().insert(annotation::SOURCE_ACTIVE.to_owned(), stamp);
         }
         Ok(Creation::Create { promotion, corrections })
+    }
+
+    /// Returns the number of the promotion to create, or the verdict that there is none.
+    pub(super) fn next_sequence(
+        &self,
+        config: &VectorPromotionConfig,
+        target: &Stage,
+    ) -> Result<Result<i64, Creation>, NeededChecks> {
+        let sequence = self.highest_sequence.saturating_add(1);
+        Ok(if sequence > MAX_SEQUENCE {
+            Err(Creation::Exhausted)
+        } else if self.views_are_stale(config, target)? {
+            Err(Creation::StaleView)
+        } else if self.next_name_is_taken() {
+            Err(Creation::NameTaken { sequence })
+        } else {
+            Ok(sequence)
+        })
     }
 
     /// Returns whether another object holds the name of the next number, which is then skipped (R10).

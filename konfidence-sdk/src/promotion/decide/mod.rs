@@ -8,6 +8,7 @@
 //!   queue     R5 P26 P7    supersede obsolete, `restored` and surplus promotions; request approval
 //!   source_gate  R70       supersede what the source will not serve; store that a soak has ended
 //!   clearance G4           stamp the promotions that need the clearance of a policy
+//!   recall    G54          take a Stage back whose vector has failed its watch
 //!   drift     P6-P8        decide on the next promotion, consulting `hold`, `pacing` and `staleness`
 //!   creation  P7 R10       create it, which ends the plan
 //!   choose    P24-P32      supersede lower promotions and start the next, or block it
@@ -31,6 +32,7 @@ mod hold;
 pub(crate) mod member;
 mod pacing;
 pub(crate) mod queue;
+mod recall;
 mod restored;
 mod retire;
 mod source_gate;

@@ -125,7 +125,7 @@ impl Deciding<'_> {
             annotation::PROMOTED_BY: member.key().to_string(),
             annotation::PROMOTIONS: records,
         }}});
-        for (name, value) in super::clearance::changed_marks(&member.stored, stage) {
+        for (name, value) in super::clearance::changed_marks(&member.stored, stage, self.now) {
             merge["metadata"]["annotations"][name] = value.into();
         }
         if stage.spec.vector != member.vector() {

@@ -80,6 +80,12 @@ fn describe(creation: &Creation, snapshot: &Snapshot) -> Fact {
         Creation::NoDrift => drift(Done, "NoDrift", "none; the target has the source's vector"),
         Creation::Pinned { promotion } => drift(Waiting, "Pinned", format!("{promotion} carries the source's vector"))
             .detail("promotion", &**promotion),
+        Creation::Recalling { promotion } => drift(
+            Waiting,
+            "Recalling",
+            format!("{promotion} first takes the target back from a vector that has failed"),
+        )
+        .detail("promotion", &**promotion),
         Creation::Rejected { promotion } => {
             let by = rejecter(snapshot, promotion);
             let text = format!(

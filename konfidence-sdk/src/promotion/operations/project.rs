@@ -6,11 +6,12 @@ use std::sync::Arc;
 use konfidence_types::{Landscape, Stage, VectorPromotionConfig, VectorTemplate};
 use kube::core::ResourceExt;
 
+use crate::annotations::unknown_annotations;
 use crate::kernel::{Reader, Reconciler, Seen};
 use crate::promotion::Promotions;
 use crate::promotion::snapshot::missing::is_valid_name;
 use crate::promotion::snapshot::{Snapshot, recorded_namespace};
-use crate::store::{Key, Listed, Object, ObjectStore, Query, StoreError};
+use crate::store::{Key, Listed, Object, ObjectRef, ObjectStore, Query, StoreError};
 
 /// The templates, configs and Stages of a project, as far as they can be read.
 #[derive(Default)]
@@ -84,7 +85,7 @@ impl Reconciler<Promotions> {
     }
 }
 
-/// Lists the objects of a namespace, and adds those that do not parse to `problems`.
+/// Lists the objects of a namespace, and adds those that do not parse or have unknown annotations to `problems`.
 async fn list<K: Object, S: ObjectStore<K> + ?Sized>(
     read: &Reader<'_, S>,
     namespace: &str,
@@ -92,5 +93,8 @@ async fn list<K: Object, S: ObjectStore<K> + ?Sized>(
 ) -> Result<Vec<Arc<K>>, StoreError> {
     let Listed { items, unreadable, .. } = read.list(&Query::<K>::within(namespace)).await?;
     problems.extend(unreadable.into_iter().map(|object| StoreError::Unreadable(Box::new(object)).to_string()));
+    for object in &items {
+        problems.extend(unknown_annotations(&**object).map(|it| format!("{}: {it}", ObjectRef::of(&**object))));
+    }
     Ok(items)
 }

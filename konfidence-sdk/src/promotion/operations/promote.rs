@@ -13,7 +13,7 @@ use serde_json::json;
 use super::Unchanged;
 use super::refusal::{Refusal, user_name};
 use crate::kernel::{Reconciler, not_stored, operate};
-use crate::marks::{Marked, REASON, REQUESTED_BY, ROLLBACK};
+use crate::marks::{Abort, Marked, REASON, REQUESTED_BY, ROLLBACK};
 use crate::naming::promotion_name;
 use crate::promotion::Promotions;
 use crate::promotion::decide::exhausted::exhausted;
@@ -236,6 +236,14 @@ fn next_promotion(
     let target = request.retries.map_or(&config.spec.target, |retried| &retried.spec.target);
     if let Err(missing @ Missing::Record { .. }) = snapshot.target_stage(target) {
         return Err(Refusal::RecordUnreadable { config: key.clone(), missing });
+    }
+    if let Some(stage) = snapshot.target_stage(target).ok().filter(|stage| stage.spec.vector == request.vector)
+        && let Some(abort) = Abort::of(&**stage, request.vector)
+    {
+        return Err(Refusal::Aborted {
+            stage: Key::of(&**stage),
+            abort: crate::condition::foreign(&abort.to_string()),
+        });
     }
     let first = snapshot.highest_sequence().max(recorded(snapshot, target)).saturating_add(1);
     let is_free = |sequence: &i64| !taken.contains(&promotion_name(key.name(), *sequence));

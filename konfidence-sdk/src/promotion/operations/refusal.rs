@@ -264,6 +264,19 @@ pub enum Refusal {
         /// The cause and the remedy.
         why: String,
     },
+    /// The Stage has this vector already, and its rollout was aborted.
+    #[error(
+        "Stage {stage} has this vector already, and {abort}; to try it again, run `konfidence retry stage/{} -n {}`",
+        stage.name(),
+        stage.namespace()
+    )]
+    #[non_exhaustive]
+    Aborted {
+        /// Key of the Stage.
+        stage: Key<konfidence_types::Stage>,
+        /// The cause of the abort.
+        abort: String,
+    },
 }
 
 const SUPERSEDED: &str = "that is final; choose a newer one, or retry it to promote its vector again";

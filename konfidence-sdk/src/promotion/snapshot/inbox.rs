@@ -20,6 +20,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use konfidence_types::{Landscape, SourceKind, SourceRef, Stage, VectorPromotionConfig, VectorTemplate};
 
+use super::policies::PolicyStore;
 use super::source::{SourceKey, SourceView, ordinal};
 use crate::promotion::objects::new_promotion::requires_approval;
 use crate::store::{Key, Object};
@@ -32,7 +33,11 @@ const MAX_BYTES: usize = 32 * 1024 * 1024;
 /// The vectors observed on each source, oldest first. Clones share their contents. In a process without watches, such
 /// as a command line, it stays empty and only current vectors are known.
 #[derive(Clone, Debug, Default)]
-pub struct Inbox(Arc<Mutex<Contents>>);
+pub struct Inbox {
+    contents: Arc<Mutex<Contents>>,
+    /// Kept here because the fields of `Promotions` are all public.
+    pub(crate) policies: PolicyStore,
+}
 
 #[derive(Debug, Default)]
 struct Contents {
@@ -235,7 +240,7 @@ impl Inbox {
     }
 
     fn contents(&self) -> std::sync::MutexGuard<'_, Contents> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.contents.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

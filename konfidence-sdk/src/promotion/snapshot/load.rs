@@ -45,6 +45,7 @@ pub(crate) async fn load_through<S: PromotionStore + ?Sized>(
             Err(StoreError::Forbidden { .. }) if read.is_dry_run() => {}
             project => _ = snapshot.namespaces.insert(key.namespace().into(), project?),
         }
+        inbox.policies.read(read, &mut snapshot).await?;
     }
     Ok(snapshot)
 }
@@ -96,7 +97,7 @@ pub(crate) async fn load_own<S: PromotionStore + ?Sized>(
 }
 
 /// Returns the live members, the only promotions whose references are read.
-fn live(snapshot: &Snapshot) -> impl Iterator<Item = &Arc<VectorPromotion>> {
+pub(super) fn live(snapshot: &Snapshot) -> impl Iterator<Item = &Arc<VectorPromotion>> {
     snapshot.members().filter(|promotion| !Phase::of_promotion(promotion).is_terminal())
 }
 

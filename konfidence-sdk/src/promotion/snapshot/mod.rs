@@ -6,6 +6,7 @@
 pub(super) mod inbox;
 pub(super) mod load;
 pub(super) mod missing;
+pub(super) mod policies;
 pub(super) mod ring;
 pub(super) mod serving;
 pub(super) mod source;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;
+use konfidence_types::policy::PolicyTarget;
 use konfidence_types::{
     Landscape, SourceKind, SourceRef, Stage, TargetRef, VectorPromotion, VectorPromotionConfig, VectorTemplate,
 };
@@ -66,6 +68,8 @@ pub struct Snapshot {
     /// The highest sequence of any promotion of the config's name, once [`Check::Initialise`] has read it (R12).
     pub highest: Option<i64>,
     pub(crate) records: RecordMemo,
+    /// The targets of the project's policies, if a promotion to a new Stage is due that nothing else guards (G3).
+    pub(crate) policy_targets: Vec<PolicyTarget>,
 }
 
 impl Snapshot {
@@ -86,6 +90,7 @@ impl Snapshot {
             next_name_is_taken: false,
             highest: None,
             records: RecordMemo::default(),
+            policy_targets: Vec::new(),
         }
     }
 

@@ -11,9 +11,11 @@ use super::missing::Missing;
 use super::source::SourceKey;
 use crate::kernel::Seen;
 use crate::kernel::gate::Verdict;
-use crate::marks::{Abort, Marked, REQUIRE_SOURCE_ROLLOUT, is_rolled_back, vector_history};
+use crate::marks::{Abort, Marked, REQUIRE_SOURCE_ROLLOUT, is_rolled_back, is_unproven, vector_history};
 use crate::promotion::objects::source_gate::soak;
 pub(crate) use crate::stages::Serving;
+
+const UNPROVEN: &str = "it has not passed its watch there";
 
 impl Snapshot {
     /// Resolves `source` to a Stage. Returns `None` if it is of another kind.
@@ -30,6 +32,7 @@ impl Snapshot {
         let why = match self.source_stage(source) {
             Ok(Some(stage)) if let Some(abort) = Abort::of(stage, vector) => format!(": {abort}"),
             Ok(Some(stage)) if is_rolled_back(stage, vector) => ": it was rolled back there".into(),
+            Ok(Some(stage)) if is_unproven(stage, vector) => format!(": {UNPROVEN}"),
             Ok(Some(stage)) if vector_history(stage).iter().any(|it| it == vector) => return Verdict::Open,
             Ok(_) => String::new(),
             Err(missing) => format!(": {missing}"),
@@ -58,6 +61,7 @@ impl Snapshot {
             until: None,
         };
         let serving = match self.source_stage(source) {
+            Ok(Some(stage)) if is_unproven(stage, vector) => return not_active(UNPROVEN.into()),
             Ok(Some(stage)) => Serving::of(stage),
             Ok(None) => Err("serves nothing".to_owned()),
             Err(missing) => return not_active(missing.to_string()),

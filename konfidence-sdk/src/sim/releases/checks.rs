@@ -73,6 +73,72 @@ fn g60_without_evidence_a_step_holds_until_its_timeout() {
 }
 
 #[test]
+fn g61_a_bad_value_fails_whatever_comes_with_it_and_a_hint_holds_no_good_one() {
+    for (value, warning, series, end) in [
+        ("1", "a store is down", 1, (1, 2, 0)),
+        ("1", "", 2, (1, 2, 0)),
+        ("0", "PromQL info: metric might not be a counter", 1, (2, 2, 100)),
+        ("0", "a store is down", 1, (1, 2, 10)),
+    ] {
+        let mut world = checking(QUERY);
+        world.answer(move |request| {
+            let mut body: Value = serde_json::from_slice(&prometheus(|_| value)(request)?.body.unwrap()).unwrap();
+            body["data"]["result"] = vec![body["data"]["result"][0].clone(); series].into();
+            body["warnings"] = Vec::from_iter(Some(warning).filter(|it| !it.is_empty())).into();
+            Ok(Response::new(200, body.to_string()))
+        });
+        world.wait(if value == "1" { 45 } else { 310 });
+        assert_eq!(world.state(), end, "{value} {warning} {series}");
+    }
+}
+
+#[test]
+fn g65_a_preset_needs_a_minimum_of_requests() {
+    for (requests, end) in [("19", (1, 2, 10)), ("20", (2, 2, 100))] {
+        let mut world = checking("prometheus: {server: main, preset: TraefikErrorRate, max: 0.01}");
+        world.answer(move |request| {
+            prometheus(|_| if request.query[0].1.starts_with("sum(") { requests } else { "0" })(request)
+        });
+        world.wait(320);
+        assert_eq!(world.state(), end);
+    }
+}
+
+#[test]
+fn g66_users_stay_for_three_minutes_on_a_vector_without_evidence() {
+    let mut world = World::with(&format!(
+        "rollout: {{steps: [{{traffic: 10, duration: 1h, checks: [it]}}], checks: [{{name: it, {QUERY}}}]}}"
+    ));
+    world.answer(|_| Ok(matrix(&json!([]))));
+    world.publish("prod", 2);
+    world.wait(180);
+    assert_eq!(world.state(), (1, 2, 10));
+    world.wait(30);
+    assert_has(&world.rollout().failure.unwrap(), "no evidence for 3m");
+}
+
+#[test]
+fn g62_a_late_response_and_a_wrong_body_count_against_the_vector() {
+    for (fields, body, said) in [
+        ("", Err("too slow"), "not answered whole and in time"),
+        ("contains: bread", Ok("cake"), "without the text"),
+        ("json: {pointer: /up, equals: true}", Ok(r#"{"up": "true"}"#), "another value than true at /up"),
+        ("contains: up, json: {pointer: /up, equals: 1}", Ok(r#"{"up": 1.0}"#), ""),
+    ] {
+        let mut world = World::with(&format!(
+            "rollout: {{steps: [{{traffic: 0, checks: [it]}}], checks: [{{name: it, http: {{server: gateway, path: /, {fields}}}}}]}}"
+        ));
+        world.answer(move |request| {
+            let headers = request.headers.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
+            Ok(Response { headers, ..Response::new(200, body?) })
+        });
+        world.publish("prod", 2);
+        assert_eq!(world.state().0, if said.is_empty() { 2 } else { 1 }, "{fields}");
+        assert_has(&json!(world.gates().rollout), said);
+    }
+}
+
+#[test]
 fn g62_only_a_response_of_the_preview_counts() {
     for (status, is_preview, end) in [(200, true, (2, 2, 100)), (500, true, (1, 2, 0)), (200, false, (1, 2, 10))] {
         let mut world = checking("http: {server: gateway, path: /shop}");

@@ -57,6 +57,10 @@ fn old_caches(world: &World, random: &mut Random) -> StaleStore {
     caches
 }
 
+fn active(world: &World) -> String {
+    world.get::<Stage>("prod")["status"]["active"]["vector"].as_str().unwrap().into()
+}
+
 fn random_world(seed: u64) {
     let steps = "{traffic: 0}, {traffic: 10, duration: 20s}, {traffic: 50, approval: true, timeout: 10m}";
     let (mut world, mut random) =
@@ -78,7 +82,16 @@ fn random_world(seed: u64) {
                     "it burns",
                 ));
             }
-            5..10 => _ = world.proceed(),
+            5 => {
+                _ = block_on(world.promotions.promote_as(
+                    &world.key("prod"),
+                    &active(&world),
+                    "anna",
+                    Some(""),
+                    &|_| true,
+                ))
+            }
+            6..10 => _ = world.proceed(),
             10..15 => clock.advance(jiff::SignedDuration::from_secs(25)),
             15..18 => *invariants.fuse.lock().unwrap() = Some(random.below(4)),
             18..25 => {

@@ -1,6 +1,5 @@
 //! The gates, the override and the rollback.
 
-use konfidence_types::VectorPromotionConfig;
 use konfidence_types::policy::{GateRecord, PolicyTarget};
 
 use super::world::*;
@@ -146,6 +145,54 @@ fn g28_an_override_opens_its_gates_for_its_time_and_only_from_an_overrider() {
 }
 
 #[test]
+fn g28_the_override_of_one_stop_does_not_open_the_next() {
+    let (mut world, target) = (World::with(&format!("gates: [{VOTE}]")), PolicyTarget::new("eu", vec!["prod".into()]));
+    let soon = crate::clock::Clock::now(&world.clock) + jiff::SignedDuration::from_secs(3);
+    block_on(world.policies.freeze("bakery", &target, "olga", "briefly", Some(soon))).unwrap();
+    world.publish("prod", 2);
+    world.overrule("emergency");
+    world.wait(10);
+    block_on(world.policies.freeze("bakery", &target, "ben", "an incident", None)).unwrap();
+    world.approve("anna").unwrap();
+    assert_eq!((world.state(), world.closed()), ((1, 1, 100), vec!["Frozen"]));
+}
+
+#[test]
+fn g3_a_policy_closes_a_new_stage_before_its_controller_has_seen_either() {
+    let mut world = World::new();
+    world.down = vec!["policy"];
+    world.policy("main", &format!("gates: [{VOTE}]"));
+    world.publish("prod", 1);
+    assert_eq!(world.state(), (0, 0, 0));
+    world.delete::<StagePolicy>("main");
+    world.wait(10);
+    assert_eq!(world.state(), (1, 1, 100));
+}
+
+#[test]
+fn g25_a_vote_is_refused_while_the_policy_is_missing() {
+    let mut world = World::with(&format!("gates: [{VOTE}]"));
+    world.publish("prod", 2);
+    world.delete::<StagePolicy>("main");
+    assert_has(&world.approve("anna").unwrap_err(), "while policy main is missing");
+}
+
+#[test]
+fn a_misspelt_annotation_is_reported_with_the_nearest_name() {
+    let mut world = World::new();
+    world.write::<VectorPromotionConfig>(
+        "prod",
+        yaml("metadata: {annotations: {konfidence.cloud/require-source-activ: 1m}}"),
+    );
+    world.publish("prod", 1);
+    let problems = block_on(world.promotions.overview("bakery")).unwrap().problems;
+    assert_eq!(problems.len(), 1);
+    for said in [&problems[0], &world.condition::<VectorPromotionConfig>("prod", "Ready")] {
+        assert_has(said, "the nearest name is konfidence.cloud/require-source-active");
+    }
+}
+
+#[test]
 fn g23_a_waiting_vector_stays_out_once_its_source_has_gone_back() {
     let mut world = World::with(&format!("gates: [{HOURS}]"));
     world.publish("prod", 2);
@@ -206,6 +253,12 @@ fn g13_a_mistake_is_reported_and_opens_nothing() {
         ("rollout: {steps: [{traffic: 101}]}", "write 0 to 100"),
         ("rollout: {steps: [{traffic: 10, checks: [a]}]}", "unknown check"),
         (&check("prometheus: {server: main, query: up}"), "give it min or max"),
+        (&check("prometheus: {server: main, preset: TraefikErrorRate, max: 1}"), "a share is at most 1"),
+        (&check("prometheus: {server: main, preset: TraefikErrorRate, min: 99}"), "give it a max and no min"),
+        (&check("prometheus: {server: main, preset: TraefikLatencyP99, max: 5}"), "measures up to 5 seconds"),
+        (&check("prometheus: {server: main, query: 'up{job=\"{{args.service}}\"}', min: 1}"), "${"),
+        ("rollout: {watch: {checks: [a], duration: 1m}}", "unknown check"),
+        ("gate: []", "gate"),
         (&check("http: {server: main, path: '/${vector}'}"), "unknown placeholder"),
     ] {
         let mut world = World::with(policy);

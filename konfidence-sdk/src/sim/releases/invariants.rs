@@ -8,7 +8,7 @@ use konfidence_types::gateway::HttpRoute;
 use super::world::{Stage, Value};
 use crate::delivery::vector_id;
 use crate::kernel::{Domain, Observer, Report, Task};
-use crate::marks::{ABORTED, ALLOWANCE, MARK};
+use crate::marks::{ABORTED, ALLOWANCE, MARK, RETURNED};
 use crate::store::{MemoryStore, Object};
 
 /// The cause of the unwinding with which a process dies.
@@ -22,6 +22,10 @@ pub(super) struct Invariants {
 }
 
 fn id(stage: &Value) -> String {
+    let active = &stage["status"]["active"];
+    if stage["metadata"]["annotations"][RETURNED.name()].is_string() && active["vector"] == stage["spec"]["vector"] {
+        return active["vectorDeployment"].as_str().unwrap().into();
+    }
     vector_id(
         "prod",
         stage["spec"]["vector"].as_str().unwrap_or_default(),

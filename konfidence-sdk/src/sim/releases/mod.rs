@@ -12,4 +12,5 @@ mod notification;
 mod pipelines;
 mod rollouts;
 mod search;
+mod watches;
 mod world;

@@ -11,13 +11,17 @@ use crate::outgoing::{Request, Response};
 
 fn notifying(policy: &str, fields: &str) -> World {
     let mut world = World::with(policy);
+    add_notifier(&mut world, fields);
+    world
+}
+
+fn add_notifier(world: &mut World, fields: &str) {
     world.write::<Secret>(
         "hook",
         json!({"stringData": {"url": "https://chat.example/t0ken\n", "signingSecret": "a".repeat(32)}}),
     );
     world.write::<Notifier>("chat", json!({"spec": yaml(&format!("secretRef: {{name: hook}}, {fields}"))}));
     world.settle();
-    world
 }
 
 fn titles(requests: &[Request]) -> Vec<Value> {
@@ -101,4 +105,41 @@ fn n8_a_misspelt_stage_and_a_quoted_url_are_reported() {
     world.write::<Secret>("hook", json!({"stringData": {"url": "'https://chat.example/'"}}));
     world.publish("prod", 2);
     assert_has(&world.condition::<Notifier>("chat", "Ready"), "False/SecretInvalid");
+}
+
+#[test]
+fn n1_a_stage_without_delivery_a_lift_and_a_policy_that_closes_a_selected_stage_are_announced() {
+    let mut world = World::without(vec!["delivery"]);
+    world.policy("main", "gates: []");
+    add_notifier(&mut world, "type: Webhook, stages: [prod]");
+    world.publish("prod", 1);
+    world.lift("main");
+    world.policy("odd", "gates: [{name: a, moonPhase: full}]");
+    world.wait(60);
+    let expected = ["menu:1 is promoted to eu/prod", "eu/prod: olga lifted policy main", "StagePolicy odd has failed"];
+    assert_eq!(titles(&world.sent()), expected);
+}
+
+#[test]
+fn n2_an_edit_keeps_what_was_to_be_sent_and_adds_no_old_news() {
+    let mut world = notifying("", "type: Webhook, stages: [prod]");
+    world.down = vec!["notification"];
+    ["prod", "test"].into_iter().for_each(|stage| world.publish(stage, 2));
+    world.write::<Notifier>("chat", yaml("spec: {stages: [prod, test]}"));
+    world.down.clear();
+    world.wait(60);
+    assert_eq!(titles(&world.sent()), ["eu/prod serves menu:2"]);
+}
+
+#[test]
+fn n5_a_receiver_that_is_gone_gets_nothing_more_until_an_edit() {
+    let mut world = notifying("", "type: Webhook");
+    world.answer(|_| Ok(Response::new(410, "")));
+    (2..4).for_each(|version| world.publish("prod", version));
+    world.wait(HOUR);
+    assert_eq!(world.sent().iter().map(|it| it.timeout.as_secs()).collect::<Vec<_>>(), [30]);
+    world.answer(|_| Ok(Response::new(204, "")));
+    world.write::<Notifier>("chat", yaml("spec: {events: [Serves]}"));
+    world.wait(60);
+    assert_eq!(titles(&world.sent()).len(), 2);
 }

@@ -1,6 +1,5 @@
 //! Steps, aborts, the kept vector and the route.
 
-use konfidence_types::VectorPromotionConfig;
 use konfidence_types::delivery::{EndpointSlice, VectorActivation, VectorDeployment};
 use konfidence_types::gateway::GatewayClass;
 
@@ -30,6 +29,98 @@ fn g40_a_rollout_with_users_keeps_its_steps_through_an_edit_and_a_freeze() {
     assert_eq!(world.state(), (1, 2, 50));
     world.proceed().unwrap();
     assert_eq!(world.state(), (2, 2, 100));
+}
+
+#[test]
+fn g40_it_also_keeps_them_if_its_policy_loses_them_or_goes() {
+    for change in ["rollout: null", "rollout: {steps: null}", "target: {stages: [test]}", "lift"] {
+        let mut world = at_ten_percent();
+        match change {
+            "lift" => world.lift("main"),
+            edit => world.write::<StagePolicy>("main", json!({"spec": yaml(edit)})),
+        }
+        assert_eq!(world.state(), (1, 2, 10), "{change}");
+        world.wait(HOUR);
+        assert_eq!(world.state(), (1, 2, 50), "{change}");
+        world.proceed().unwrap();
+        assert_eq!(world.state(), (2, 2, 100), "{change}");
+    }
+}
+
+#[test]
+fn g55_a_pause_holds_the_share_beyond_the_timeout_until_it_is_continued() {
+    let mut world = at_ten_percent();
+    world.pause().unwrap();
+    world.wait(48 * HOUR);
+    assert_eq!((world.state(), world.rollout().pause), ((1, 2, 10), Some("paused by anna: lunch".into())));
+    world.proceed().unwrap();
+    assert_eq!(world.state(), (1, 2, 50));
+}
+
+#[test]
+fn g52_g56_a_stage_that_is_asked_for_its_active_vector_aborts_and_keeps_that_deployment() {
+    for is_by_hand in [false, true] {
+        let mut world = at_ten_percent();
+        let active = world.get::<Stage>("prod")["status"]["active"].clone();
+        if is_by_hand {
+            world.promote(1, "anna", "rather not")
+        } else {
+            world.publish("prod", 1)
+        }
+        assert_eq!(world.state(), (1, 1, 100));
+        world.wait(60);
+        assert_eq!(
+            (&world.get::<Stage>("prod")["status"]["active"], world.all::<VectorDeployment>().len()),
+            (&active, 1)
+        );
+        assert_has(&world.condition::<Stage>("prod", "Ready"), "True/Active");
+        world.publish("prod", 3);
+        assert_eq!((world.state(), world.rollout().step), ((1, 3, 0), 1));
+    }
+}
+
+#[test]
+fn g52_an_aborted_vector_is_retired_after_an_hour_and_returns_only_by_a_retry() {
+    let mut world = at_ten_percent();
+    world.abort().unwrap();
+    for (wait, running) in [(HOUR - 10, 2), (20, 1), (HOUR, 1)] {
+        world.wait(wait);
+        assert_eq!(world.all::<VectorDeployment>().len(), running);
+    }
+    let refusal = block_on(world.promotions.promote(&world.key("prod"), &vector(2), "anna")).unwrap_err();
+    assert_has(&refusal, "konfidence retry stage/prod");
+    world.retry().unwrap();
+    assert_eq!((world.state(), world.rollout().awaits_approval), ((1, 2, 0), true));
+}
+
+#[test]
+fn r97_a_dead_active_vector_is_noticed_without_our_label_and_also_during_a_rollout() {
+    let mut world = World::with(STEPS);
+    let id = world.get::<Stage>("prod")["status"]["active"]["vectorDeployment"].as_str().unwrap().to_owned();
+    world.write::<EndpointSlice>(&id, yaml("metadata: {labels: {konfidence.cloud/vector-deployment-name: null}}"));
+    world.settle();
+    world.write::<EndpointSlice>(&id, yaml("endpoints: []"));
+    world.settle();
+    assert_has(&world.condition::<Stage>("prod", "Ready"), "False/ActiveVectorNotReady");
+    world.publish("prod", 2);
+    assert_has(&world.condition::<Stage>("prod", "Ready"), "meanwhile Service");
+    assert_has(&world.condition::<Stage>("prod", "ActiveVectorDown"), "True/");
+    world.overrule("steps");
+    assert_eq!(world.condition::<Stage>("prod", "ActiveVectorDown"), "/: ");
+}
+
+#[test]
+fn r99_a_failure_that_the_deployer_has_not_given_up_on_is_shown() {
+    let mut world = World::new();
+    world.down = vec!["deployer"];
+    world.publish("prod", 1);
+    let id = world.all::<VectorDeployment>()[0]["metadata"]["name"].as_str().unwrap().to_owned();
+    let failure = "type: Ready, status: 'False', reason: InstallFailed, message: no quota, lastTransitionTime: '2026-09-01T06:00:00Z'";
+    world.write::<VectorDeployment>(&id, json!({"status": {"conditions": [yaml(failure)]}}));
+    world.settle();
+    assert_has(&world.condition::<Stage>("prod", "DeploymentFailing"), "True/InstallFailed");
+    world.down.clear();
+    assert_eq!((world.state(), world.condition::<Stage>("prod", "DeploymentFailing")), ((1, 1, 100), "/: ".into()));
 }
 
 #[test]
@@ -114,10 +205,7 @@ fn g46_a_restored_stage_serves_its_verified_vector_at_once_and_no_other() {
 #[test]
 fn g47_a_vector_flows_on_only_after_its_rollout() {
     let mut world = at_ten_percent();
-    let spec = yaml(
-        "requireApproval: false, source: {kind: Stage, landscape: eu, name: prod}, target: {kind: Stage, landscape: eu, name: test}",
-    );
-    world.write::<VectorPromotionConfig>("onward", json!({"spec": spec}));
+    world.promote_onward();
     world.wait(HOUR);
     assert_ne!(world.get::<Stage>("test")["spec"]["vector"], vector(2));
     world.proceed().unwrap();

@@ -9,7 +9,7 @@ use konfidence_types::delivery::{EndpointSlice, Service, VectorDeployment};
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 pub(super) use konfidence_types::policy::{Author, StagePolicy};
 use konfidence_types::{GoDuration, SourceRef, TargetRef};
-pub(super) use konfidence_types::{Stage, VectorPromotion};
+pub(super) use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig};
 pub(super) use serde_json::{Value, json};
 
 use super::invariants::{Invariants, Killed, share};
@@ -20,7 +20,7 @@ use crate::event::NoEvents;
 use crate::history::Histories;
 use crate::kernel::{Domain, Reconciler, Runner, StoreOver, WatchOver};
 use crate::notification::Notifications;
-use crate::outgoing::{Request, Response};
+use crate::outgoing::{NoResponse, Outgoing, Request, Response};
 use crate::policy::{Checks, Policies, Refusal, RolloutState, StageGates, StageName};
 use crate::project::{Endorsed, Project, Releases};
 use crate::promotion::Promotions;
@@ -34,6 +34,24 @@ pub(super) const HOUR: i64 = 3600;
 type Answer = Box<dyn Fn(&Request) -> Result<Response, String> + Send>;
 /// Runs a domain until it is idle, and returns its next wake-up.
 type Process = Box<dyn FnMut() -> Option<Timestamp>>;
+
+/// An error that says `too slow` stands for a request that was sent, and not answered whole and in time.
+struct Outside(Arc<Mutex<(Answer, Vec<Request>)>>);
+
+#[async_trait::async_trait]
+impl Outgoing for Outside {
+    async fn send(&self, request: &Request) -> Result<Response, String> {
+        let (answer, sent) = &mut *self.0.lock().unwrap();
+        sent.push(request.clone());
+        answer(request)
+    }
+
+    async fn probe(&self, request: &Request) -> Result<Response, NoResponse> {
+        let unanswered =
+            |why: String| if why == "too slow" { NoResponse::Unfinished(why) } else { NoResponse::Unreached(why) };
+        self.send(request).await.map_err(unanswered)
+    }
+}
 
 pub(super) struct World {
     pub(super) store: MemoryStore,
@@ -88,6 +106,11 @@ fn holds(type_: &str, generation: &Value) -> Value {
 impl World {
     /// Each Stage has a template and a config of its name.
     pub(super) fn new() -> Self {
+        Self::without(Vec::new())
+    }
+
+    /// Returns a world in which some domains have never run.
+    pub(super) fn without(down: Vec<&'static str>) -> Self {
         let clock = ManualClock::new(START.parse().unwrap());
         let store = MemoryStore::with_clock(Arc::new(clock.clone()));
         let project = ["test", "prod"].into_iter().fold(
@@ -104,7 +127,7 @@ impl World {
             promotions: Promotions::over(store.clone()).with_clock(clock.clone()),
             policies: Policies::over(store.clone()).with_clock(clock.clone()),
             invariants: Arc::new(Invariants::new(&store, &namespace)),
-            down: Vec::new(),
+            down,
             ingress: json!({"Enabled": true}),
             vectors: None,
             outside: Arc::new(Mutex::new((Box::new(|_| Ok(Response::new(200, ""))), Vec::new()))),
@@ -134,13 +157,11 @@ impl World {
 
     pub(super) fn restart(&mut self) {
         let outside = self.outside.clone();
-        let outgoing = Arc::new(move |request: &Request| {
-            let (answer, sent) = &mut *outside.lock().unwrap();
-            sent.push(request.clone());
-            answer(request)
-        });
+        let outgoing = Arc::new(Outside(outside));
+        let promotions = Promotions::default();
+        promotions.await_policies(self.store.clone());
         self.processes = vec![
-            self.process(Promotions::default()),
+            self.process(promotions),
             self.process(Histories),
             self.process(Delivery::new(settings())),
             self.process(Policies::new(Checks::new(outgoing.clone(), "bakery"))),
@@ -364,6 +385,23 @@ impl World {
     pub(super) fn proceed(&self) -> Result<(), Refusal> {
         let attempt = self.gates().rollout.map(|it| it.attempt).unwrap_or_default();
         block_on(self.policies.continue_rollout(&prod(), &attempt, &user("anna"), "")).map(drop)
+    }
+
+    pub(super) fn pause(&self) -> Result<(), Refusal> {
+        block_on(self.policies.pause_rollout(&prod(), &user("anna"), "lunch")).map(drop)
+    }
+
+    pub(super) fn lift(&mut self, policy: &str) {
+        block_on(self.policies.lift_as(&self.key(policy), "olga")).unwrap();
+        self.wait(1);
+    }
+
+    /// Lets test follow prod.
+    pub(super) fn promote_onward(&self) {
+        let spec = yaml(
+            "requireApproval: false, source: {kind: Stage, landscape: eu, name: prod}, target: {kind: Stage, landscape: eu, name: test}",
+        );
+        self.write::<VectorPromotionConfig>("onward", json!({"spec": spec}));
     }
 
     pub(super) fn abort(&self) -> Result<(), Refusal> {

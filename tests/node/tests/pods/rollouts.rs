@@ -25,7 +25,7 @@ fn serving_project() -> Project {
 /// Applies the example's policy after the `sed` script `edit`, with short steps, and a latency that a busy machine keeps.
 fn enforce(edit: &str) {
     run(&format!(
-        "sed -e 's/shop/canary/; s/2m/8s/; s/15s/4s/; s/max: 0.5/max: 30/' -e '{edit}' examples/two-services/policy.yaml | kubectl apply -f -
+        "sed -e 's/shop/canary/; s/2m/8s/; s/10m/20s/; s/15s/4s/; s/max: 0.5/max: 30, topBucket: 60s/' -e '{edit}' examples/two-services/policy.yaml | kubectl apply -f -
         kubectl -n canary wait stagepolicy canary --for condition=Ready --timeout 2m"
     ));
 }
@@ -37,7 +37,7 @@ fn start_prometheus() {
         setsid prometheus --config.file config --storage.tsdb.path data >log 2>&1 &");
 }
 
-/// G40, G41, G47, G60, G61, G62, G63
+/// G40, G41, G47, G53, G60, G61, G62, G63, G65
 #[test]
 #[ignore = "runs on a node"]
 fn a_good_vector_earns_the_traffic_and_a_bad_one_loses_it() {
@@ -104,7 +104,7 @@ kubectl -n canary-lab apply -f - <<<'---
     clients.until_all_see("1.1.0");
     clients.take();
 
-    enforce("s/, reachable//; /name: reachable/d");
+    enforce("s/, reachable//; /name: reachable/d; /errors/d; /refusals/d");
     let failure = attempt("konfidence -n canary retry stage/dev --wait=4m").unwrap_err();
     assert!(failure.contains("check smoke failed at 0% of the traffic"), "{failure}");
     clients.finish(&["1.1.0"]);

@@ -34,7 +34,7 @@ const ACTORS: [(Actor, &[usize]); 4] = [
     (Actor::Project, &[NAMESPACE, POLICY]),
     (Actor::Stage, &[STAGE, PROMOTION, NAMESPACE, POLICY]),
     (Actor::Status, &[STAGE, NAMESPACE, POLICY]),
-    (Actor::Promotion, &[STAGE, PROMOTION, NAMESPACE]),
+    (Actor::Promotion, &[STAGE, PROMOTION, NAMESPACE, POLICY]),
 ];
 
 /// The number of one content of an object.
@@ -158,11 +158,11 @@ impl Search {
             Policies::over(server.clone()).with_clock(clock.clone()).with_budget(budget).reconcile(&unit).now_or_never()
         };
         _ = match actor {
-            Actor::Promotion => Promotions::over(server.clone())
-                .with_clock(clock.clone())
-                .with_budget(budget)
-                .reconcile(&Key::new("bakery", "prod"))
-                .now_or_never(),
+            Actor::Promotion => {
+                let promotions = Promotions::over(server.clone()).with_clock(clock.clone()).with_budget(budget);
+                promotions.domain().await_policies(server.clone());
+                promotions.reconcile(&Key::new("bakery", "prod")).now_or_never()
+            }
             Actor::Stage => judge(Unit::Stage(prod())),
             Actor::Project => judge(Unit::Project("bakery".into())),
             Actor::Status => judge(Unit::Policy(Key::new("bakery", "main"))),
@@ -207,9 +207,6 @@ impl Search {
                 .1
                 .iter()
                 .flat_map(|slot| state.histories[*slot].iter().rev().skip(1).map(|id| Some((*slot, *id))));
-            // G3 states this limit.
-            let is_beyond = actor.0 == Actor::Promotion && matches!(script, [.., User::RecreateStage]);
-            let older = older.filter(|old| !(is_beyond && matches!(old, Some((NAMESPACE, _)))));
             plans.extend(older.chain([None]).map(|old| (self.plan(state, actor, old), u8::from(old.is_some()))));
         }
         for (plan, cost) in plans.into_iter().filter(|(plan, _)| !plan.is_empty()) {

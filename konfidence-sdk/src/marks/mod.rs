@@ -3,17 +3,35 @@
 //! ```text
 //!   Namespace   guarded ─► a new Stage is closed before its mark arrives
 //!   Stage       mark ────► promotions need a clearance, and activations an allowance
-//!   promotion   gated, clearance ─► Stage: cleared ─► Stage: allowance, aborted
+//!   promotion   gated, clearance ─► Stage: cleared ─► Stage: allowance, aborted ─► Stage: unproven, recalled
 //! ```
+//!
+//! | annotation | on | written by | read by |
+//! |---|---|---|---|
+//! | `guarded` | Namespace | policy | promotion |
+//! | `mark` | Stage | policy | promotion, delivery, application |
+//! | `gated`, `automatic`, `require-source-rollout` | promotion | promotion | promotion, policy |
+//! | `requested-by`, `reason`, `rollback` | promotion | users, promotion | policy, history, notification |
+//! | `clearance` | promotion | policy | promotion, history |
+//! | `cleared` | Stage | promotion | policy, delivery |
+//! | `rolled-back` | Stage | promotion | promotion, policy |
+//! | `returned` | Stage | promotion | delivery, policy, history |
+//! | `allowance` | Stage | policy | delivery, application, notification |
+//! | `aborted` | Stage | users, policy, application | all |
+//! | `unproven`, `recalled` | Stage | policy | promotion |
+//! | [`journal`] | Stage | policy, promotion | history, notification |
 //!
 //! One that does not parse never opens anything: a mark and an abort count by their presence, and a clearance and an allowance by
 //! their content.
 #![cfg_attr(not(feature = "policy"), allow(dead_code))]
 
+pub(crate) mod journal;
+
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use konfidence_types::extension::Extension;
+use konfidence_types::history::ReleaseOverride;
 use konfidence_types::policy::PolicyTarget;
 use konfidence_types::{GoDuration, Stage, VectorPromotion, annotation};
 use kube::{Resource, ResourceExt};
@@ -28,6 +46,11 @@ pub(crate) const ALLOWANCE: Extension<Allowance> = Extension::new("konfidence.cl
 pub(crate) const ABORTED: Extension<Abort> = Extension::new("konfidence.cloud/aborted");
 /// Stage: the vectors that were rolled back, newest first.
 pub(crate) const ROLLED_BACK: Extension<Vec<String>> = Extension::new("konfidence.cloud/rolled-back");
+/// Stage: after an abort it has been given its active vector again, which needs no second deployment (G52).
+pub(crate) const RETURNED: Extension<bool> = Extension::new("konfidence.cloud/returned");
+/// Stage: the vectors that have become active and have not passed their watch, newest first (G53).
+pub(crate) const UNPROVEN: Extension<Vec<String>> = Extension::new("konfidence.cloud/unproven");
+pub(crate) const RECALLED: Extension<Recall> = Extension::new("konfidence.cloud/recalled");
 
 /// Promotion: it waits for a clearance.
 pub(crate) const GATED: Extension<bool> = Extension::new("konfidence.cloud/gated");
@@ -92,6 +115,12 @@ pub(crate) struct Clearance {
     /// Whether it is a rollback to a vector that the Stage has had.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) rollback: bool,
+    /// The users whose votes counted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) voters: Vec<String>,
+    /// The overrides that it rests on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) overrides: Vec<ReleaseOverride>,
 }
 
 impl Clearance {
@@ -136,7 +165,7 @@ pub(crate) struct Allowance {
     /// Whether any step shares the traffic between two vectors.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) splits: bool,
-    /// Since when the step needs an approver. Only notifications read it.
+    /// Since when an approver can continue the step. Only notifications read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) approval_since: Option<Timestamp>,
     /// The mark under which users' traffic may begin, and until when. Neither matters once it has begun (G24).
@@ -170,6 +199,64 @@ impl std::fmt::Display for Abort {
         let by = if self.by.is_empty() { "" } else { " by " };
         write!(f, "the rollout was aborted{by}{}: {}", self.by, self.reason)
     }
+}
+
+/// The failure of an active vector's watch, which has promotion take the Stage back (G54).
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Recall {
+    /// The generation of the Stage that has failed.
+    pub(crate) generation: i64,
+    pub(crate) vector: String,
+    /// The vector to go back to. `None`: the Stage has had no other.
+    pub(crate) to: Option<String>,
+    pub(crate) reason: String,
+}
+
+impl Recall {
+    /// Returns the recall of the vector that `stage` asks for.
+    pub(crate) fn of(stage: &Stage) -> Option<Self> {
+        stage.value(&RECALLED).filter(|it| it.vector == stage.spec.vector && it.generation == generation(stage))
+    }
+
+    /// Returns whether `promotion` is the one that the controller has created for it.
+    pub(crate) fn is_answered_by(&self, promotion: &VectorPromotion) -> bool {
+        promotion.has(&ROLLBACK) && promotion.has(&AUTOMATIC) && self.to.as_ref() == Some(&promotion.spec.vector)
+    }
+}
+
+pub(crate) fn generation(object: &impl Resource) -> i64 {
+    object.meta().generation.unwrap_or(1)
+}
+
+/// Returns the generation from which the id of `vector` is made, which `stage` asks for. That is the Stage's own, unless it has
+/// returned to its `active` vector and generation (G52).
+pub(crate) fn wanted_generation(stage: &impl Resource, vector: &str, active: Option<(&str, i64)>) -> i64 {
+    let returned = active.filter(|(active, _)| *active == vector && stage.has(&RETURNED));
+    returned.map_or(generation(stage), |(_, earlier)| earlier.min(generation(stage)))
+}
+
+/// Returns the [`wanted_generation`] of `stage`.
+pub(crate) fn wanted_generation_of(stage: &Stage) -> i64 {
+    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    wanted_generation(stage, &stage.spec.vector, active.map(|it| (&*it.vector, it.stage_generation)))
+}
+
+/// Returns whether the vector that `stage` asks for is its active one.
+pub(crate) fn is_active(stage: &Stage) -> bool {
+    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    active.is_some_and(|it| it.vector == stage.spec.vector && it.stage_generation == wanted_generation_of(stage))
+}
+
+/// Returns whether `vector` has yet to pass its watch in `stage`, or never did. A list that does not parse holds every vector.
+pub(crate) fn is_unproven(stage: &Stage, vector: &str) -> bool {
+    UNPROVEN.read(&stage.metadata).is_some_and(|all| all.ok().is_none_or(|all| all.iter().any(|it| it == vector)))
+}
+
+/// Returns whether `stage` reports that it is updated in place (D40).
+pub(crate) fn is_in_place(stage: &Stage) -> bool {
+    let conditions = stage.status.as_ref().map_or(&[][..], |status| &status.conditions);
+    konfidence_types::condition(conditions, konfidence_types::delivery::condition_type::IN_PLACE).is_some()
 }
 
 /// Returns whether a promotion has the source gate and that is not open yet (R70, G47).
