@@ -16,9 +16,13 @@ pub(crate) const SYSTEM: &str = "konfidence-system";
 const DEPLOYMENT: &str = "konfidence-controllers";
 const HOOK_TOKEN: &str = "ring-ring";
 
-/// Polls until the condition holds.
+/// How long Traefik may stay blind after a restart of the API server. Its client waits up to a minute before it watches again, and
+/// up to another before it lists, and the restart itself takes up to a third on a busy machine.
+const RECOVERY: Duration = Duration::from_mins(3);
+
+/// Polls until the condition holds. Any wait may include such a restart.
 pub(crate) async fn until(what: &str, holds: impl AsyncFn() -> bool) {
-    let deadline = Instant::now() + TIMEOUT;
+    let deadline = Instant::now() + TIMEOUT + RECOVERY;
     while !holds().await {
         assert!(Instant::now() < deadline, "timed out waiting until {what}");
         sleep(Duration::from_millis(50)).await;
