@@ -94,6 +94,7 @@ impl OutcomeArgs {
         remarks: &[String],
     ) -> Result<(), Failure> {
         let (name, stage) = (promotion.name_any(), StageName::target_of(promotion));
+        abort_in_source(cluster, promotion).await.iter().for_each(complain);
         if let Some(format) = self.result.output {
             remarks.iter().for_each(complain);
             let Some(waited) = self.wait.run(cluster, &name).await else { return format.print(promotion) };
@@ -120,4 +121,16 @@ impl OutcomeArgs {
         Box::pin(crate::policy::follow(cluster, stage, vector, limit)).await?;
         if self.result.prints_object() { Ok(()) } else { say(format!("{stage} serves {vector}")) }
     }
+}
+
+/// Returns a warning if the vector of `promotion` has failed in the Stage that it comes from.
+async fn abort_in_source(cluster: &Cluster, promotion: &VectorPromotion) -> Option<String> {
+    let (source, vector) = (&promotion.spec.source, &promotion.spec.vector);
+    let (policies, stage) =
+        (cluster.policies(), StageName::new(&cluster.namespace, source.landscape.as_ref()?, &source.name));
+    policies.stage(&stage).await.ok().filter(|it| has_rollout(it) && it.spec.vector == *vector)?;
+    let failure = policies.gates(&stage).await.ok()?.rollout?.failure?;
+    Some(format!(
+        "warning: {vector} has not passed its rollout in {stage}, so it is not promoted from there: {failure}"
+    ))
 }

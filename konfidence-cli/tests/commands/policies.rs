@@ -24,6 +24,19 @@ fn a_policy_with_an_unknown_server_is_invalid() {
     eventually("status warns", || dev.konfidence(&["status"]).stderr.contains("there is no server edge"));
 }
 
+#[test]
+fn the_approver_of_a_vector_that_was_aborted_upstream_is_warned() {
+    let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples");
+    let dev = Dev::start(&["--simulate-deployer", "--simulate-gateway", "--apply", &format!("{examples}/routing")]);
+    dev.kubectl(&["apply", "-f", &format!("{examples}/policies/rollout.yaml")]).ok();
+    dev.kubectl(&["wait", "stagepolicy", "canary", "-n", "bakery", "--for=condition=Ready"]).ok();
+    dev.publish("1.0.0");
+    eventually("it is aborted", || dev.konfidence(&["abort", "stage/dev", "-m", "No flour"]).code == Some(0));
+    dev.until_promotion_is("dev-to-prod-1", "Waiting");
+    let warning = dev.konfidence(&["approve", "dev-to-prod-1"]).stderr;
+    assert!(warning.contains("has not passed its rollout in eu/dev") && warning.contains("No flour"), "{warning}");
+}
+
 /// H8
 #[test]
 fn a_reason_is_no_formula_in_a_spreadsheet() {

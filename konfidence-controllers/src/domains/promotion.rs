@@ -27,7 +27,10 @@ impl Assemble for Flags {
         let promotions = Promotions::default();
         let mut controller = context.metrics.instrument(promotions.clone());
         if self.await_policies || context.chosen.contains(&super::policy::ENTRY.name) {
-            controller = controller.beside(move |store, _| std::future::ready(promotions.await_policies(store)));
+            controller = controller.beside(move |store, _| {
+                promotions.await_policies(store);
+                std::future::ready(())
+            });
         }
         parts.run(controller);
         parts.explain_keys(Promotions::default());

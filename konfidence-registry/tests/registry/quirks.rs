@@ -208,8 +208,11 @@ async fn a_refusal_has_the_registrys_own_code_and_text() {
             Quirky::start(move |it| it.line.starts_with("POST").then(|| reply(status, &[], body.clone()))).await;
         let failure =
             client().push(&registry.at("new"), &Artifact::single("a/b", "a/b", "".into()), None).await.unwrap_err();
-        let expected = format!("{} refused push of new ({status} {code}): {shown}", registry.host);
-        assert_eq!(failure.to_string(), expected.trim_end_matches([':', ' ']));
+        let refused = match shown {
+            "" => format!("blob ({status} {code})"),
+            _ => format!("push of new ({status} {code}): {shown}"),
+        };
+        assert_eq!(failure.to_string(), format!("{} refused {refused}", registry.host));
     }
 }
 

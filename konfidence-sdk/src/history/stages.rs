@@ -194,9 +194,9 @@ impl StageFacts {
                 && releases.iter().all(|known| known.promotion != it.name_any())
         };
         let found: Vec<_> = self.earlier.iter().rev().filter(is_new).take(missed).map(|it| Some(&**it)).collect();
-        let lost = missed - found.len();
-        let mut unknown_since = same_stage.filter(|_| lost > 0).and_then(|last| last.promoted_at.clone());
-        let mut gap = match lost {
+        let unrecorded = missed - found.len();
+        let mut unknown_since = same_stage.filter(|_| unrecorded > 0).and_then(|last| last.promoted_at.clone());
+        let mut gap = match unrecorded {
             0 if last.is_some() && same_stage.is_none() => "the Stage was created anew before this".into(),
             0 => String::new(),
             times => format!(
@@ -234,14 +234,15 @@ impl StageFacts {
     /// Relates a new release to those before it. `is_next`: none is missing in between.
     fn follow(&self, releases: &mut [Release], release: &mut Release, is_next: bool) {
         let Some(before) = releases.first_mut() else { return };
-        if self.is_delivered() && before.served_at.is_none() && self.has_served(before) {
+        let has_served = self.has_served(before);
+        if self.is_delivered() && before.served_at.is_none() && has_served {
             before.unknown_since = before.unknown_since.take().or(before.promoted_at.clone());
         }
         // `promote` of the vector that the last one replaced is a rollback too.
-        release.rollback |= before.previous == release.vector && !before.rollback;
+        release.rollback |= has_served && before.previous == release.vector && !before.rollback;
         if is_next {
-            let served = releases.iter().find(|it| self.has_served(it));
-            let replaced = served.map(|it| if it.vector == release.vector { &releases[0] } else { it });
+            // A vector that has served throughout replaces nothing.
+            let replaced = releases.iter().find(|it| self.has_served(it)).filter(|it| it.vector != release.vector);
             release.previous = replaced.map(|it| it.vector.clone()).unwrap_or_default();
         }
     }

@@ -134,11 +134,11 @@ async fn departed(
     present: &[Policy],
 ) -> Result<(BTreeSet<String>, BTreeMap<String, String>), StoreError> {
     ablate!(ForgetsMissingPolicies => return Ok(Default::default()));
-    let (marked, mut listed) =
+    let (marked, mut named) =
         (stage.value(&MARK).unwrap_or_default().policies, guarded(&read.not_live(), &name.project).await?);
-    listed.retain(|_, target| target.covers(&name.landscape, &name.name));
+    named.retain(|_, target| target.covers(&name.landscape, &name.name));
     let (mut missing, mut lifted) = (BTreeSet::new(), BTreeMap::new());
-    for policy in marked.keys().chain(listed.keys()).collect::<BTreeSet<_>>() {
+    for policy in marked.keys().chain(named.keys()).collect::<BTreeSet<_>>() {
         if present.iter().any(|it| it.name == *policy) {
             continue;
         }

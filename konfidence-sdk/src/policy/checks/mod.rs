@@ -168,7 +168,12 @@ pub(super) fn mistake(check: &Check) -> Option<String> {
     let has_unknown =
         |text: &String| Run::default().fill(text).split("${").skip(1).any(|rest| !rest.starts_with(char::is_numeric));
     // Argo Rollouts and Flagger write theirs in double braces.
-    let is_unknown = text.is_some_and(|text| has_unknown(text) || text.contains("{{"))
+    let is_foreign = |text: &String| text.contains("{{");
+    // `label_replace` writes a named group so.
+    let lacks_braces = |text: &String| {
+        !text.contains("(?P<") && ["$id", "$stage", "$namespace", "$services"].iter().any(|it| text.contains(it))
+    };
+    let is_unknown = text.is_some_and(|text| has_unknown(text) || is_foreign(text) || lacks_braces(text))
         || check.http.as_ref().and_then(|it| it.contains.as_ref()).is_some_and(has_unknown);
     let unknown =
         is_unknown.then(|| "has an unknown placeholder; use ${id}, ${stage}, ${namespace} or ${services}".to_owned());

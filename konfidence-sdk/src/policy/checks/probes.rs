@@ -17,6 +17,8 @@ use crate::store::{ObjectStore, StoreError};
 pub(super) const UNANSWERED: &str = "there is no answer yet";
 /// Time between two series of requests of a check `http`.
 const HTTP_INTERVAL: SignedDuration = SignedDuration::from_secs(5);
+/// How long a Gateway may take to apply a route that it has reported, if no marker shows which vector has answered (G62).
+const ROUTE_LAG: SignedDuration = SignedDuration::from_secs(15);
 /// How long a pass counts after the next probe was due.
 const GRACE: SignedDuration = SignedDuration::from_mins(1);
 
@@ -124,7 +126,11 @@ impl Run {
         let interval = check.prometheus.as_ref().map_or(HTTP_INTERVAL, |query| prometheus::interval(self, query));
         // Probes are spread over the second. If all rollouts probed at once, an abort would wait for the others' writes.
         let phase = SignedDuration::from_nanos(self.since.subsec_nanosecond().into());
-        let first = check.prometheus.as_ref().map_or(self.since, |query| after(prometheus::start(self, query), phase));
+        let first = match &check.prometheus {
+            Some(query) => after(prometheus::start(self, query), phase),
+            None if self.services.is_some() && !self.has_preview => after(self.since, ROUTE_LAG),
+            None => self.since,
+        };
         let due = last.map_or(first, |(at, _)| {
             if *at < self.end() { after(*at, interval).min(self.end()) } else { after(*at, interval) }
         });

@@ -6,6 +6,7 @@ use konfidence_types::policy::{ENFORCED, PolicyReason};
 use kube::ResourceExt;
 
 use super::Checked;
+use crate::annotations::unknown_annotations;
 use crate::kernel::{Facts, Notes, Step, Write};
 use crate::marks::{MARK, Marked};
 use crate::policy::load::PolicyView;
@@ -48,7 +49,10 @@ pub(super) fn report(facts: &Facts<'_, Policies>, view: &PolicyView) -> Checked<
                 format!("{absent} does not exist; create it, or correct the name"),
             );
         }
-        (None, None) => _ = notes.set(READY, is_marked, reason, message),
+        (None, None) => {
+            let message = unknown_annotations(object).fold(message.to_owned(), |all, it| format!("{all}; {it}"));
+            notes.set(READY, is_marked, reason, message);
+        }
     }
     notes.stall(READY, mistake.is_some());
     if notes.conditions == object.conditions() {

@@ -1,6 +1,8 @@
 //! The watch: the checks that go on after a vector has become active (G53, G54).
 
+use konfidence_types::condition_type::{READY, SERVING};
 use konfidence_types::policy::Outcome;
+use konfidence_types::{Condition, ServingReason, Stage, StageReason, condition};
 
 use super::Rules;
 use super::rollout::Draft;
@@ -25,6 +27,18 @@ fn set_unproven(draft: &mut Draft, is_unproven: bool) {
         all.truncate(MAX_UNPROVEN);
     }
     draft.stage.put(&UNPROVEN, Some(&all).filter(|all| !all.is_empty()));
+}
+
+fn reported<'a>(stage: &'a Stage, type_: &str) -> Option<&'a Condition> {
+    condition(&stage.status.as_ref()?.conditions, type_)
+        .filter(|it| it.observed_generation == stage.metadata.generation)
+}
+
+/// Returns why the route leads to no pod. The Gateway then answers by itself, and counts that for no Service.
+fn outage(stage: &Stage) -> Option<String> {
+    reported(stage, READY).filter(|it| it.reason == StageReason::ActiveVectorNotReady.as_str())?;
+    reported(stage, SERVING).filter(|it| it.reason == ServingReason::BackendNotReady.as_str())?;
+    Some("a Service has lost its ready endpoints after the vector became active".into())
 }
 
 impl Rules<'_> {
@@ -56,15 +70,16 @@ impl Rules<'_> {
         }
         let Some(run) = view.run() else { return };
         let (readings, deadline) = (self.read(progress, &run), progress.deadline().unwrap_or(self.now));
-        if let Some(failed) = readings.iter().find(|it| it.outcome == Outcome::Failed) {
+        let failed = readings.iter().find(|it| it.outcome == Outcome::Failed);
+        let failure =
+            failed.map(|it| format!("check {} failed after the vector became active: {}", it.name, it.message));
+        let is_ready = reported(&view.stage, READY).is_some_and(|it| it.status == "True");
+        if let Some(reason) = failure.or_else(|| outage(&view.stage)) {
             progress.has_ended = true;
-            self.recall(
-                draft,
-                &format!("check {} failed after the vector became active: {}", failed.name, failed.message),
-            );
+            self.recall(draft, &reason);
         } else if self.now < run.end() {
             self.plan.wake_at(run.end());
-        } else if readings.iter().all(|it| it.outcome == Outcome::Passed) {
+        } else if is_ready && readings.iter().all(|it| it.outcome == Outcome::Passed) {
             draft.progress = None;
             set_unproven(draft, false);
         } else if self.now < deadline {

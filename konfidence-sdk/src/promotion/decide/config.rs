@@ -162,6 +162,9 @@ impl Deciding<'_> {
         let flow = unknown_annotations(config).fold(flow, |flow, warning| format!("{flow}; {warning}"));
         match &self.creation {
             Creation::Suspended => format!("{flow}; suspended: nothing is created or started"),
+            Creation::Held { promotion, overrules } if let Some(recall) = self.snapshot.recall_by(promotion) => {
+                format!("{flow}; vector {} {recall}", overrules.vector)
+            }
             Creation::Held { promotion, overrules } => format!(
                 "{flow}; held by {} with promotion {promotion} against vector {}: release it, or wait for a new vector",
                 overrules.by, overrules.vector

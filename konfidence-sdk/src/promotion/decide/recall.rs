@@ -9,10 +9,21 @@ use kube::ResourceExt;
 
 use super::creation::Creation;
 use super::{Deciding, NeededChecks};
-use crate::marks::{Marked, ROLLBACK, Recall};
+use crate::condition::foreign;
+use crate::marks::{AUTOMATIC, Marked, ROLLBACK, Recall};
 use crate::promotion::objects::new_promotion::{NewPromotion, promotion};
 use crate::promotion::objects::overrule::Overrule;
 use crate::promotion::objects::state::Phase;
+use crate::promotion::snapshot::Snapshot;
+
+impl Snapshot {
+    /// Says what became of the failed vector, if the promotion of this name answers a recall.
+    pub(in crate::promotion) fn recall_by(&self, name: &str) -> Option<String> {
+        let promotion = self.promotions.iter().find(|it| it.name_any() == name && it.has(&AUTOMATIC))?;
+        let reason = foreign(&promotion.value(&ROLLBACK)?);
+        Some(format!("is rolled back by {name}, because {reason}; the flow goes on with a new vector"))
+    }
+}
 
 impl Deciding<'_> {
     /// Returns the verdict that precedes drift, if `target` has to go back.

@@ -37,7 +37,10 @@ fn remedy(creation: &Creation, snapshot: &Snapshot) -> Option<Remedy> {
     let (namespace, config) = (snapshot.key.namespace().to_owned(), snapshot.key.name().to_owned());
     match creation {
         Creation::Suspended => Some(Remedy::ResumeConfig { namespace, config }),
-        Creation::Held { .. } => Some(Remedy::ReleaseConfig { namespace, config }),
+        // A release would only lead to the closed gate `rolled-back`.
+        Creation::Held { promotion, .. } if snapshot.recall_by(promotion).is_none() => {
+            Some(Remedy::ReleaseConfig { namespace, config })
+        }
         Creation::Rejected { promotion } => {
             Some(Remedy::RetryPromotion { namespace, config, promotion: promotion.clone() })
         }
@@ -96,10 +99,10 @@ fn describe(creation: &Creation, snapshot: &Snapshot) -> Fact {
         }
         Creation::Held { promotion, overrules } => {
             let (by, vector) = (&*overrules.by, &*overrules.vector);
-            let text = format!(
+            let text = snapshot.recall_by(promotion).map_or_else(|| format!(
                 "held by {by} with {promotion} against vector {vector}, until the source has a new vector or it is \
                  released"
-            );
+            ), |recall| format!("vector {vector} {recall}"));
             drift(Blocked, "Held", text).detail("promotion", &**promotion).detail("by", by).detail("vector", vector)
         }
         Creation::Delayed { promotion, failures, until } => {

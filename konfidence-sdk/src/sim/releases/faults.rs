@@ -89,7 +89,7 @@ fn random_world(seed: u64) {
                     "anna",
                     Some(""),
                     &|_| true,
-                ))
+                ));
             }
             6..10 => _ = world.proceed(),
             10..15 => clock.advance(jiff::SignedDuration::from_secs(25)),

@@ -256,6 +256,7 @@ fn g13_a_mistake_is_reported_and_opens_nothing() {
         (&check("prometheus: {server: main, preset: TraefikErrorRate, max: 1}"), "a share is at most 1"),
         (&check("prometheus: {server: main, preset: TraefikErrorRate, min: 99}"), "give it a max and no min"),
         (&check("prometheus: {server: main, preset: TraefikLatencyP99, max: 5}"), "measures up to 5 seconds"),
+        (&check("prometheus: {server: main, query: 'up{job=\"$id\"}', min: 1}"), "${id}"),
         (&check("prometheus: {server: main, query: 'up{job=\"{{args.service}}\"}', min: 1}"), "${"),
         ("rollout: {watch: {checks: [a], duration: 1m}}", "unknown check"),
         ("gate: []", "gate"),

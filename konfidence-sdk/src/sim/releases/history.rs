@@ -136,6 +136,16 @@ fn h2_h9_an_abort_that_was_missed_is_kept_and_the_next_vector_replaces_the_one_t
 }
 
 #[test]
+fn h2_the_return_to_the_serving_vector_after_an_abort_is_no_rollback_and_replaces_nothing() {
+    let mut world = World::with("rollout: {steps: [{traffic: 10, duration: 1m}]}");
+    world.publish("prod", 2);
+    world.abort().unwrap();
+    world.promote(1, "anna", "as it was");
+    let all = releases(&mut world);
+    assert_eq!((outcomes(&all), &*all[0].previous, all[0].rollback), (vec!["Served", "Aborted", "Served"], "", false));
+}
+
+#[test]
 fn h6_no_vector_is_named_for_a_time_at_which_it_may_not_have_served() {
     let mut world = World::new();
     world.policy("main", "rollout: {steps: [{traffic: 0, duration: 1m}]}");

@@ -124,7 +124,9 @@ fn n1_a_stage_without_delivery_a_lift_and_a_policy_that_closes_a_selected_stage_
 fn n2_an_edit_keeps_what_was_to_be_sent_and_adds_no_old_news() {
     let mut world = notifying("", "type: Webhook, stages: [prod]");
     world.down = vec!["notification"];
-    ["prod", "test"].into_iter().for_each(|stage| world.publish(stage, 2));
+    for stage in ["prod", "test"] {
+        world.publish(stage, 2);
+    }
     world.write::<Notifier>("chat", yaml("spec: {stages: [prod, test]}"));
     world.down.clear();
     world.wait(60);

@@ -63,9 +63,9 @@ fn g52_g56_a_stage_that_is_asked_for_its_active_vector_aborts_and_keeps_that_dep
         let mut world = at_ten_percent();
         let active = world.get::<Stage>("prod")["status"]["active"].clone();
         if is_by_hand {
-            world.promote(1, "anna", "rather not")
+            world.promote(1, "anna", "rather not");
         } else {
-            world.publish("prod", 1)
+            world.publish("prod", 1);
         }
         assert_eq!(world.state(), (1, 1, 100));
         world.wait(60);

@@ -1,5 +1,7 @@
 //! The checks that go on after the commit, and the return from a vector that fails them.
 
+use konfidence_types::delivery::{EndpointSlice, VectorDeployment};
+
 use super::invariants::weights;
 use super::world::*;
 use crate::outgoing::{Request, Response};
@@ -77,6 +79,40 @@ fn g54_a_failure_takes_the_stage_back_through_any_gate_wherever_the_controllers_
             break;
         }
     }
+}
+
+#[test]
+fn g54_a_vector_that_loses_its_endpoints_is_taken_back_although_its_checks_are_good() {
+    let mut world = watched("");
+    world.write::<EndpointSlice>(&world.rollout().id, yaml("endpoints: []"));
+    world.wait(10);
+    assert_eq!(world.state(), (1, 1, 100));
+    assert_has(
+        &world.condition::<VectorPromotionConfig>("prod", "Ready"),
+        "because a Service has lost its ready endpoints",
+    );
+}
+
+#[test]
+fn g53_a_vector_that_is_not_ready_does_not_pass_its_watch() {
+    let mut world = watched("");
+    world.down = vec!["deployer"];
+    let failure = "{type: Ready, status: 'False', reason: Broken, message: '', lastTransitionTime: '2026-01-01T00:00:00Z', observedGeneration: 1}";
+    world.write::<VectorDeployment>(&world.rollout().id, yaml(&format!("status: {{conditions: [{failure}]}}")));
+    world.wait(HOUR);
+    assert_eq!((world.state(), onward(&world)), ((2, 2, 100), json!(vector(1))));
+}
+
+#[test]
+fn g62_the_previous_vector_may_still_answer_right_after_the_commit() {
+    let mut world = watched("");
+    world.wait(HOUR);
+    world.answer(answering(404));
+    world.publish("prod", 3);
+    world.wait(10);
+    world.answer(answering(200));
+    world.wait(HOUR);
+    assert_eq!(onward(&world), vector(3));
 }
 
 #[test]
