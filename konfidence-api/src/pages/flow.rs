@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use konfidence_sdk::kernel::{Fact, FactState};
-use konfidence_sdk::policy::StageGates;
 use konfidence_sdk::promotion::{
     FlowState, Overrule, Phase, awaits_clearance, conditions_of, needs_approval, requires_approval,
 };
@@ -13,7 +12,8 @@ use maud::{Markup, html};
 
 use super::differences::Differences;
 use super::facts::{about, statement};
-use super::flows::{end_link, end_name, end_state, state};
+use super::flow_parts::{end_state, failed_stage, marks, state, target_gates};
+use super::links::{end_link, end_name, vector_link};
 use super::parts::{
     ACTIVE, BLOCKED, DONE, FAILED, Look, Opener, SKIPPED, WAITING, card, nothing, person, table, title,
 };
@@ -112,17 +112,6 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     Ok(Page::object(call, "Flows", &explanation, main).with(dialog))
 }
 
-pub(super) async fn target_gates(call: &Call, flow: &Flow) -> Answer<Option<StageGates>> {
-    let Some(stage) = flow.stage(&flow.ends()[1]) else { return Ok(None) };
-    crate::read::gates(call, flow.project(), &flow.config.spec.target.landscape, stage).await
-}
-
-/// Returns the marks of a flow, which its page and its dialogs share.
-pub(super) fn marks(flow: &Flow) -> Marks {
-    let known = [&flow.summary.source_vector, &flow.summary.target_vector].into_iter().flatten().map(String::as_str);
-    Marks::new(known.chain(flow.promotions().into_iter().map(|promotion| &*promotion.spec.vector)))
-}
-
 /// Says what the flow waits for and what happens next.
 fn summary(flow: &Flow, explanation: &Fact, now: Timestamp) -> Markup {
     let ([source, target], waiting) = (flow.ends(), flow.summary.waiting);
@@ -150,7 +139,7 @@ fn summary(flow: &Flow, explanation: &Fact, now: Timestamp) -> Markup {
     let is_news = |fact: &&Fact| fact.state != FactState::Done && fact.reason != "Pinned";
     let facts: Vec<_> = about(explanation, &["drift", "refused", "next"]).into_iter().filter(is_news).collect();
     state(flow).0.callout(&html! {
-        @if let Some(end) = super::flows::failed_stage(flow) {
+        @if let Some(end) = failed_stage(flow) {
             div.lead { a.text href=(end_link(flow.project(), &end)) { (end_name(&end)) } " has failed." }
         }
         div.lead { (headline) }
@@ -287,7 +276,7 @@ fn end(call: &Call, flow: &Flow, role: &str, end: &SourceRef, marks: &Marks) -> 
             }
         }
         dl.body.pairs {
-            dt { "Vector" } dd { (super::vectors::link(call, marks, vector)) }
+            dt { "Vector" } dd { (vector_link(call, marks, vector)) }
             dt { "State" } dd { (look.line(&text)) }
         }
     } }

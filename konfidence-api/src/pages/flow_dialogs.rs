@@ -10,8 +10,8 @@ use maud::{Markup, html};
 
 use super::dialog::{Dialog, effects, note};
 use super::differences::Differences;
-use super::flow::marks;
-use super::flows::{end_name, end_state};
+use super::flow_parts::{end_state, marks, target_gates};
+use super::links::end_name;
 use super::parts::{BLOCKED, FAILED, Look, NEXT, NOTE, PAUSED, SKIPPED, WAITING, here};
 use super::text::{at, listed, reference, sentence};
 use crate::act::{Action, Operation};
@@ -118,7 +118,7 @@ async fn approve(call: &Call, flow: &Flow, promotion: &VectorPromotion) -> Answe
         hold(flow, &name, Overrule::of(promotion).is_some()),
     ];
     let shown = vector(call, flow, &spec.vector, &target).await?;
-    let gates = super::flow::target_gates(call, flow).await?;
+    let gates = target_gates(call, flow).await?;
     let gates = gates.as_ref().map_or(&[][..], |gates| gates.of_promotion(&name));
     let body = html! {
         (shown)

@@ -2,21 +2,21 @@
 
 use std::collections::BTreeSet;
 
+use konfidence_sdk::ResourceExt;
 use konfidence_sdk::promotion::{FlowState, Phase, awaits_clearance, conditions_of, requires_approval};
 use konfidence_sdk::types::{SourceRef, VectorPromotionConfig, condition, condition_type};
-use konfidence_sdk::{ResourceExt, Timestamp};
 use maud::{Markup, html};
 
+use super::Page;
+use super::flow_parts::{FILTERS, end_state, failed_stage, filter_of, flow_table, state, target_gates, urgency};
 use super::graph::{graph, label, placed};
 use super::icons::icon;
 use super::layout::{Block, Edge, columns, draw};
-use super::parts::{
-    ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, PAUSED, WAITING, empty, heading, here, link, paged, table, tabs,
-};
+use super::links::{end_link, end_name};
+use super::parts::{ACTIVE, FAILED, Look, empty, heading, here, link, paged, tabs};
 use super::text::{Marks, plural, sentence, since};
-use super::{Page, stages, templates};
 use crate::problem::Answer;
-use crate::read::{Board, Call, Flow, Set, Standing, encode, shown_vector, standing};
+use crate::read::{Board, Call, Flow, Set, Standing, encode};
 
 /// Maximum number of nodes of a graph. A larger set is a table (W70).
 const MAX_NODES: usize = 60;
@@ -27,70 +27,6 @@ const MAX_ROWS: usize = 10;
 const NODE_WIDTH: i32 = 182;
 const NODE_HEIGHT: i32 = 84;
 const GUTTER: i32 = 124;
-
-/// The tabs, the most urgent first: the value of `state` in the URL, the name and the look.
-const FILTERS: [(&str, &str, Look); 7] = [
-    ("failed", "Failed or not ready", FAILED),
-    ("approval", "Needs approval", BLOCKED),
-    ("progress", "In progress", ACTIVE),
-    ("waiting", "Waiting", WAITING),
-    ("held", "Held or suspended", PAUSED),
-    ("differs", "Idle or different", NOTE),
-    ("sync", "In sync", DONE),
-];
-
-/// Returns the position in [`FILTERS`] of a flow by the worst of its own state and that of its Stages.
-fn filter_of((state, needs_approval, standing): (FlowState, bool, Standing)) -> usize {
-    match state {
-        _ if standing == Standing::Failed => 0,
-        FlowState::NotReady | FlowState::Blocked | FlowState::Failed => 0,
-        FlowState::Waiting if needs_approval => 1,
-        FlowState::InSync if standing == Standing::Moving => 2,
-        FlowState::InProgress | FlowState::Ready => 2,
-        FlowState::Waiting => 3,
-        FlowState::Held | FlowState::Suspended => 4,
-        FlowState::InSync => 6,
-        _ => 5,
-    }
-}
-
-fn urgency(flow: &Flow) -> usize {
-    filter_of((flow.summary.state, flow.summary.waiting > 0, flow.standing))
-}
-
-/// Returns the look and the word for the state of a flow.
-pub(super) fn state(flow: &Flow) -> (Look, &'static str) {
-    let (_, name, look) = FILTERS[urgency(flow)];
-    let word = match flow.summary.state {
-        _ if flow.standing == Standing::Failed => "Stage failed",
-        FlowState::NotReady => "Not ready",
-        FlowState::Ready => "Starting",
-        FlowState::Waiting | FlowState::InProgress | FlowState::InSync => name,
-        other => other.into(),
-    };
-    (look, word)
-}
-
-pub(super) fn end_name(end: &SourceRef) -> String {
-    end.landscape.as_ref().map_or_else(|| end.name.clone(), |landscape| format!("{} in {landscape}", end.name))
-}
-
-pub(super) fn end_link(project: &str, end: &SourceRef) -> String {
-    match &end.landscape {
-        Some(landscape) => format!("{}/{}", link(project, "stages", landscape), encode(&end.name)),
-        None => link(project, "templates", &end.name),
-    }
-}
-
-/// Returns the vector and the state of the source or the target of a flow.
-pub(super) fn end_state<'a>(flow: &'a Flow, end: &SourceRef, now: Timestamp) -> (&'a str, Look, Markup) {
-    let found = match (flow.stage(end), flow.snapshot.template.present().filter(|_| end.landscape.is_none())) {
-        (Some(stage), _) => Some((shown_vector(stage), stages::state(stage, now))),
-        (_, Some(template)) => Some((templates::latest(template), templates::state(template))),
-        _ => None,
-    };
-    found.map_or_else(|| ("", FAILED, html! { "Not found" }), |(vector, (look, text))| (vector, look, text))
-}
 
 pub(super) async fn page(call: &Call) -> Answer<Page> {
     call.require_list::<VectorPromotionConfig>(&call.project).await?;
@@ -104,9 +40,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let (mut banners, mut targets) = (Vec::new(), BTreeSet::new());
     for index in shown.iter().flat_map(|set| &set.flows).take(MAX_EDGES).collect::<Vec<_>>() {
         if targets.insert(&board.flows[*index].config.spec.target) {
-            banners.extend(
-                super::flow::target_gates(call, &board.flows[*index]).await?.as_ref().map(super::policies::banner),
-            );
+            banners.extend(target_gates(call, &board.flows[*index]).await?.as_ref().map(super::policies::banner));
         }
     }
     let main = html! {
@@ -233,26 +167,6 @@ fn tabled(call: &Call, name: &str, flows: &[&Flow]) -> Markup {
         (flow_table(name, shown))
         @if !more.0.is_empty() { footer { (more) } }
     }
-}
-
-/// Lists flows with their ends, the vector of their target and their state.
-pub(super) fn flow_table(name: &str, flows: &[&Flow]) -> Markup {
-    let marks = Marks::new(flows.iter().filter_map(|flow| flow.summary.source_vector.as_deref()).take(1));
-    let rows = html! { @for flow in flows {
-        @let (look, word) = state(flow);
-        tr data-key=(flow.name) {
-            td { a href=(link(flow.project(), "flows", &flow.name)) { b { (flow.name) } } }
-            @for end in &flow.ends() { td { a href=(end_link(flow.project(), end)) { (end_name(end)) } } }
-            td { (marks.vector(flow.stage(&flow.ends()[1]).map_or("", |stage| shown_vector(stage)))) }
-            td { (look.badge(word)) }
-        }
-    } };
-    table(&format!("Flows of {name}"), &["Flow", "From", "To", "Target's vector", "State"], &rows)
-}
-
-/// Returns the target of a flow if that has failed, or else its source if that has.
-pub(super) fn failed_stage(flow: &Flow) -> Option<SourceRef> {
-    flow.ends().into_iter().rfind(|end| flow.stage(end).is_some_and(|stage| standing(stage).0 == Standing::Failed))
 }
 
 /// Names what a flow needs, unless it is at rest.

@@ -9,7 +9,7 @@ use maud::{Markup, html};
 
 use super::facts::plain;
 use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, Opener, link, meter};
-use super::text::{Marks, at, countdown, sentence};
+use super::text::{Marks, at, countdown, sentence, short};
 use crate::act::{Action, Operation};
 use crate::problem::Answer;
 use crate::read::{Call, named};
@@ -26,12 +26,6 @@ const GATES: [(&str, &str); 7] = [
     ("backend", "Backend"),
     ("starved", "Starved"),
 ];
-
-/// Returns the first digits of a revision or a digest.
-pub(super) fn short(digest: &str) -> &str {
-    let digits = digest.rsplit(':').next().unwrap_or(digest);
-    digits.get(..7).unwrap_or(digits)
-}
 
 /// Returns the marks of a Product's revisions, which show the version of each.
 pub(super) fn marks(all: &Pipelines, product: &str) -> Marks {

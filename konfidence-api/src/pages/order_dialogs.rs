@@ -7,9 +7,9 @@ use konfidence_sdk::{ResourceExt, json};
 use maud::{Markup, html};
 
 use super::dialog::{Dialog, effects, note};
-use super::gates::{QUEUE, gates, marks, queued, short};
+use super::gates::{QUEUE, gates, marks, queued};
 use super::parts::{BLOCKED, NEXT, NOTE, SKIPPED, here, link};
-use super::text::reference;
+use super::text::{reference, short};
 use crate::act::{Action, Operation};
 use crate::problem::Answer;
 use crate::read::{Call, named, order_tag, tag};

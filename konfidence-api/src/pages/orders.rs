@@ -7,14 +7,12 @@ use konfidence_sdk::pipeline::{Deployment, Pipelines, RecordCheck, RecordState};
 use konfidence_sdk::types::pipeline::{Approval, Conditions, Decision, Mode, Order, Preparation, Serving};
 use maud::{Markup, html};
 
-use super::gates::{
-    QUEUE, exactly, gates, health, look_of, marks, next_preparation, preparation_link, queued, short, steps,
-};
+use super::gates::{QUEUE, exactly, gates, health, look_of, marks, next_preparation, preparation_link, queued, steps};
 use super::parts::{
     ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, Opener, WAITING, card, link, nothing, paged, person, table, tabs, title,
 };
 use super::products::stages_of;
-use super::text::{Marks, at, listed, quoted, reference, sentence};
+use super::text::{Marks, at, listed, quoted, reference, sentence, short};
 use super::{Page, facts, order_dialogs};
 use crate::act::{Action, Operation};
 use crate::auth::Resource;

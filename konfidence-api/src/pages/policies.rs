@@ -5,7 +5,7 @@ use konfidence_sdk::policy::{GateKind, GateState, StageGates, StageName};
 use konfidence_sdk::types::SourceRef;
 use maud::{Markup, html};
 
-use super::flows::end_link;
+use super::links::end_link;
 use super::parts::{BLOCKED, DONE, Look, NOTE, SKIPPED, WAITING, card, nothing, person};
 use super::text::{at, countdown, quoted, sentence};
 use crate::read::encode;

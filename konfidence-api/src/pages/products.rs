@@ -5,14 +5,14 @@ use konfidence_sdk::pipeline::{Graph, GraphStage, OpenPromotion, Pipelines, User
 use konfidence_sdk::types::pipeline::{Conditions, Product, condition_type};
 use maud::{Markup, html};
 
-use super::gates::{health, look_of, marks, next_preparation, queued, short};
+use super::gates::{health, look_of, marks, next_preparation, queued};
 use super::graph::{graph, placed};
 use super::icons::icon;
 use super::layout::{Block, Edge, columns, draw};
 use super::parts::{
     ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, Opener, card, empty, heading, link, nothing, paged, title,
 };
-use super::text::{Marks, capital, listed, plural, sentence};
+use super::text::{Marks, capital, listed, plural, sentence, short};
 use super::{Page, facts, order_dialogs};
 use crate::act::{Action, Can, Operation};
 use crate::inbox::open_promotions;

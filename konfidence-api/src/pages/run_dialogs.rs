@@ -7,7 +7,7 @@ use maud::{Markup, html};
 
 use super::dialog::{Dialog, effects, note};
 use super::parts::{BLOCKED, NEXT, NOTE, PAUSED, SKIPPED, link};
-use super::run::limits;
+use super::run_parts::limits;
 use super::text::{listed, plural};
 use crate::act::{Action, Operation};
 use crate::problem::Answer;

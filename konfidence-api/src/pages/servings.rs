@@ -4,11 +4,11 @@ use konfidence_sdk::ResourceExt;
 use konfidence_sdk::types::pipeline::{Conditions, EndReason, HistoryEntry, Serving, condition_type};
 use maud::{Markup, html};
 
-use super::gates::{QUEUE, marks, next_preparation, preparation_link, queued, short};
+use super::gates::{QUEUE, marks, next_preparation, preparation_link, queued};
 use super::parts::{
     ACTIVE, DONE, FAILED, Look, NOTE, SKIPPED, card, empty, heading, link, nothing, paged, table, tabs, title,
 };
-use super::text::{Marks, at, plural, sentence};
+use super::text::{Marks, at, plural, sentence, short};
 use super::{Page, facts, order_dialogs};
 use crate::problem::Answer;
 use crate::read::{Call, named, pipelines};

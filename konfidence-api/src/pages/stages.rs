@@ -1,44 +1,20 @@
 //! The list of Stages, and the page of one: what it asks for, what it serves, and where (W122).
 
+use konfidence_sdk::ResourceExt;
 use konfidence_sdk::kernel::FactState;
 use konfidence_sdk::types::history::StageHistory;
-use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion, VectorPromotionConfig};
-use konfidence_sdk::{ResourceExt, Timestamp};
+use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion};
 use maud::{Markup, html};
 
-use super::flows::{end_link, flow_table};
+use super::flow_parts::flows_at;
 use super::icons::icon;
-use super::parts::{ACTIVE, DONE, FAILED, Look, NOTE, Opener, card, empty, heading, nothing, paged, table, title};
-use super::text::{Marks, at, ends, plural, reference, since};
+use super::links::{end_link, vector_link};
+use super::parts::{DONE, NOTE, Opener, card, empty, heading, nothing, paged, table, title};
+use super::states::{stage_look, stage_state, version_of};
+use super::text::{Marks, at, ends, plural, reference};
 use super::{Page, facts, policies, rollout, stage_dialogs, timeline, vectors};
 use crate::problem::{Answer, Problem};
-use crate::read::{self, Area, Board, Call, Flow, Standing};
-
-/// Maximum number of flows on the page of a Stage or a template.
-const MAX_FLOWS: usize = 50;
-
-fn look(stage: &Stage) -> (Look, &'static str) {
-    match read::standing(stage) {
-        (Standing::Well, word) => (DONE, word),
-        (Standing::Empty, word) => (NOTE, word),
-        (Standing::Moving, word) => (ACTIVE, word),
-        (Standing::Failed, word) => (FAILED, word),
-    }
-}
-
-/// Returns the state of a Stage in a few words.
-pub(super) fn state(stage: &Stage, now: Timestamp) -> (Look, Markup) {
-    let (look, word) = look(stage);
-    let active = stage.status.as_ref().and_then(|status| status.active.as_ref()).filter(|_| look == DONE);
-    let wanted = Some(&*stage.spec.vector).filter(|wanted| !["", read::shown_vector(stage)].contains(wanted));
-    let wanted = wanted.map(|it| konfidence_sdk::promotion::split_vector(it).map_or(it, |(_, version)| version));
-    let text = html! {
-        (word)
-        @if let Some(active) = active { " for " (since(active.activated_at.0, now)) }
-        @if let Some(wanted) = wanted { ": " (wanted) }
-    };
-    (look, text)
-}
+use crate::read::{self, Area, Call};
 
 pub(super) async fn list(call: &Call) -> Answer<Page> {
     let stages = read::stages(call, &call.project).await?;
@@ -62,35 +38,12 @@ pub(super) async fn list(call: &Call) -> Answer<Page> {
 }
 
 fn tile(call: &Call, landscape: &str, stage: &Stage) -> Markup {
-    let ((look, text), vector) = (state(stage, call.now()), read::shown_vector(stage));
+    let ((look, text), vector) = (stage_state(stage, call.now()), read::shown_vector(stage));
     html! { a.node data-key=(stage.name_any()) href=(end_link(&call.project, &SourceRef::stage(landscape, stage.name_any()))) {
         span.row { span.row.dim { (icon("stage")) } b { (ends(&stage.name_any())) } }
         (version_of(vector))
         span.small { (look.line(&text)) }
     } }
-}
-
-/// Shows a vector in a list of several applications: its version, and below it the rest.
-pub(super) fn version_of(vector: &str) -> Markup {
-    html! { @match konfidence_sdk::promotion::split_vector(vector) {
-        Some((component, version)) => { code.strong { (version) } code.small title=(component) { (ends(component)) } },
-        None if vector.is_empty() => span.dim { "No vector" },
-        None => code.strong { (vector) },
-    } }
-}
-
-/// Lists the flows that begin or end at a Stage or a template, if the user may read flows.
-pub(super) async fn flows_at(call: &Call, end: &SourceRef) -> Answer<Markup> {
-    if !call.service.serves(Area::Promotion) || !call.may_list::<VectorPromotionConfig>(&call.project).await? {
-        return Ok(html! {});
-    }
-    let board = Board::of(&call.service, &call.project).await?;
-    let flows: Vec<&Flow> = board.flows.iter().map(|flow| &**flow).filter(|flow| flow.ends().contains(end)).collect();
-    let body = match &flows[..flows.len().min(MAX_FLOWS)] {
-        [] => nothing("No flow names it. Apply a VectorPromotionConfig to promote its vectors."),
-        shown => flow_table(&end.name, shown),
-    };
-    Ok(card("Flows", &flows.len().to_string(), &body))
 }
 
 /// Shows what is left of a Stage that was deleted, or that the user may not read.
@@ -123,7 +76,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let marks = Marks::new([wanted].into_iter().chain(status.active.iter().map(|active| &*active.vector)));
     let gateway = explanation.about("serving").find_map(|serving| serving.details.get("gateway")?.as_str());
     let mut said = facts::about(&explanation, &["wait", "serving", "reported", "withheld", "next"]);
-    let is_delivered = look(&stage).1 != "Has its vector" && !wanted.is_empty() || status.active.is_some();
+    let is_delivered = stage_look(&stage).1 != "Has its vector" && !wanted.is_empty() || status.active.is_some();
     said.retain(|fact| is_delivered && (fact.topic != "next" || fact.state == FactState::Active));
     let spared = status.active.as_ref().filter(|_| read::is_served_after_failure(&stage));
     // The card of the rollout has the cause.
@@ -132,7 +85,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
 
     let lead = html! { "A Stage of the Landscape " (call.part) ", in the namespace " (stage.namespace().unwrap_or_default()) "." };
     let main = html! {
-        (title(&call.name, Some(look(&stage)), &lead, &actions))
+        (title(&call.name, Some(stage_look(&stage)), &lead, &actions))
         div.split.wide {
             div.stack {
                 @if let Some(active) = spared {
@@ -151,10 +104,10 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                 (card("Vector", "", &html! { div.body {
                     @if !wanted.is_empty() { (reference(wanted)) }
                     dl.pairs {
-                        dt { "Wanted" } dd { (vectors::link(call, &marks, wanted)) }
+                        dt { "Wanted" } dd { (vector_link(call, &marks, wanted)) }
                         @if let Some(active) = &status.active {
                             dt { "Serving" }
-                            dd.row.wrap { (vectors::link(call, &marks, &active.vector)) span.dim { "since " (at(active.activated_at.0)) } }
+                            dd.row.wrap { (vector_link(call, &marks, &active.vector)) span.dim { "since " (at(active.activated_at.0)) } }
                         }
                         @if let Some(gateway) = gateway { dt { "Gateway" } dd { code { (gateway) } } }
                     }
@@ -178,7 +131,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                 @if let Some(gates) = &gates { (policies::cards(gates, now)) }
                 (card("History", "vectors that were active", &html! {
                     @if status.vector_history.is_empty() { (nothing("No vector has been active yet.")) }
-                    @else { ol.items { @for vector in &status.vector_history { li { (vectors::link(call, &marks, vector)) } } } }
+                    @else { ol.items { @for vector in &status.vector_history { li { (vector_link(call, &marks, vector)) } } } }
                 }))
                 (facts::waits("Kept versions", &explanation.about("kept").collect::<Vec<_>>(), now))
             }

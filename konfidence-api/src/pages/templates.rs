@@ -1,46 +1,20 @@
 //! The list of templates, and the page of one: its components, its latest vector and what that changed (W122).
 
 use konfidence_sdk::ResourceExt;
-use konfidence_sdk::types::{Changes, SourceRef, VectorTemplate, condition, condition_type};
+use konfidence_sdk::types::{Changes, SourceRef, VectorTemplate};
 use maud::{Markup, html};
 
 use super::dialog::{Dialog, effects};
 use super::differences::{change_table, short};
+use super::flow_parts::flows_at;
 use super::icons::icon;
-use super::parts::{
-    ACTIVE, DONE, FAILED, Look, NEXT, NOTE, Opener, PAUSED, card, empty, heading, link, nothing, paged, title,
-};
-use super::stages::{flows_at, version_of};
+use super::parts::{Look, NEXT, NOTE, Opener, PAUSED, card, empty, heading, link, nothing, paged, title};
+use super::states::{latest, template_look, template_state, version_of};
 use super::text::{path, plural, reference};
 use super::{Page, facts};
 use crate::act::{Action, Operation};
 use crate::problem::Answer;
 use crate::read::{Area, Call, tag};
-
-pub(super) fn latest(template: &VectorTemplate) -> &str {
-    template.status.as_ref().and_then(|status| status.latest_vector.as_deref()).unwrap_or_default()
-}
-
-fn look(template: &VectorTemplate) -> (Look, &'static str) {
-    let ready = template.status.as_ref().and_then(|status| condition(&status.conditions, condition_type::READY));
-    match ready.map(|ready| &*ready.status) {
-        _ if konfidence_sdk::types::extension::MODE.read(&template.metadata).is_some_and(|mode| mode.is_err()) => {
-            (FAILED, "Invalid mode")
-        }
-        _ if template.spec.suspend == Some(true) => (PAUSED, "Suspended"),
-        Some("True") => (DONE, "Assembled"),
-        Some("False") => (FAILED, "Not ready"),
-        Some(_) => (ACTIVE, "Assembling"),
-        None if latest(template).is_empty() => (NOTE, "No vector yet"),
-        None => (DONE, "Published"),
-    }
-}
-
-/// Returns the state of a template in a few words.
-pub(super) fn state(template: &VectorTemplate) -> (Look, Markup) {
-    let (look, word) = look(template);
-    (look, html! { (word) })
-}
 
 pub(super) async fn list(call: &Call) -> Answer<Page> {
     let templates = call.list::<VectorTemplate>().await?;
@@ -53,7 +27,7 @@ pub(super) async fn list(call: &Call) -> Answer<Page> {
                     p { "Apply a VectorTemplate that lists the components of your application." }
                 }))
             } @else { div.tiles { @for template in shown {
-                @let (name, (look, text)) = (template.name_any(), state(template));
+                @let (name, (look, text)) = (template.name_any(), template_state(template));
                 a.node data-key=(name) href=(link(&call.project, "templates", &name)) {
                     span.row {
                         span.row.dim { (icon("template")) }
@@ -95,7 +69,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
 
     let lead = html! { "Its vectors are stored as " code { (spec.upload_target) } "." };
     let main = html! {
-        (title(&call.name, Some(look(&template)), &lead, &actions))
+        (title(&call.name, Some(template_look(&template)), &lead, &actions))
         div.split.wide {
             div.stack {
                 @if said.is_empty() {

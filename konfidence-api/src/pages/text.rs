@@ -8,8 +8,6 @@ use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk::text::OneLine;
 use maud::{Markup, html};
 
-use super::gates::short;
-
 /// Number of colours that mark vectors. Further vectors share a grey.
 const COLOURS: usize = 8;
 
@@ -175,6 +173,12 @@ pub(super) fn reference(vector: &str) -> Markup {
 /// Shows a path that wraps after its slashes.
 pub(super) fn path(text: &str) -> Markup {
     html! { @for element in text.split_inclusive('/') { (element) wbr; } }
+}
+
+/// Returns the first digits of a revision or a digest.
+pub(super) fn short(digest: &str) -> &str {
+    let digits = digest.rsplit(':').next().unwrap_or(digest);
+    digits.get(..7).unwrap_or(digits)
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use konfidence_sdk::history::{self, totals};
 use konfidence_sdk::types::history::{Release, StageHistory};
 use maud::{Markup, html};
 
+use super::links::vector_link;
 use super::parts::{BLOCKED, DONE, FAILED, Look, NOTE, card, paged};
 use super::text::{Marks, at, listed, quoted, sentence, span};
 use crate::read::Call;
@@ -46,7 +47,7 @@ pub(super) fn show(call: &Call, history: &StageHistory) -> Markup {
                 @let (look, word) = outcome(releases, *index);
                 (look.item(&html! {
                     div.row.wrap {
-                        @if is_order { (marks.vector(&release.vector)) } @else { (super::vectors::link(call, &marks, &release.vector)) }
+                        @if is_order { (marks.vector(&release.vector)) } @else { (vector_link(call, &marks, &release.vector)) }
                         b { (word) }
                         @if release.rollback { span.tag { "rollback" } }
                         @if let Some(time) = &release.promoted_at { span.dim { (at(time.0)) } }

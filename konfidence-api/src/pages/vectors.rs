@@ -12,20 +12,14 @@ use maud::{Markup, html};
 
 use super::Page;
 use super::differences::Differences;
-use super::flows::{end_link, end_name};
+use super::links::{end_link, end_name};
 use super::parts::{ACTIVE, DONE, FAILED, NOTE, card, here, nothing, table, title};
 use super::text::{Marks, at, ends, reference, sentence};
 use crate::problem::{Answer, Problem};
-use crate::read::{self, Call, PlacedStage, Standing, encode, histories, serving_vector};
+use crate::read::{self, Call, PlacedStage, Standing, histories, serving_vector};
 
 /// Maximum number of places and of offered vectors.
 const MAX_LISTED: usize = 50;
-
-pub(super) fn link(call: &Call, marks: &Marks, vector: &str) -> Markup {
-    html! { @if vector.is_empty() { (marks.vector(vector)) } @else {
-        a href={ "/p/" (encode(&call.project)) "/vector?name=" (encode(vector)) } { (marks.vector(vector)) }
-    } }
-}
 
 /// Returns the content of a vector, or a sentence that stands for it.
 pub(super) fn content(call: &Call, vector: &str) -> Result<Arc<Content>, String> {
@@ -58,7 +52,7 @@ pub(super) fn components(call: &Call, vector: &str) -> Markup {
                 &html! { @for it in &content.components { tr data-key=(it.name) {
                     td { b { (ends(&it.name)) } }
                     td { span.row { (component(call, vector, it)) } }
-                    td { code.dim title=(it.digest) { (super::gates::short(&it.digest.to_string())) } }
+                    td { code.dim title=(it.digest) { (super::text::short(&it.digest.to_string())) } }
                 } } },
             ),
         },

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion, VectorPromotionConfig};
 use maud::{Markup, html};
 
-use super::flows::end_link;
 use super::layout::columns;
+use super::links::{end_link, vector_link};
 use super::parts::{empty, heading, paged};
+use super::states::stage_state;
 use super::text::{Marks, ends, sentence};
-use super::{Page, stages, vectors};
+use super::{Page, vectors};
 use crate::problem::Answer;
 use crate::read::{Board, Call, Flow, encode, serving_vector};
 
@@ -90,9 +91,9 @@ fn table(call: &Call, name: &str, all: &[Column<'_>], may_read: bool) -> Markup 
                 @for Column { place, .. } in all { th { a.row href=(end_link(&call.project, place)) { b { (ends(&place.name)) } (ends(place.landscape.as_deref().unwrap_or_default())) } } }
             } }
             tbody {
-                tr { th scope="row" { "State" } @for column in all { @let (look, text) = stages::state(column.stage, call.now()); td { (look.line(&text)) } } }
+                tr { th scope="row" { "State" } @for column in all { @let (look, text) = stage_state(column.stage, call.now()); td { (look.line(&text)) } } }
                 tr { th scope="row" { "Vector" } @for (vector, before) in served.iter().zip(&before) {
-                    td { span.row { (vectors::link(call, &marks, vector)) @if before.is_some_and(|before| served[before] != *vector) { (differs) } } }
+                    td { span.row { (vector_link(call, &marks, vector)) @if before.is_some_and(|before| served[before] != *vector) { (differs) } } }
                 } }
                 @for name in names { tr data-key=(name) {
                     th scope="row" { (ends(name)) }

@@ -1,0 +1,25 @@
+//! The addresses and names by which pages refer to Stages, templates and vectors.
+
+use konfidence_sdk::types::SourceRef;
+use maud::{Markup, html};
+
+use super::parts::link;
+use super::text::Marks;
+use crate::read::{Call, encode};
+
+pub(super) fn end_name(end: &SourceRef) -> String {
+    end.landscape.as_ref().map_or_else(|| end.name.clone(), |landscape| format!("{} in {landscape}", end.name))
+}
+
+pub(super) fn end_link(project: &str, end: &SourceRef) -> String {
+    match &end.landscape {
+        Some(landscape) => format!("{}/{}", link(project, "stages", landscape), encode(&end.name)),
+        None => link(project, "templates", &end.name),
+    }
+}
+
+pub(super) fn vector_link(call: &Call, marks: &Marks, vector: &str) -> Markup {
+    html! { @if vector.is_empty() { (marks.vector(vector)) } @else {
+        a href={ "/p/" (encode(&call.project)) "/vector?name=" (encode(vector)) } { (marks.vector(vector)) }
+    } }
+}

@@ -1,0 +1,66 @@
+//! The states of Stages and templates in a few words, which several pages show.
+
+use konfidence_sdk::Timestamp;
+use konfidence_sdk::types::{Stage, VectorTemplate, condition, condition_type};
+use maud::{Markup, html};
+
+use super::parts::{ACTIVE, DONE, FAILED, Look, NOTE, PAUSED};
+use super::text::{ends, since};
+use crate::read::{self, Standing};
+
+pub(super) fn stage_look(stage: &Stage) -> (Look, &'static str) {
+    match read::standing(stage) {
+        (Standing::Well, word) => (DONE, word),
+        (Standing::Empty, word) => (NOTE, word),
+        (Standing::Moving, word) => (ACTIVE, word),
+        (Standing::Failed, word) => (FAILED, word),
+    }
+}
+
+/// Returns the state of a Stage in a few words.
+pub(super) fn stage_state(stage: &Stage, now: Timestamp) -> (Look, Markup) {
+    let (look, word) = stage_look(stage);
+    let active = stage.status.as_ref().and_then(|status| status.active.as_ref()).filter(|_| look == DONE);
+    let wanted = Some(&*stage.spec.vector).filter(|wanted| !["", read::shown_vector(stage)].contains(wanted));
+    let wanted = wanted.map(|it| konfidence_sdk::promotion::split_vector(it).map_or(it, |(_, version)| version));
+    let text = html! {
+        (word)
+        @if let Some(active) = active { " for " (since(active.activated_at.0, now)) }
+        @if let Some(wanted) = wanted { ": " (wanted) }
+    };
+    (look, text)
+}
+
+/// Shows a vector in a list of several applications: its version, and below it the rest.
+pub(super) fn version_of(vector: &str) -> Markup {
+    html! { @match konfidence_sdk::promotion::split_vector(vector) {
+        Some((component, version)) => { code.strong { (version) } code.small title=(component) { (ends(component)) } },
+        None if vector.is_empty() => span.dim { "No vector" },
+        None => code.strong { (vector) },
+    } }
+}
+
+pub(super) fn latest(template: &VectorTemplate) -> &str {
+    template.status.as_ref().and_then(|status| status.latest_vector.as_deref()).unwrap_or_default()
+}
+
+pub(super) fn template_look(template: &VectorTemplate) -> (Look, &'static str) {
+    let ready = template.status.as_ref().and_then(|status| condition(&status.conditions, condition_type::READY));
+    match ready.map(|ready| &*ready.status) {
+        _ if konfidence_sdk::types::extension::MODE.read(&template.metadata).is_some_and(|mode| mode.is_err()) => {
+            (FAILED, "Invalid mode")
+        }
+        _ if template.spec.suspend == Some(true) => (PAUSED, "Suspended"),
+        Some("True") => (DONE, "Assembled"),
+        Some("False") => (FAILED, "Not ready"),
+        Some(_) => (ACTIVE, "Assembling"),
+        None if latest(template).is_empty() => (NOTE, "No vector yet"),
+        None => (DONE, "Published"),
+    }
+}
+
+/// Returns the state of a template in a few words.
+pub(super) fn template_state(template: &VectorTemplate) -> (Look, Markup) {
+    let (look, word) = template_look(template);
+    (look, html! { (word) })
+}
