@@ -111,7 +111,8 @@ fn u98_transcripts_show_what_the_commands_print() {
 
 #[test]
 fn manifests_of_our_kinds_are_valid() {
-    let groups: Vec<String> = konfidence_types::crds::all().into_iter().map(|crd| crd.spec.group).collect();
+    let groups: Vec<String> =
+        konfidence_types::crds::including_optional().into_iter().map(|crd| crd.spec.group).collect();
     let text = pages(Path::new(ROOT)).concat();
     let mut manifests: Vec<&str> = text.split("```").filter_map(|part| part.strip_prefix("yaml\n")).collect();
     manifests.retain(|manifest| groups.iter().any(|group| manifest.contains(&format!("apiVersion: {group}/"))));

@@ -5,17 +5,14 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use serde::Serialize;
-
 use crate::{TaskError, TaskResult};
 
 /// Content of each file by its name.
 pub(crate) type Files = BTreeMap<String, String>;
 
-/// Formats a file with one YAML document, and a comment that names the task.
-pub(crate) fn yaml(task: &str, document: &impl Serialize) -> TaskResult<String> {
-    let text = serde_saphyr::to_string(document).map_err(|error| TaskError::new(format!("YAML: {error}")))?;
-    Ok(header(task) + &text)
+/// Returns YAML files, each below a comment that names the task.
+pub(crate) fn headed(task: &str, files: &Files) -> Files {
+    files.iter().map(|(name, text)| (name.clone(), header(task) + text)).collect()
 }
 
 /// Returns the first line of a generated YAML file.
@@ -84,13 +81,6 @@ fn read(folder: &Path) -> TaskResult<Files> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn generated_files_of_the_repository_are_up_to_date() {
-        crate::crds::run(&crate::root(), true).expect("crds");
-        crate::rbac::run(&crate::root(), true).expect("rbac");
-        crate::manifests::run(&crate::root(), true).expect("manifests");
-    }
 
     #[test]
     fn changed_missing_and_surplus_files_are_stale() {

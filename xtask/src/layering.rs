@@ -60,7 +60,7 @@ pub(crate) fn check(root: &Path) -> TaskResult {
     let sdk = read_sources(&root.join("konfidence-sdk/src"))?;
     let domains = domains::discover(&sdk);
     violations.extend(imports_across(&sdk, &domains));
-    violations.extend(domains::omissions(root, &domains));
+    violations.extend(domains::omissions(root, crate::facts::get(root)?, &domains));
     violations.extend(wording::violations(root)?);
     for folder in ["konfidence-api/src", "konfidence-apiserver/src"] {
         violations.extend(upward_imports(&read_sources(&root.join(folder))?).iter().map(|it| format!("{folder}/{it}")));

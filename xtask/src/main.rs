@@ -40,6 +40,7 @@ mod book;
 mod cluster;
 mod compat;
 mod crds;
+mod facts;
 mod files;
 mod generated;
 mod layering;

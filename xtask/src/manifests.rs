@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::generated::{Files, bring_up_to_date, header};
-use crate::{TaskError, TaskResult, crds, program};
+use crate::{TaskError, TaskResult, facts, program};
 
 const NAMESPACE: &str = "konfidence-system";
 
@@ -48,7 +48,7 @@ pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
 fn write_kustomization(root: &Path, manifests: &Files, check: bool) -> TaskResult {
     let mut text = header("manifests");
     text.push_str("apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\nresources:\n");
-    for (folder, files) in [("crds", &crds::files()?), ("manifests", manifests)] {
+    for (folder, files) in [("crds", &facts::get(root)?.definitions), ("manifests", manifests)] {
         text.extend(files.keys().map(|name| format!("- {folder}/{name}\n")));
     }
     let path = root.join("deploy/kustomization.yaml");

@@ -1,7 +1,7 @@
 //! Permissions of the domains and of the process, as the tables from which the chart makes its roles.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::error::Error;
 
 use k8s_openapi::api::rbac::v1::PolicyRule;
 use konfidence_controllers::domains::{self, Context, Entry, Flags};
@@ -9,8 +9,7 @@ use konfidence_kube::{election, process};
 use konfidence_sdk::kernel::Permission;
 use serde::Serialize;
 
-use crate::TaskResult;
-use crate::generated::{Files, bring_up_to_date, yaml};
+use crate::Files;
 
 #[derive(Serialize)]
 struct Table {
@@ -25,12 +24,7 @@ struct Table {
     local_in: BTreeMap<String, Vec<PolicyRule>>,
 }
 
-/// Writes `deploy/chart/permissions`, or with `check` fails if it is stale.
-pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
-    bring_up_to_date(&root.join("deploy/chart/permissions"), "rbac", &files, check)
-}
-
-fn files() -> TaskResult<Files> {
+pub(crate) fn files() -> Result<Files, Box<dyn Error>> {
     let process = Table {
         leases: Vec::new(),
         rules: rules(process::permissions()),
@@ -38,7 +32,7 @@ fn files() -> TaskResult<Files> {
         local_in: BTreeMap::new(),
     };
     let tables = domains::ALL.iter().copied().map(table).chain([("process", process)]);
-    tables.map(|(name, table)| Ok((format!("{name}.yaml"), yaml("rbac", &table)?))).collect()
+    tables.map(|(name, table)| Ok((format!("{name}.yaml"), serde_saphyr::to_string(&table)?))).collect()
 }
 
 fn table(domain: Entry) -> (&'static str, Table) {

@@ -31,7 +31,7 @@ pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
 
 /// Writes `docs/kinds` or with `check` compares it, checks the pages, and builds `target/book`.
 pub(crate) fn build(root: &Path, check: bool) -> TaskResult {
-    generated::bring_up_to_date(&root.join("docs/kinds"), "book", &kinds::files, check)?;
+    generated::bring_up_to_date(&root.join("docs/kinds"), "book", &|| kinds::files(root), check)?;
     let files = read(root)?;
     report(
         &[links::broken(&files), links::unlisted(&files), content::uncompiled(&files), content::omitted(&files)]

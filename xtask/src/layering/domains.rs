@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use konfidence_controllers::domains::{ALL, Context, Flags};
+use crate::facts::Facts;
 
 /// Domains that were released without a cargo feature. One would remove them for `default-features = false`.
 const WITHOUT_FEATURE: [&str; 3] = ["landscape", "promotion", "upgrade"];
@@ -21,15 +21,15 @@ pub(crate) fn discover(sdk: &BTreeMap<PathBuf, String>) -> Vec<&str> {
 }
 
 /// Returns a message for each place where one of `domains` is missing, and for each mistake in a table of kinds.
-pub(crate) fn omissions(root: &Path, domains: &[&str]) -> Vec<String> {
+pub(crate) fn omissions(root: &Path, facts: &Facts, domains: &[&str]) -> Vec<String> {
     let read = |path: &str| fs::read_to_string(root.join(path)).ok();
-    let mut omissions: Vec<_> = domains.iter().flat_map(|domain| omissions_of(domain, &read)).collect();
-    omissions.extend(Flags::default().assemble(ALL.iter().copied(), &Context::default()).mistakes());
+    let mut omissions: Vec<_> = domains.iter().flat_map(|domain| omissions_of(domain, &facts.domains, &read)).collect();
+    omissions.extend_from_slice(&facts.mistakes);
     omissions
 }
 
 /// Returns the omissions that the compiler does not report. `read` returns a file of the repository.
-fn omissions_of(domain: &str, read: &dyn Fn(&str) -> Option<String>) -> Vec<String> {
+fn omissions_of(domain: &str, entered: &[String], read: &dyn Fn(&str) -> Option<String>) -> Vec<String> {
     let mut lines = vec![
         ("konfidence-sdk/src/lib.rs", format!("pub mod {domain};")),
         ("deploy/chart/values.yaml", format!("  {domain}:")),
@@ -43,7 +43,7 @@ fn omissions_of(domain: &str, read: &dyn Fn(&str) -> Option<String>) -> Vec<Stri
     }
     lines.retain(|(path, line)| !read(path).is_some_and(|text| text.contains(line)));
     let mut omissions: Vec<_> = lines.iter().map(|(path, line)| format!("{path} lacks `{line}`")).collect();
-    if !ALL.iter().any(|entry| entry.name == domain) {
+    if !entered.iter().any(|name| name == domain) {
         omissions.push(format!("konfidence-controllers/src/domains/mod.rs lacks `{domain}::ENTRY`"));
     }
     let chart = format!("deploy/chart/domains/{domain}/domain.yaml");
@@ -73,7 +73,7 @@ mod tests {
     fn every_place_that_lacks_a_domain_is_named() {
         let read = |path: &str| path.ends_with("sim/oven/mod.rs").then(String::new);
         assert_eq!(
-            omissions_of("oven", &read),
+            omissions_of("oven", &[], &read),
             [
                 "konfidence-sdk/src/lib.rs lacks `pub mod oven;`",
                 "deploy/chart/values.yaml lacks `  oven:`",

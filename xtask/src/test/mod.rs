@@ -9,6 +9,7 @@
 //! failure ends the command after its stage.
 
 mod binaries;
+mod domain;
 mod parts;
 mod report;
 
@@ -23,6 +24,7 @@ use real_apiserver::tools;
 
 use crate::program;
 use crate::{TaskError, TaskResult, api, book, compat, crds, layering, manifests, packages, rbac, statements};
+use domain::{Domain, SHORT_SCENARIOS};
 use parts::Part;
 pub(crate) use parts::faults;
 use report::Report;
@@ -31,6 +33,9 @@ const CLIPPY: &str = "clippy --workspace --all-targets --all-features -- --deny 
 
 #[derive(Args)]
 pub(crate) struct Arguments {
+    /// Run nothing but the tests of this domain's rules
+    #[arg(conflicts_with_all = ["cluster", "full", "quick", "only"])]
+    domain: Option<Domain>,
     /// Also run the part `cluster`, which needs root
     #[arg(long)]
     cluster: bool,
@@ -53,6 +58,9 @@ impl Arguments {
 
 /// Runs all checks and tests, and prints how long each took and what was skipped.
 pub(crate) fn run(root: &Path, arguments: &Arguments) -> TaskResult {
+    if let Some(domain) = arguments.domain {
+        return domain.run(root);
+    }
     let report = Report::new();
     if !arguments.quick {
         report.step("tools", fetch);
@@ -101,6 +109,7 @@ fn quick(root: &Path, report: &Report) -> TaskResult {
     }
     let mut tests = cargo("test --workspace --all-features --lib -- --show-output --skip=sim::");
     report.command("unit tests", tests.env("KUBECONFIG", "/dev/null").env_remove("KUBERNETES_SERVICE_HOST"));
+    report.command("scenarios of releases", cargo("test --workspace --all-features --lib --").args(SHORT_SCENARIOS));
     report.verdict()
 }
 
