@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
 mod client;
+mod outgoing;
 mod quirks;
 mod real;
 mod signing;
