@@ -1,14 +1,12 @@
 //! Cross-site requests from a real browser.
 #![allow(clippy::expect_used)]
 
-mod support;
-
 use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use crate::support::get;
 use serde_json::Value;
-use support::get;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
@@ -124,7 +122,7 @@ impl Drop for Browser {
 
 #[tokio::test]
 async fn a_foreign_page_can_neither_read_nor_write() {
-    let server = support::server();
+    let server = crate::support::server();
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let api = listener.local_addr().expect("an address");
     let serving = tokio::spawn({

@@ -1,11 +1,10 @@
 //! Limits on size, number and time: a client that exceeds one affects no other.
 #![allow(clippy::expect_used)]
 
-mod support;
-
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{STAGES, get, json_request, send, stage};
 use axum::body::{Body, BodyDataStream};
 use futures::StreamExt;
 use http::Request;
@@ -14,7 +13,6 @@ use jiff::Timestamp;
 use konfidence_apiserver::ApiServer;
 use konfidence_sdk::store::engine::{Engine, Options, Scope};
 use serde_json::{Value, json};
-use support::{STAGES, get, json_request, send, stage};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket};
 use tower::ServiceExt;
@@ -84,7 +82,7 @@ fn of_length(length: usize) -> String {
 #[tokio::test]
 async fn a_body_over_three_mebibytes_is_refused_with_413() {
     let _alone = ALONE.lock().await;
-    let server = support::server();
+    let server = crate::support::server();
     let headers = [("content-type", "application/json")];
     let one = format!("{STAGES}/long");
     assert_eq!(of_length(MAX_BODY).len(), MAX_BODY);
@@ -102,7 +100,7 @@ async fn a_body_over_three_mebibytes_is_refused_with_413() {
 #[tokio::test]
 async fn an_endless_body_is_refused_in_bounded_memory() {
     let _alone = ALONE.lock().await;
-    let server = support::server();
+    let server = crate::support::server();
     let before = resident_memory();
     let chunk = axum::body::Bytes::from(vec![b' '; 1 << 20]);
     let endless = futures::stream::repeat_with(move || Ok::<_, std::convert::Infallible>(chunk.clone()));
@@ -116,7 +114,7 @@ async fn an_endless_body_is_refused_in_bounded_memory() {
 #[tokio::test]
 async fn many_fields_take_bounded_time_and_a_hundred_warnings() {
     let _alone = ALONE.lock().await;
-    let server = support::server();
+    let server = crate::support::server();
     let fields: Vec<String> = (0..100_000).map(|number| format!(r#""u{number}":1"#)).collect();
     let body = format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"x"}},{}}}"#, fields.join(","));
     let headers = [("content-type", "application/json")];
@@ -146,7 +144,7 @@ async fn many_fields_take_bounded_time_and_a_hundred_warnings() {
 #[tokio::test]
 async fn a_thousand_watches_see_every_change() {
     let _alone = ALONE.lock().await;
-    let server = support::server();
+    let server = crate::support::server();
     let path = format!("{STAGES}?watch=true");
     let mut watches = Vec::new();
     for _ in 0..1000 {
@@ -189,7 +187,7 @@ async fn a_lagging_watch_gets_410_and_others_miss_nothing() {
 #[tokio::test]
 async fn a_watch_that_is_never_read_is_closed_in_bounded_memory() {
     let _alone = ALONE.lock().await;
-    let server = support::server();
+    let server = crate::support::server();
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = listener.local_addr().expect("an address");
     let serving = tokio::spawn({
@@ -236,7 +234,7 @@ async fn a_watch_that_is_never_read_is_closed_in_bounded_memory() {
 async fn a_hundred_thousand_objects_are_listed_paged_and_watched() {
     const COUNT: usize = 100_000;
     let _alone = ALONE.lock().await;
-    let server = support::server();
+    let server = crate::support::server();
     let before = resident_memory();
     let stored = server.engine().collection(stages());
     for number in 0..COUNT {
@@ -305,7 +303,7 @@ fn stages() -> konfidence_sdk::store::engine::ResourceType {
 #[tokio::test]
 async fn a_watch_of_large_objects_lets_other_tasks_run() {
     let _alone = ALONE.lock().await;
-    let server = support::server();
+    let server = crate::support::server();
     let large = config_map("large", &"x".repeat(100_000)).to_string();
     assert_eq!(send(&server, "POST", CONFIG_MAPS, &[("content-type", "application/json")], large).await.code, 201);
     let mut watch = Watch::open(&server, &format!("{CONFIG_MAPS}?watch=1")).await;

@@ -4,14 +4,12 @@
 //! a long wait, the comment `<!-- clock: TIME -->` restarts the server with its objects at that time.
 #![allow(clippy::expect_used, reason = "what fails here fails its test")]
 
-mod support;
-
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 use std::{env, fs, thread};
 
-use support::{DEADLINE, Dev, eventually, folder, konfidence, run, three_stages};
+use crate::support::{DEADLINE, Dev, eventually, folder, konfidence, run, three_stages};
 use tokio::time::Instant;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");

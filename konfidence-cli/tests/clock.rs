@@ -1,12 +1,10 @@
 //! `konfidence dev` on a clock of its own, and the other commands against it.
 
-mod support;
-
 use std::fs;
 
+use crate::support::{Dev, TIMEOUT, folder, three_stages};
 use konfidence_sdk::sim::kratix::{binding, revision};
 use serde_json::{Value, json};
-use support::{Dev, TIMEOUT, folder, three_stages};
 
 #[test]
 fn a_data_directory_continues_at_an_earlier_or_later_time() {

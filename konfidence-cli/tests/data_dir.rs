@@ -2,12 +2,10 @@
 
 #![allow(clippy::expect_used, reason = "what fails in a helper fails its test")]
 
-mod support;
-
 use std::fs;
 use std::process::Command;
 
-use support::{Dev, eventually, folder, konfidence, run, three_stages, vector};
+use crate::support::{Dev, eventually, folder, konfidence, run, three_stages, vector};
 
 #[test]
 fn a_flow_continues_after_the_server_was_killed() {

@@ -1,10 +1,8 @@
 //! The demo, and the example that it saves.
 
-mod support;
-
 use std::process::Command;
 
-use support::{Dev, TIMEOUT, eventually, folder, konfidence, run, three_stages};
+use crate::support::{Dev, TIMEOUT, eventually, folder, konfidence, run, three_stages};
 
 /// Parts of the output, in their order.
 const STORY: [&str; 19] = [

@@ -2,8 +2,6 @@
 
 #![allow(clippy::expect_used, reason = "what fails in a helper fails its test")]
 
-mod support;
-
 use std::fs;
 use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
 use std::net::TcpStream;
@@ -12,8 +10,8 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
+use crate::support::{DEADLINE, Dev, Ended, eventually, folder, konfidence, run, three_stages, vector};
 use serde_json::json;
-use support::{DEADLINE, Dev, Ended, eventually, folder, konfidence, run, three_stages, vector};
 
 /// Runs `dev` with a manifest that it has to refuse; returns whether it wrote its kubeconfig too.
 fn dev_with(name: &str, manifest: &str) -> (Ended, bool) {

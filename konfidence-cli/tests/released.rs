@@ -5,13 +5,12 @@
 
 #![allow(clippy::expect_used, clippy::panic, reason = "what fails in a helper fails its test")]
 
-mod support;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
+use crate::support::{Dev, eventually, folder, run, vector};
 use jiff::Timestamp;
 use konfidence_apiserver::{ApiServer, persist};
 use konfidence_sdk::store::engine::Options;
@@ -19,7 +18,6 @@ use kube::api::{ApiResource, DynamicObject};
 use kube::{Api, Client, ResourceExt};
 use real_apiserver::tools;
 use serde_json::{Value, json};
-use support::{Dev, eventually, folder, run, vector};
 
 /// Unpacks the directory of each release, and returns it with its objects.
 fn releases() -> Vec<(PathBuf, Vec<DynamicObject>)> {
@@ -73,7 +71,7 @@ fn the_work_of_a_release_continues_in_its_directory() {
             continue;
         }
         let registry = address.map(|address| restore_registry(&data.with_file_name("registry"), &address));
-        let mut program = support::konfidence();
+        let mut program = crate::support::konfidence();
         program.env("PATH", tools::path());
         let simulated = ["--simulate-kratix", "--simulate-deployer", "--simulate-gateway", "--simulate-argocd"];
         let dev = Dev::start_by(program, &[&simulated[..], &["--data-dir", data.to_str().expect("text")]].concat());

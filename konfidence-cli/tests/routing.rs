@@ -1,8 +1,6 @@
 //! `examples/routing` as a user runs it: with the two simulators, and with a real Traefik that serves both hops.
 #![allow(clippy::expect_used, clippy::panic, reason = "what fails here fails its test")]
 
-mod support;
-
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
@@ -12,9 +10,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{env, thread};
 
+use crate::support::{DEADLINE, Dev, eventually, folder, konfidence, run, vector};
 use real_apiserver::tools;
 use serde_json::{Value, json};
-use support::{DEADLINE, Dev, eventually, folder, konfidence, run, vector};
 
 const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/routing");
 const STAGE: &str = "/apis/konfidence.cloud/v1alpha1/namespaces/bakery-eu/stages/dev";

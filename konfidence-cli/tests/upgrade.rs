@@ -1,14 +1,12 @@
 //! `konfidence upgrade` on `examples/fleet-upgrade` and the simulated Kratix.
 #![allow(clippy::expect_used, reason = "what fails here fails its test")]
 
-mod support;
-
 use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{Child, Stdio};
 
+use crate::support::{Dev, Ended, eventually, konfidence, run};
 use serde_json::{Value, json};
-use support::{Dev, Ended, eventually, konfidence, run};
 
 const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/fleet-upgrade");
 
@@ -38,7 +36,7 @@ struct Follower(Child, PathBuf);
 
 impl Follower {
     fn start(dev: &Dev, name: &str) -> Self {
-        let file = support::folder().join("stdout");
+        let file = crate::support::folder().join("stdout");
         // The timeout ends the process also if the test fails.
         let mut command = dev.command(&["upgrade", "status", name, "-w", "--timeout=1h"]);
         command.stdout(File::create(&file).expect("a file")).stderr(Stdio::piped());

@@ -2,14 +2,11 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "clippy knows tests by their attribute only")]
 
-#[path = "../../konfidence-kube/tests/cluster/mod.rs"]
-mod cluster;
-
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{Cluster, MANAGED, PROJECT, until};
+use crate::cluster::{Cluster, MANAGED, PROJECT, until};
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::events::v1::Event;
 use konfidence_controllers::metrics::Metrics;
@@ -116,7 +113,7 @@ async fn the_binary_promotes_reports_and_releases_its_lease() {
     serving.abort();
 }
 
-fn elected(cluster: &Cluster, identity: &str, metrics: &Metrics) -> cluster::Running {
+fn elected(cluster: &Cluster, identity: &str, metrics: &Metrics) -> crate::cluster::Running {
     let (election, metrics) = (Election::new(PROJECT, identity), Arc::new(metrics.clone()));
     cluster.run(|process| process.with(Promotions::default()).with_election(election).with_telemetry(metrics))
 }
@@ -182,12 +179,12 @@ async fn p62_a_confined_process_stays_in_its_namespaces() {
         ([PROJECT, MANAGED], "PromotionSucceeded"),
     ] {
         let running = cluster.run(|process| process.with(Promotions::default()).with_namespaces(namespaces));
-        cluster::rest().await;
+        crate::cluster::rest().await;
         let stored = json!(cluster.get::<VectorPromotionConfig>(PROJECT, "menu-to-dev").await.status).to_string();
         assert!(stored.contains(status), "{stored}");
         // Only a list across the namespaces leads from a Stage to its config.
         cluster.change::<Stage>(MANAGED, "dev", json!({"spec": {"vector": "menu:0"}})).await;
-        cluster::rest().await;
+        crate::cluster::rest().await;
         running.stop().await;
         for call in cluster.calls() {
             let is_global = ["namespaces", "customresourcedefinitions"].contains(&&*call.resource) && !call.writes();
@@ -202,11 +199,13 @@ async fn p62_a_forbidden_namespace_stops_no_other() {
     let cluster = Cluster::new().await;
     cluster.flow().await;
     cluster.assemble("menu:1").await;
-    cluster.inject(|call| (call.namespace == "cafe").then_some(cluster::Fault::Refused(http::StatusCode::FORBIDDEN)));
+    cluster.inject(|call| {
+        (call.namespace == "cafe").then_some(crate::cluster::Fault::Refused(http::StatusCode::FORBIDDEN))
+    });
     let running = cluster.run(|it| it.with(Promotions::default()).with_namespaces([PROJECT, MANAGED, "cafe"]));
-    cluster::rest().await;
+    crate::cluster::rest().await;
     cluster.change::<Stage>(MANAGED, "dev", json!({"spec": {"vector": "menu:0"}})).await;
-    cluster::rest().await;
+    crate::cluster::rest().await;
     assert!(on_stage(&cluster, "menu:1").await && !running.health.is_ready().0);
     cluster.clear_faults();
     running.ready().await;
@@ -218,7 +217,7 @@ async fn p62_a_config_reports_a_lost_role_until_it_is_back() {
     cluster.flow().await;
     let running = cluster.run(|it| it.with(Promotions::default()).with_namespaces([PROJECT, MANAGED]));
     running.ready().await;
-    cluster.inject(|call| (call.namespace == MANAGED).then_some(cluster::Fault::NoRole));
+    cluster.inject(|call| (call.namespace == MANAGED).then_some(crate::cluster::Fault::NoRole));
     tokio::time::sleep(std::time::Duration::from_mins(5)).await;
     let status = json!(cluster.get::<VectorPromotionConfig>(PROJECT, "menu-to-dev").await.status).to_string();
     assert!(status.contains("LandscapeNotReady"), "{status}");
@@ -232,16 +231,18 @@ async fn p62_a_name_that_cannot_be_read_uses_up_no_sequence() {
     let cluster = Cluster::new().await;
     cluster.flow().await;
     cluster.assemble("menu:1").await;
-    let is_denied = |call: &cluster::Call| call.resource == "vectorpromotions" && ["get", "watch"].contains(&call.verb);
+    let is_denied =
+        |call: &crate::cluster::Call| call.resource == "vectorpromotions" && ["get", "watch"].contains(&call.verb);
     // Without a delay, a stream of writes would stop the virtual clock.
-    let slow = |call: &cluster::Call| call.writes().then_some(cluster::Fault::Slow(Duration::from_secs(1)));
-    cluster.inject(move |call| if is_denied(call) { Some(cluster::Fault::NoRole) } else { slow(call) });
+    let slow =
+        |call: &crate::cluster::Call| call.writes().then_some(crate::cluster::Fault::Slow(Duration::from_secs(1)));
+    cluster.inject(move |call| if is_denied(call) { Some(crate::cluster::Fault::NoRole) } else { slow(call) });
     let running = cluster.run(|it| it.with(Promotions::default()).with_namespaces([PROJECT, MANAGED]));
     tokio::time::sleep(Duration::from_mins(2)).await;
     assert!(!running.health.is_ready().0);
     cluster.clear_faults();
     until("the vector is on the stage", async || on_stage(&cluster, "menu:1").await).await;
-    cluster::rest().await;
+    crate::cluster::rest().await;
     let config = cluster.get::<VectorPromotionConfig>(PROJECT, "menu-to-dev").await;
     assert_eq!(json!(config.status)["sequence"], 1);
 }

@@ -2,15 +2,12 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "clippy knows tests by their attribute only")]
 
-#[path = "../../konfidence-kube/tests/cluster/mod.rs"]
-mod cluster;
-
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use cluster::{Call, Cluster, Fault, MANAGED, PROJECT, rest, until};
+use crate::cluster::{Call, Cluster, Fault, MANAGED, PROJECT, rest, until};
 use http::StatusCode;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::Namespace;
@@ -183,7 +180,7 @@ async fn noise_does_not_shorten_the_back_off_of_a_failed_write() {
 }
 
 /// Runs the promotion domain with metrics.
-fn run_counted(cluster: &Cluster) -> (cluster::Running, Metrics) {
+fn run_counted(cluster: &Cluster) -> (crate::cluster::Running, Metrics) {
     let metrics = Metrics::default();
     let promotions = metrics.instrument(Promotions::default());
     (cluster.run(|process| process.with(promotions).with_telemetry(Arc::new(metrics.clone()))), metrics)

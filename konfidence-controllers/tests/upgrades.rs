@@ -2,13 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "clippy knows tests by their attribute only")]
 
-#[path = "../../konfidence-kube/tests/cluster/mod.rs"]
-mod cluster;
-
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cluster::{Cluster, Fault, MANAGED, PROJECT, rest};
+use crate::cluster::{Cluster, Fault, MANAGED, PROJECT, rest};
 use http::StatusCode;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_controllers::metrics::Metrics;

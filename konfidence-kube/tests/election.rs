@@ -2,12 +2,10 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "clippy knows tests by their attribute only")]
 
-mod cluster;
-
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{Call, Cluster, Fault, PROJECT, until};
+use crate::cluster::{Call, Cluster, Fault, PROJECT, until};
 use http::StatusCode;
 use k8s_openapi::api::coordination::v1::Lease;
 use konfidence_kube::election::{Election, campaign};

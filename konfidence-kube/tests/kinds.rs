@@ -2,13 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "clippy knows tests by their attribute only")]
 
-mod cluster;
-
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cluster::{Call, Cluster, Fault, MANAGED, PROJECT, rest, until};
+use crate::cluster::{Call, Cluster, Fault, MANAGED, PROJECT, rest, until};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_kube::process::{Controller, Tuning, Waker};

@@ -2,16 +2,14 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "clippy knows tests by their attribute only")]
 
-mod cluster;
-
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use crate::cluster::{Call, Cluster, Fault, MANAGED, PROJECT, until};
 use axum::body::Body;
 use axum::extract::Request;
 use axum::middleware::{self, Next};
-use cluster::{Call, Cluster, Fault, MANAGED, PROJECT, until};
 use futures::TryStreamExt;
 use http::StatusCode;
 use konfidence_kube::events::PostedEvents;
@@ -122,7 +120,7 @@ async fn p66_nothing_is_read_between_a_lost_write_and_the_next_list() {
     let cluster = Cluster::new().await;
     cluster.stage("dev").await;
     let store = late(&cluster, Duration::from_hours(1)).await;
-    cluster::rest().await;
+    crate::cluster::rest().await;
     store.patch(&dev(), &wants(&store.get(&dev()).await.unwrap().unwrap(), "v1")).await.unwrap();
     cluster.inject(|call| (call.verb == "list").then_some(Fault::Slow(Duration::from_secs(45))));
     assert!(store.get(&dev()).await.is_err());
@@ -141,7 +139,7 @@ async fn a_read_that_times_out_does_not_cancel_a_slow_list() {
     drop(store.changes::<Stage>());
     assert!(store.get(&dev()).await.is_err());
     assert!(store.get(&dev()).await.unwrap().is_some());
-    cluster::rest().await;
+    crate::cluster::rest().await;
     assert_eq!(cluster.calls().iter().filter(|call| call.verb == "list").count(), 1);
 }
 

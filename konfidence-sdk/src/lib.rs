@@ -19,46 +19,43 @@
 //! and the time to an ordered plan, and the [`kernel`] does the plan's steps in order and stops at the first conflict.
 //! **Any prefix of a plan is a legal state**, so a crash between two writes needs no repair.
 
-#[macro_use]
-mod ablation;
-mod annotations;
+pub mod project;
 
 #[cfg(feature = "assembly")]
-pub mod assembly;
-mod calendar;
-pub mod clock;
-pub mod condition;
-#[cfg(feature = "delivery")]
-pub mod delivery;
-#[cfg(feature = "deployer")]
-pub mod deployer;
-mod deprecated;
-pub mod event;
-#[cfg(feature = "history")]
-pub mod history;
-pub mod indexes;
-pub mod kernel;
-pub mod landscape;
-mod marks;
-pub mod naming;
-#[cfg(feature = "notification")]
-pub mod notification;
-pub mod outgoing;
-#[cfg(feature = "pipeline")]
-pub mod pipeline;
+#[doc(inline)]
+pub use konfidence_sdk_assembly as assembly;
+#[doc(hidden)]
+pub use konfidence_sdk_core::__domain_store;
 #[cfg(feature = "policy")]
-pub mod policy;
-pub mod project;
-pub mod promotion;
+#[doc(inline)]
+pub use konfidence_sdk_core::policy;
 #[cfg(feature = "registry")]
-pub mod registry;
-#[cfg(any(test, feature = "sim"))]
-pub mod sim;
-mod stages;
-pub mod store;
-pub mod text;
-pub mod upgrade;
-mod vector_version;
+#[doc(inline)]
+pub use konfidence_sdk_core::registry;
+#[doc(inline)]
+pub use konfidence_sdk_core::{
+    clock, condition, event, indexes, kernel, naming, outgoing, promotion, store, text, upgrade,
+};
+#[cfg(feature = "delivery")]
+#[doc(inline)]
+pub use konfidence_sdk_delivery as delivery;
+#[cfg(feature = "deployer")]
+#[doc(inline)]
+pub use konfidence_sdk_deployer as deployer;
+#[cfg(feature = "history")]
+#[doc(inline)]
+pub use konfidence_sdk_history as history;
+#[doc(inline)]
+pub use konfidence_sdk_landscape as landscape;
+#[cfg(feature = "notification")]
+#[doc(inline)]
+pub use konfidence_sdk_notification as notification;
+#[cfg(feature = "pipeline")]
+#[doc(inline)]
+pub use konfidence_sdk_pipeline as pipeline;
+#[cfg(feature = "sim")]
+#[doc(inline)]
+pub use konfidence_sdk_sim as sim;
 
 // The foreign types of public signatures, so that a user needs no dependency of the same version.
 pub use async_trait::async_trait;

@@ -1,5 +1,5 @@
 //! Layering: crates depend on each other along the arrows of the architecture, types and rules depend on no network
-//! crate, no domain of the SDK imports another, and imports inside the API server point down.
+//! crate, no domain in the SDK's core imports another, and imports inside the API server point down.
 
 mod domains;
 mod wording;
@@ -11,6 +11,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use crate::workspace::{self, is_part};
 use crate::{TaskError, TaskResult};
 
 /// Crates that use a network.
@@ -57,9 +58,10 @@ pub(crate) fn check(root: &Path) -> TaskResult {
     }
     violations.extend(chosen_in("konfidence-kube", &tree(root, "konfidence-kube", &[])?));
     violations.extend(against_arrows(&metadata(root)?));
-    let sdk = read_sources(&root.join("konfidence-sdk/src"))?;
+    let sdk = read_sources(&root.join("konfidence-sdk"))?;
     let domains = domains::discover(&sdk);
     violations.extend(imports_across(&sdk, &domains));
+    violations.extend(unbuilt_tests(root)?);
     violations.extend(domains::omissions(root, crate::facts::get(root)?, &domains));
     violations.extend(wording::violations(root)?);
     for folder in ["konfidence-api/src", "konfidence-apiserver/src"] {
@@ -99,7 +101,7 @@ fn against_arrows(metadata: &Value) -> Vec<String> {
     let mut violations = Vec::new();
     for package in metadata["packages"].as_array().into_iter().flatten() {
         let Some(name) = package["name"].as_str().filter(|name| name.starts_with("konfidence-")) else { continue };
-        if !ARROWS.iter().any(|(known, _)| *known == name) {
+        if !is_part(name) && !ARROWS.iter().any(|(known, _)| *known == name) {
             violations.push(format!("add {name} to docs/architecture.md and to ARROWS in xtask/src/layering.rs"));
             continue;
         }
@@ -114,6 +116,13 @@ fn against_arrows(metadata: &Value) -> Vec<String> {
 
 /// Returns whether arrows lead from one crate to another.
 fn leads_to(from: &str, to: &str) -> bool {
+    // Only the SDK names its parts. They build on the core, and the simulator has the plug of landscapes.
+    if is_part(from) {
+        let is_plug = (from, to) == ("konfidence-sdk-sim", "konfidence-sdk-landscape");
+        return is_plug || ["konfidence-sdk-core", "konfidence-types"].contains(&to);
+    } else if is_part(to) {
+        return from == "konfidence-sdk";
+    }
     let mut below = ARROWS.iter().filter(|(name, _)| *name == from).flat_map(|(_, below)| *below);
     below.any(|next| *next == to || leads_to(next, to))
 }
@@ -143,29 +152,41 @@ fn features(line: &str) -> impl Iterator<Item = &str> {
     list.split(']').next().unwrap_or_default().split(',').filter(|feature| !feature.is_empty())
 }
 
-/// Returns the files of a domain that name another domain of the SDK, and those of the kernels and the ports that name
-/// any.
+/// Returns the files in the SDK's core that name a domain other than their own, and those of the simulator's kernel that
+/// name any. The compiler keeps the domains apart that are crates.
 fn imports_across(sdk: &BTreeMap<PathBuf, String>, domains: &[&str]) -> Vec<String> {
     let mut violations = Vec::new();
-    for room in domains.iter().copied().chain(["kernel", "sim/kernel", "store", "registry"]) {
-        for (path, text) in sdk.iter().filter(|(path, _)| path.starts_with(room)) {
-            // The simulator's plugs are siblings of its kernel, and kinds are strings there: the mere word counts.
-            // It has a history of its own, that of the writes.
-            let is_named = |other: &str| {
-                names(text, other)
-                    || (room == "sim/kernel" && other != "history" && text.to_lowercase().contains(other))
-            };
-            let named = domains.iter().filter(|other| **other != room && is_named(other));
-            violations.extend(named.map(|other| {
-                format!("konfidence-sdk/src/{} names the domain {other}; domains share the kernel only", path.display())
-            }));
-        }
+    for (path, text) in sdk {
+        let in_core = path.strip_prefix("core/src").ok().and_then(|path| path.iter().next()?.to_str());
+        // The simulator's plugs are siblings of its kernel, and kinds are strings there: the mere word counts.
+        // It has a history of its own, that of the writes.
+        let is_named = |other: &str| match in_core {
+            Some(room) => room != other && room != "deprecated" && names(text, other),
+            None => path.starts_with("sim/src/kernel") && other != "history" && text.to_lowercase().contains(other),
+        };
+        violations.extend(domains.iter().filter(|other| is_named(other)).map(|other| {
+            format!("konfidence-sdk/{} names the domain {other}; domains share the kernel only", path.display())
+        }));
     }
     violations.sort();
     violations
 }
 
-/// Returns every file below a folder: its relative path and its text.
+/// Returns the files with tests in libraries whose manifest says that they have none, so that those would never run.
+fn unbuilt_tests(root: &Path) -> TaskResult<Vec<String>> {
+    let mut violations = Vec::new();
+    for package in workspace::packages(root)? {
+        if package.targets.iter().any(|it| it.kind == ["lib"] && !it.test) {
+            let sources = read_sources(&package.folder().join("src"))?;
+            violations.extend(sources.iter().filter(|(_, text)| text.contains("#[cfg(test)]")).map(|(path, _)| {
+                format!("{}: src/{} has tests; remove `test = false` from the manifest", package.name, path.display())
+            }));
+        }
+    }
+    Ok(violations)
+}
+
+/// Returns every Rust file below a folder: its relative path and its text.
 fn read_sources(root: &Path) -> TaskResult<BTreeMap<PathBuf, String>> {
     let mut sources = BTreeMap::new();
     let mut folders = vec![PathBuf::new()];
@@ -176,7 +197,7 @@ fn read_sources(root: &Path) -> TaskResult<BTreeMap<PathBuf, String>> {
             let path = folder.join(entry.file_name());
             if entry.path().is_dir() {
                 folders.push(path);
-            } else {
+            } else if path.extension().is_some_and(|extension| extension == "rs") {
                 sources.insert(path, fs::read_to_string(entry.path()).map_err(failed)?);
             }
         }
@@ -250,6 +271,9 @@ mod tests {
             ("konfidence-kube", "konfidence-apiserver", Some("dev"), 0),
             ("konfidence-kube", "konfidence-apiserver", None, 1),
             ("konfidence-sdk", "wire", Some("build"), 1),
+            ("konfidence-sdk-delivery", "konfidence-sdk-core", None, 0),
+            ("konfidence-sdk-delivery", "konfidence-sdk-deployer", None, 1),
+            ("konfidence-kube", "konfidence-sdk-core", None, 1),
             ("konfidence-oven", "konfidence-types", None, 1),
         ] {
             let dependencies = serde_json::json!([{"name": dependency, "kind": kind, "path": "."}, {"name": "serde"}]);

@@ -8,9 +8,9 @@ use std::process::Command;
 use crate::{TaskError, TaskResult};
 
 /// Folder of the decisions.
-const FOLDER: &str = "konfidence-sdk/src/promotion/decide";
+const FOLDER: &str = "konfidence-sdk/core/src/promotion/decide";
 /// Filters of the tests that run for each mutant: those of the rules, and the scripts of the ablations.
-const TESTS: [&str; 2] = ["promotion::", "sim::tests::ablation::promotion::each"];
+const TESTS: [&str; 2] = ["promotion::", "tests::ablation::promotion::each"];
 
 /// Runs cargo-mutants on these files of the folder, or on all of them.
 pub(crate) fn run(root: &Path, files: &[String]) -> TaskResult {
@@ -19,7 +19,8 @@ pub(crate) fn run(root: &Path, files: &[String]) -> TaskResult {
         files => files.iter().map(|file| format!("{FOLDER}/{file}.rs")).collect(),
     };
     let mut command = Command::new(env!("CARGO"));
-    command.current_dir(root).args(["mutants", "--package", "konfidence-sdk", "--features", "sim"]);
+    command.current_dir(root).args(["mutants", "--package", "konfidence-sdk-core"]);
+    command.args(["--test-package", "konfidence-sdk-core,konfidence-sdk-sim"]);
     for file in &files {
         command.args(["--file", file]);
     }

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::program::{self, succeed};
-use crate::workspace::{self, Package};
+use crate::workspace::{self, Package, is_part};
 use crate::{TaskError, TaskResult, files, pattern};
 
 /// The example that the demo plays, and the folder of its copy in the command line's package.
@@ -41,9 +41,10 @@ pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
 
 /// Returns what is wrong with a package that holds the files of `list`.
 fn lacks(package: &Package, list: &str) -> TaskResult<Vec<String>> {
-    let missing = ["LICENSE", "README.md"].into_iter().filter(|name| list.lines().all(|file| file != *name));
+    let readme = if is_part(&package.name) { "PARTS.md" } else { "README.md" };
+    let missing = ["LICENSE", readme].into_iter().filter(|name| list.lines().all(|file| file != *name));
     let mut faults: Vec<_> = missing.map(|name| format!("the package has no {name}")).collect();
-    if package.metadata["docs"]["rs"]["all-features"] != true {
+    if !is_part(&package.name) && package.metadata["docs"]["rs"]["all-features"] != true {
         faults.push("add [package.metadata.docs.rs] with all-features = true".to_owned());
     }
     let held: BTreeSet<_> = list.lines().filter_map(|file| package.folder().join(file).canonicalize().ok()).collect();
@@ -89,7 +90,8 @@ pub(crate) fn install(root: &Path) -> TaskResult {
         cargo.env("CARGO_TARGET_DIR", &target);
         cargo
     };
-    for package in published.iter().filter(|package| package.targets("bin").next().is_none()) {
+    for package in published.iter().filter(|package| package.targets("bin").next().is_none() && !is_part(&package.name))
+    {
         succeed(&mut cargo(&["check", "--package", &package.name, "--features=k8s-openapi/v1_36"]))?;
     }
     let (folder, repository) = (format!("konfidence-cli-{VERSION}"), format!("file://{}", root.display()));

@@ -23,6 +23,14 @@ pub(crate) struct Package {
 pub(crate) struct Target {
     pub(crate) name: String,
     pub(crate) kind: Vec<String>,
+    pub(crate) src_path: PathBuf,
+    /// Whether cargo builds its unit tests.
+    pub(crate) test: bool,
+}
+
+/// Returns whether a package or a library is one of the parts that `konfidence-sdk` exports, and that no program names.
+pub(crate) fn is_part(name: &str) -> bool {
+    name.starts_with("konfidence-sdk-") || name.starts_with("konfidence_sdk_")
 }
 
 impl Package {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use konfidence_sdk::policy::{RolloutState, StageName, failed_watch, is_proven};
-use konfidence_types::condition_type::{READY, STALLED};
+use konfidence_sdk::policy::{RolloutState, StageName, failed_watch, is_active, is_proven};
+use konfidence_types::condition_type::STALLED;
 use konfidence_types::{GoDuration, Stage, StageReason, condition};
 
 use crate::application::is_in_place;
@@ -81,14 +81,8 @@ async fn look(
 }
 
 fn is_serving(stage: &Stage, vector: &str) -> bool {
-    let Some(status) = &stage.status else { return false };
-    // A Stage that has returned to its active vector keeps the earlier generation, and says so in `Ready`.
-    let is_ready = condition(&status.conditions, READY).is_some_and(|it| {
-        it.reason == StageReason::Active.as_str() && it.observed_generation == stage.metadata.generation
-    });
-    status.active.as_ref().filter(|active| active.vector == vector).is_some_and(|active| {
-        stage.spec.vector != vector || Some(active.stage_generation) == stage.metadata.generation || is_ready
-    })
+    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    active.is_some_and(|active| active.vector == vector) && (stage.spec.vector != vector || is_active(stage))
 }
 
 /// Returns why the present vector of a Stage that is updated in place goes no further, which needs no rollout.

@@ -15,8 +15,8 @@ use konfidence_sdk::registry::{Artifact, Descriptor, Manifest, MemoryRegistry, R
 use real_apiserver::tools;
 use serde_json::json;
 
+use crate::assembly::{cosign, credentials, secret, serve, template};
 use crate::support::Dev;
-use crate::{cosign, credentials, secret, serve, template};
 
 fn repository(path: &str) -> Repository {
     Repository::new("memory", path).unwrap()

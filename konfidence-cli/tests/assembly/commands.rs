@@ -14,8 +14,8 @@ use real_apiserver::registry::Clients;
 use real_apiserver::tools;
 use serde_json::json;
 
+use crate::assembly::{credentials, secret, serve, template};
 use crate::support::{Dev, Ended, three_stages};
-use crate::{credentials, secret, serve, template};
 
 fn words(text: &str) -> Vec<String> {
     text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect()

@@ -8,8 +8,8 @@ use konfidence_sdk::registry::{Credential, MemoryRegistry};
 use real_apiserver::tools;
 use serde_json::json;
 
+use crate::assembly::{serve, template};
 use crate::support::{Dev, konfidence};
-use crate::{serve, template};
 
 #[test]
 fn a115_a116_a_helper_renews_a_login_for_granted_repositories() {

@@ -13,8 +13,8 @@ use real_apiserver::registry::{Distribution, Options};
 use real_apiserver::tools;
 use serde_json::json;
 
+use crate::assembly::{cosign, secret, serve, template};
 use crate::support::{Dev, eventually, folder};
-use crate::{cosign, secret, serve, template};
 
 /// Withholds the answer to one request of a push, after the registry has carried it out.
 #[derive(Default)]

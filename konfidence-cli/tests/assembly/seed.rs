@@ -6,8 +6,8 @@ use real_apiserver::registry::{Distribution, Login, Options, PASSWORD};
 use real_apiserver::tools;
 use serde_json::{Value, json};
 
+use crate::assembly::{cosign, credentials, object, secret, template};
 use crate::support::{Dev, eventually, folder, konfidence, run};
-use crate::{cosign, credentials, object, secret, template};
 
 /// A49, A50, A57, A65, A73, A85, A100, A104, I5, I6
 #[test]

@@ -87,7 +87,7 @@ fn each_receiver_accepts_its_messages_while_another_hangs_and_no_url_is_shown() 
     dev.konfidence(&["notify", "test", "moved"]).fails(6, &["answered 307"]);
     dev.konfidence(&["notify", "test", "unlisted"]).fails(6, &["localhost"]);
 
-    dev.konfidence(&["promote", "test-to-prod", &crate::vector("1.0.0"), "-m", &HOSTILE.repeat(30)]).ok();
+    dev.konfidence(&["promote", "test-to-prod", &crate::commands::vector("1.0.0"), "-m", &HOSTILE.repeat(30)]).ok();
     let is_whole = |body: &&String| {
         body.contains(HOSTILE) && body.contains("https://console.example/p/bakery/flows/test-to-prod?dialog=approve")
     };

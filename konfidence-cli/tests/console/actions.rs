@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::support::{Project, Server, each, objects};
+use crate::console::support::{Project, Server, each, objects};
 
 /// W19, W23, W24, W44, W48
 #[tokio::test]

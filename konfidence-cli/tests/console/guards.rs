@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::support::{Project, Server};
+use crate::console::support::{Project, Server};
 
 /// W52, W53
 #[tokio::test]

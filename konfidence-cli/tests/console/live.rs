@@ -4,7 +4,7 @@ use browser::node::Packages;
 use browser::{Browser, Process};
 use serde_json::json;
 
-use crate::support::{Project, Server, objects};
+use crate::console::support::{Project, Server, objects};
 
 const HOSTILE: &str = "<img/src=x/onerror=alert(1)>\"'&amp;\u{202e}txt\u{200b}";
 const SHOWN: &str = r#"<img/src=x/onerror=alert(1)>"'&amp;\u{202e}txt\u{200b}"#;

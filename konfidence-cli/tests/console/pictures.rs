@@ -1,4 +1,4 @@
-//! Screenshots. `cargo test --package konfidence-cli --test console pictures -- --ignored` writes those of the book and
+//! Screenshots. `cargo test --package konfidence-cli console::pictures -- --ignored` writes those of the book and
 //! the README, and every page in both themes and several widths into `target/tmp/console`.
 
 use std::fs;
@@ -6,7 +6,7 @@ use std::path::Path;
 
 use browser::Browser;
 
-use crate::support::Server;
+use crate::console::support::Server;
 
 /// What a page is shown with besides the demo's bakery.
 #[derive(Clone, Copy, PartialEq)]

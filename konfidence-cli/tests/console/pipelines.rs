@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use crate::support::each;
-use crate::tour::Tour;
+use crate::console::support::each;
+use crate::console::tour::Tour;
 
 const ORDERS: &str = "/projects/bakery/orders";
 

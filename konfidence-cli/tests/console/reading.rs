@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::support::{Project, Server, each, objects};
+use crate::console::support::{Project, Server, each, objects};
 
 /// W7, W8, W10, W12
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! The part of the tour that has versions, histories, gates and rollouts.
 
-use crate::tour::Tour;
+use crate::console::tour::Tour;
 
 /// Opens the dialog of a button, and confirms it with a reason.
 async fn because(tour: &Tour, place: &str, button: &str, reason: &str) {

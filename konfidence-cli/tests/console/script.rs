@@ -4,7 +4,7 @@ use std::fs;
 
 use browser::node::Packages;
 
-use crate::support::{Project, Server};
+use crate::console::support::{Project, Server};
 
 const SCRIPT: &str = "../konfidence-api/assets/console.js";
 

@@ -4,8 +4,8 @@ use browser::Browser;
 use browser::node::Packages;
 use serde_json::json;
 
-use crate::pipelines;
-use crate::support::{Server, each};
+use crate::console::pipelines;
+use crate::console::support::{Server, each};
 
 pub(crate) struct Tour {
     pub(crate) browser: Browser,
@@ -47,7 +47,7 @@ async fn every_page_and_action_of_the_demo_works() {
     approving(&tour).await;
     steering_a_flow(&tour).await;
     stages_templates_and_search(&tour).await;
-    crate::releases::all(&tour).await;
+    crate::console::releases::all(&tour).await;
     upgrading(&tour).await;
     pipelines::all(&tour).await;
 }

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use crate::server::Api;
-use crate::watcher::Seen;
-use crate::writer::{Writer, counter};
+use crate::crash::server::Api;
+use crate::crash::watcher::Seen;
+use crate::crash::writer::{Writer, counter};
 
 /// Kinds that are written: one of the core, one of ours, one defined by the test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,8 +4,8 @@ use futures::{AsyncBufReadExt, TryStreamExt};
 use serde_json::Value;
 use tokio::task::JoinHandle;
 
-use crate::history::{Facts, Key, Kind, version};
-use crate::server::{Api, Response};
+use crate::crash::history::{Facts, Key, Kind, version};
+use crate::crash::server::{Api, Response};
 
 /// An event of a watch.
 #[derive(Clone, Debug)]

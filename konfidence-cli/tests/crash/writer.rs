@@ -6,8 +6,8 @@ use konfidence_sdk::store::engine::seeded;
 use serde_json::{Value, json};
 use tokio::sync::watch::Sender;
 
-use crate::history::{Key, Kind, Slot, Write};
-use crate::server::{Api, Response};
+use crate::crash::history::{Key, Kind, Slot, Write};
+use crate::crash::server::{Api, Response};
 
 /// Number of objects of each kind that a writer has.
 const NAMES: u64 = 4;

@@ -6,8 +6,8 @@ use konfidence_controllers::domains;
 use real_apiserver::tools;
 use serde_json::{Value, json};
 
+use crate::pipeline::world::{ROOT, text};
 use crate::support::run;
-use crate::world::{ROOT, text};
 
 fn render(template: &str, values: &[String]) -> Vec<Value> {
     let mut helm = tools::command("helm");

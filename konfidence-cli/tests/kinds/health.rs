@@ -6,8 +6,8 @@ use konfidence_types::catalogue;
 use real_apiserver::tools;
 use serde_json::{Map, Value, json};
 
+use crate::pipeline::world::{ROOT, text};
 use crate::support::run;
-use crate::world::{ROOT, text};
 
 /// The data of the patch.
 static SCRIPTS: LazyLock<Map<String, Value>> = LazyLock::new(|| {

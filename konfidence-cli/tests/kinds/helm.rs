@@ -3,9 +3,9 @@
 use konfidence_types::catalogue;
 use serde_json::Value;
 
-use crate::health::judge;
+use crate::kinds::health::judge;
+use crate::pipeline::world::World;
 use crate::support::{Ended, run};
-use crate::world::World;
 
 /// Splits an object of the form `KIND NAMESPACE/NAME MEMBERS-OF-THE-SPEC`.
 fn parts(object: &str) -> (&str, &str, &str, &str) {

@@ -18,8 +18,8 @@ use real_apiserver::registry::Options;
 use real_apiserver::{Disk, Role, Server, tools};
 use serde_json::{Value, json};
 
+use crate::pipeline::world::{World, dev, has_programs, text};
 use crate::support::{eventually, folder, konfidence, run};
-use crate::world::{World, dev, has_programs, text};
 
 /// Set in the copy of the test that runs in a network namespace.
 const INSIDE: &str = "KONFIDENCE_IN_NETWORK_NAMESPACE";

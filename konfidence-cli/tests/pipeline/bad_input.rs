@@ -5,8 +5,8 @@
 use real_apiserver::registry::Options;
 use serde_json::{Value, json};
 
+use crate::pipeline::world::{World, dev, has_programs, text};
 use crate::support::run;
-use crate::world::{World, dev, has_programs, text};
 
 const LAYER: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
 

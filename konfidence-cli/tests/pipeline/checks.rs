@@ -3,7 +3,7 @@
 use http::{StatusCode, Uri};
 use real_apiserver::registry::Options;
 
-use crate::world::{World, dev, has_programs, text};
+use crate::pipeline::world::{World, dev, has_programs, text};
 
 #[test]
 fn a_failed_check_rolls_back_and_holds_the_next_stage() {

@@ -10,8 +10,8 @@ use real_apiserver::registry::Clients;
 use serde_json::json;
 use tokio::time::Instant;
 
+use crate::pipeline::world::{ROOT, dev, has_programs, shell};
 use crate::support::{DEADLINE, run};
-use crate::world::{ROOT, dev, has_programs, shell};
 
 const HOST: &str = "127.0.0.1:5050";
 

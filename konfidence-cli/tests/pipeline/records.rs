@@ -5,8 +5,8 @@ use konfidence_sdk::clock::{Clock, SystemClock};
 use real_apiserver::registry::{Login, Options};
 use serde_json::{Value, json};
 
+use crate::pipeline::world::{World, dev, has_programs, text};
 use crate::support::run;
-use crate::world::{World, dev, has_programs, text};
 
 /// Runs the command of Kokumi's documentation, and returns the predicate of the one record that it prints.
 fn verify_attestation(world: &World, kind: &str, entry: &Value) -> Value {

@@ -3,8 +3,8 @@
 use konfidence_sdk::registry::MemoryRegistry;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, Shell, has};
-use crate::monitoring::assert_own_queries_match;
+use crate::chart::cluster::{Cluster, Shell, has};
+use crate::chart::monitoring::assert_own_queries_match;
 
 #[test]
 fn a107_only_assembly_opens_secrets_registries_and_the_hook() {

@@ -1,6 +1,6 @@
 //! Rendering, installation, upgrade and removal.
 
-use crate::cluster::{Cluster, Shell, has};
+use crate::chart::cluster::{Cluster, Shell, has};
 
 const HELM: &str = "helm -n konfidence-system";
 

@@ -1,6 +1,6 @@
 //! Installation in another namespace, with the overlay that `docs/install.md` shows.
 
-use crate::cluster::{Cluster, documented};
+use crate::chart::cluster::{Cluster, documented};
 
 #[tokio::test]
 async fn an_overlay_carries_its_namespace_into_the_policies() {

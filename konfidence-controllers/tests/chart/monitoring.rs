@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::cluster::{Shell, has};
+use crate::chart::cluster::{Shell, has};
 
 /// Returns the groups of alerts, and one that records the query of each panel, with `domains` besides the default ones.
 fn groups(domains: &[&str]) -> Vec<Value> {

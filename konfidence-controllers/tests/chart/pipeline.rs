@@ -6,8 +6,8 @@ use konfidence_sdk::sim::argocd;
 use real_apiserver::registry::{Distribution, Options};
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, Shell, has};
-use crate::monitoring::assert_own_queries_match;
+use crate::chart::cluster::{Cluster, Shell, has};
+use crate::chart::monitoring::assert_own_queries_match;
 
 const RESERVED: &str = "is reserved for the Konfidence controllers";
 

@@ -16,8 +16,8 @@ use real_apiserver::etcd::{self, Write};
 use real_apiserver::tools;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, Pod, TIMEOUT, documented_in};
-use crate::monitoring::assert_queries_match;
+use crate::chart::cluster::{Cluster, Pod, TIMEOUT, documented_in};
+use crate::chart::monitoring::assert_queries_match;
 
 const HELM: &str = "helm -n konfidence-system";
 const VECTOR: &str = "registry.example/bakery//menu:1.0.0";

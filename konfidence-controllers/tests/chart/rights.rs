@@ -11,8 +11,8 @@ use kube::api::{ApiResource, DeleteParams, DynamicObject, GroupVersionKind, Patc
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::{Cluster, TIMEOUT, documented};
-use crate::monitoring::assert_queries_match;
+use crate::chart::cluster::{Cluster, TIMEOUT, documented};
+use crate::chart::monitoring::assert_queries_match;
 
 /// The cases include those of R85, A103 and G9.
 #[tokio::test]

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::cluster::{Shell, has};
+use crate::chart::cluster::{Shell, has};
 
 /// Renders every kind of object of the chart with `values`. Returns all objects and the pod, or `None` without Helm.
 fn render(values: &str) -> Option<(Vec<Value>, Value)> {

@@ -4,7 +4,7 @@ use clap::{Args, Command, FromArgMatches};
 use konfidence_controllers::arguments::Arguments;
 use serde_json::Value;
 
-use crate::cluster::{Shell, has};
+use crate::chart::cluster::{Shell, has};
 
 #[test]
 fn selectors_and_ports_meet_the_pods() {

@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::world::until;
+use crate::routing::world::until;
 
 /// Time between two requests of one client.
 const PAUSE: Duration = Duration::from_millis(100);

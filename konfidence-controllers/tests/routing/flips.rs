@@ -8,11 +8,11 @@ use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt};
 use serde_json::json;
 
-use crate::clients::{self, Clients};
-use crate::flux::{Flux, Workload};
-use crate::tripwire::{After, Tripwire};
-use crate::world::{World, until};
-use crate::{cluster, templates};
+use crate::routing::clients::{self, Clients};
+use crate::routing::flux::{Flux, Workload};
+use crate::routing::tripwire::{After, Tripwire};
+use crate::routing::world::{World, until};
+use crate::routing::{cluster, templates};
 
 /// One for each kill, and one for the metrics of a process that was not killed.
 const FLIPS: usize = KILLS.len() + 1;

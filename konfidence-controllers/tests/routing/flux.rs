@@ -25,7 +25,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::world::until;
+use crate::routing::world::until;
 
 /// Every backend that was started, by its vector id. One without a guard has been told to stop.
 type Backends = Mutex<BTreeMap<String, (SocketAddr, Option<DropGuard>)>>;

@@ -1,6 +1,6 @@
 //! The templates for Argo CD against its definitions, and the limits of what the deployer may write.
 
-use crate::world::World;
+use crate::routing::world::World;
 
 pub(crate) async fn fit_argo_cd_and_the_policies(world: &World) {
     let shell = world.shell();

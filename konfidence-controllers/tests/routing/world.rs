@@ -10,7 +10,7 @@ use real_apiserver::registry::{Distribution, Login, Options};
 use real_apiserver::traefik::{self, Traefik};
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::{Cluster, Container, Pod, Shell, TIMEOUT, documented_in};
+use crate::routing::cluster::{Cluster, Container, Pod, Shell, TIMEOUT, documented_in};
 
 pub(crate) const SYSTEM: &str = "konfidence-system";
 const DEPLOYMENT: &str = "konfidence-controllers";

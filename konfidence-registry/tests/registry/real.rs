@@ -125,7 +125,7 @@ fn a104_the_table_of_ranges_is_what_helm_says() {
     if !tools::has(&["helm"], "ranges of versions") {
         return;
     }
-    let table = include_str!("../../../konfidence-sdk/src/registry/tags/ranges.txt");
+    let table = include_str!("../../../konfidence-sdk/core/src/registry/tags/ranges.txt");
     let (versions, rows) = table.split_once('\n').unwrap();
     let ranges: Vec<_> = rows.lines().map(|row| row.split_once(':').unwrap().0).collect();
     let clients = Clients::new("127.0.0.1:1", None, &json!({}));

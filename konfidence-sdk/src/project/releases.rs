@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use konfidence_sdk_core::internal::marks::{GATED, Marked};
 use konfidence_types::policy::Author;
 use konfidence_types::{GoDuration, TargetRef, VectorPromotion};
 use kube::ResourceExt;
 
 use crate::kernel::{Classified, Reconciler, RefusalClass};
-use crate::marks::{GATED, Marked};
 use crate::policy::{GateState, Policies, StageName};
 use crate::promotion::{Promotions, Refusal};
 use crate::store::Key;

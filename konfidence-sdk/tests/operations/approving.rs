@@ -6,7 +6,7 @@ use konfidence_sdk::store::{Fault, MemoryStore, ObjectStore, Precondition, Store
 use konfidence_sdk::types::{VectorPromotion, condition};
 use serde_json::{Value, json};
 
-use crate::fixture::{Fixture, RacingStore, config, noon, promotion_key, stage, succeeded};
+use crate::operations::fixture::{Fixture, RacingStore, config, noon, promotion_key, stage, succeeded};
 
 fn approve_at_once(store: &MemoryStore, by: &str) {
     let key = promotion_key("dev-to-test-1");
@@ -74,7 +74,9 @@ async fn p16_p22_a_concurrently_superseded_promotion_is_refused() {
     let fixture = Fixture::gated().await;
     let racing = RacingStore::new(fixture.memory(), Verb::PatchStatus, |memory| {
         let key = promotion_key("dev-to-test-1");
-        crate::fixture::change_status(memory, &key, succeeded("False", "PromotionSuperseded")).now_or_never().unwrap();
+        crate::operations::fixture::change_status(memory, &key, succeeded("False", "PromotionSuperseded"))
+            .now_or_never()
+            .unwrap();
     });
     let key = promotion_key("dev-to-test-1");
     let refused = fixture.over(racing).approve(&key, "anna").await.unwrap_err();

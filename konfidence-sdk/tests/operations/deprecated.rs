@@ -7,7 +7,7 @@ use konfidence_sdk::promotion::{self, Action, Inbox, Phase, PromotionStore, Refu
 use konfidence_sdk::store::{Key, MemoryStore, ObjectStore};
 use konfidence_sdk::types::{Landscape, LandscapeSpec, PromotionState};
 
-use crate::fixture::{Fixture, noon};
+use crate::operations::fixture::{Fixture, noon};
 
 fn sendable<F: Future + Send>(future: F) -> F {
     future

@@ -7,7 +7,7 @@ use konfidence_sdk::store::{ObjectStore, Precondition, Verb};
 use konfidence_sdk::types::{SourceRef, TargetRef};
 use serde_json::{Value, json};
 
-use crate::fixture::{Fixture, RacingStore, change, config, noon, promotion_key, stage, succeeded};
+use crate::operations::fixture::{Fixture, RacingStore, change, config, noon, promotion_key, stage, succeeded};
 
 fn at(time: &str) -> Option<Timestamp> {
     format!("2026-03-01T{time}Z").parse().map(Some).unwrap()

@@ -5,7 +5,7 @@ use konfidence_sdk::store::ObjectStore;
 use konfidence_sdk::types::condition;
 use serde_json::json;
 
-use crate::fixture::{Fixture, config};
+use crate::operations::fixture::{Fixture, config};
 
 /// Returns a fixture whose source is at `menu:2` and in which anna has rolled dev back to `menu:1`.
 async fn rolled_back() -> Fixture {

@@ -5,7 +5,7 @@ use konfidence_sdk::store::Namespace;
 use konfidence_sdk::types::{Landscape, SourceRef, Stage, TargetRef, label};
 use serde_json::json;
 
-use crate::fixture::{Fixture, config};
+use crate::operations::fixture::{Fixture, config};
 
 /// Returns the names in each chain.
 fn names(overview: &Overview) -> Vec<Vec<&str>> {

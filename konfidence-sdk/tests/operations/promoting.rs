@@ -6,7 +6,7 @@ use konfidence_sdk::store::{Fault, Key, ObjectStore, Precondition, StoreError, V
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorTemplate};
 use serde_json::{Value, json};
 
-use crate::fixture::{Fixture, RacingStore, config, noon, promotion_key, succeeded};
+use crate::operations::fixture::{Fixture, RacingStore, config, noon, promotion_key, succeeded};
 
 #[tokio::test]
 async fn p18_retry_keeps_vector_and_target_with_the_current_gate() {
@@ -38,7 +38,7 @@ async fn p38_retry_skips_the_delay_and_resets_the_failure_count() {
     let fixture = Fixture::gated().await;
     fixture.set_status("dev-to-test-1", succeeded("False", "PromotionFailed")).await;
     let annotated = json!({"metadata": {"annotations": {"konfidence.cloud/failures": "4"}}});
-    crate::fixture::change(fixture.memory(), &promotion_key("dev-to-test-1"), annotated).await;
+    crate::operations::fixture::change(fixture.memory(), &promotion_key("dev-to-test-1"), annotated).await;
     fixture.settle("dev-to-test").await;
     assert_eq!(fixture.promotions().await, ["dev-to-test-1"], "drift waits");
 
@@ -116,7 +116,7 @@ async fn p52_a_refusal_of_the_server_is_returned_unchanged() {
 async fn p13_the_sequence_counts_from_the_record_if_status_is_lost() {
     let fixture = Fixture::automatic().await;
     fixture.memory().delete(&promotion_key("menu-to-dev-1"), &Precondition::NONE).await.unwrap();
-    crate::fixture::change_status::<VectorPromotionConfig>(
+    crate::operations::fixture::change_status::<VectorPromotionConfig>(
         fixture.memory(),
         &config("menu-to-dev"),
         json!({"sequence": 0}),

@@ -10,7 +10,7 @@ use konfidence_sdk::store::{
 use konfidence_sdk::types::{SourceRef, TargetRef, VectorPromotion};
 use serde_json::{Value, json};
 
-use crate::fixture::{Fixture, config, noon, promotion_key};
+use crate::operations::fixture::{Fixture, config, noon, promotion_key};
 
 /// A store that changes the body of every write, as a schema or mutating admission does.
 pub(crate) struct Mutating(pub(crate) MemoryStore, pub(crate) Box<dyn Fn(&mut Value) + Send + Sync>);

@@ -5,7 +5,7 @@ use konfidence_sdk::store::Key;
 use konfidence_sdk::types::{SourceRef, TargetRef, VectorTemplate};
 use serde_json::{Value, json};
 
-use crate::fixture::{Fixture, change_status, config};
+use crate::operations::fixture::{Fixture, change_status, config};
 
 fn menu() -> Key<VectorTemplate> {
     Key::new("bakery", "menu")

@@ -9,7 +9,7 @@ use self::Given::{
     Suspended, Ungated, Unreadable, UnreadableSource, Waiting,
 };
 use self::Operation::{Approve, Promote, Reject, Release, Retry, Suspend};
-use crate::fixture::{Fixture, change_status, config, promotion_key, succeeded};
+use crate::operations::fixture::{Fixture, change_status, config, promotion_key, succeeded};
 
 const CONFIG: &str = "dev-to-test";
 /// Waits for approval, unless the row changes it.

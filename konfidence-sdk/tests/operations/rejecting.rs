@@ -4,7 +4,7 @@ use konfidence_sdk::store::Verb;
 use konfidence_sdk::types::condition;
 use serde_json::{Value, json};
 
-use crate::fixture::{Fixture, succeeded};
+use crate::operations::fixture::{Fixture, succeeded};
 
 #[tokio::test]
 async fn p18_rejection_records_user_time_and_reason_in_one_write() {

@@ -5,7 +5,7 @@ use konfidence_sdk::store::Verb;
 use konfidence_sdk::types::condition;
 use serde_json::json;
 
-use crate::fixture::{Fixture, RacingStore, config, promotion_key, succeeded};
+use crate::operations::fixture::{Fixture, RacingStore, config, promotion_key, succeeded};
 
 const FLOW: &str = "dev-to-test";
 

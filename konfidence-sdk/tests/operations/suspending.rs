@@ -4,7 +4,7 @@ use futures::FutureExt;
 use konfidence_sdk::store::{ObjectStore, Verb};
 use serde_json::json;
 
-use crate::fixture::{Fixture, RacingStore, change, config};
+use crate::operations::fixture::{Fixture, RacingStore, change, config};
 
 #[tokio::test]
 async fn p14_a_suspended_config_creates_nothing_until_resumed() {

@@ -11,7 +11,7 @@ use konfidence_types::kratix::{PromiseRevision, ResourceBinding};
 use konfidence_types::upgrade::{UpgradePlan, UpgradeRun};
 use serde_json::{Value, json};
 
-use crate::server::Traffic;
+use crate::upgrade::server::Traffic;
 
 /// Completes `12:05` or `12:05:30` to an instant of Monday, 1 June 2026, and `03-29T01:00` to one of that year; UTC.
 pub(crate) fn at(time: &str) -> Timestamp {

@@ -1,6 +1,6 @@
 //! The record of the last run, deletion and retention (sections 15 and 16).
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 #[test]
 fn u77_u78_a_deleted_run_is_cancelled_and_recorded() {

@@ -1,6 +1,6 @@
 //! The evaluation of one entry (section 4). The run is created at 12:00, and the tables are evaluated at 12:30.
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 /// What happens to the binding after the snapshot, given the run's uid, and the outcome.
 type Row = (fn(&Handle, &str), &'static str);

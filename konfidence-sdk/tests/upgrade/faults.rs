@@ -1,6 +1,6 @@
 //! Conflicts, fences, refused and failed requests, and caches that lag.
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 #[test]
 fn u48_u61_a_lost_race_drops_one_start() {

@@ -11,7 +11,7 @@ use konfidence_sdk::store::{Key, MemoryStore};
 use konfidence_sdk::upgrade::{UpgradeSettings, Upgrades};
 pub(crate) use serde_json::{Value, json};
 
-pub(crate) use crate::cluster::{Cluster, Handle, at, items, merged, names, stamp, text};
+pub(crate) use crate::upgrade::cluster::{Cluster, Handle, at, items, merged, names, stamp, text};
 
 pub(crate) const NOTHING: [&str; 0] = [];
 

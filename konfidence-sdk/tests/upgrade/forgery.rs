@@ -1,6 +1,6 @@
 //! Snapshots, statuses and turns that another writer changed, and objects from a backup.
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 #[test]
 fn u28_u103_a_missing_or_changed_snapshot_fails_the_run() {

@@ -1,6 +1,6 @@
 //! What delays starts: windows, suspension, the revision and approvals (sections 7, 8, 11 and 18).
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 fn window(kind: &str, schedule: &str, duration: &str) -> Value {
     json!({"kind": kind, "schedule": schedule, "duration": duration})

@@ -1,6 +1,6 @@
 //! Order of groups, concurrency, failures, and their reports (sections 5, 6, 12 and 14).
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 #[test]
 fn u39_u40_u41_u43_groups_run_in_order() {

@@ -6,7 +6,7 @@ use konfidence_sdk::clock::Clock;
 use konfidence_sdk::sim::kratix::{ATTEMPTS, HEALTH, Kratix, revision};
 use konfidence_sdk::store::{Key, ObjectStore};
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 /// Lets Kratix and the controller work on the oven `a1` for a minute.
 fn work(shop: &Bakery) {

@@ -1,6 +1,6 @@
 //! The conditions that Helm and Flux read (U116).
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 /// Returns `status/reason` of `Ready`, `Reconciling` and `Stalled`.
 fn summary(object: &Handle) -> [String; 3] {

@@ -2,7 +2,7 @@
 
 use konfidence_sdk::store::Key;
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 /// Returns a bakery with an hourly plan whose first run failed: of the canaries, `a2` is upgraded and `a1` is not.
 fn after_a_failed_canary() -> Bakery {

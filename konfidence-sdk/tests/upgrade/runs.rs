@@ -4,7 +4,7 @@ use futures::FutureExt;
 use konfidence_sdk::kernel::{KindTable, Reader};
 use konfidence_sdk::upgrade::Upgrades;
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 #[test]
 fn u8_u70_u75_u85_the_order_of_a_first_pass() {

@@ -1,6 +1,6 @@
 //! Triggers and the runs that they create (section 2).
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 fn hourly() -> Bakery {
     let shop = bakery(json!([{}]), "a1");

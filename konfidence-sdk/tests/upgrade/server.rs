@@ -12,7 +12,7 @@ use konfidence_sdk::store::{
     Fault, Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StaleStore, StoreError,
 };
 
-use crate::cluster::Cluster;
+use crate::upgrade::cluster::Cluster;
 
 type Race = Box<dyn FnOnce(&Cluster) + Send>;
 

@@ -1,6 +1,6 @@
 //! Membership and format of the resource snapshot (section 3).
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 #[test]
 fn u6_selectors_have_their_kubernetes_meaning() {

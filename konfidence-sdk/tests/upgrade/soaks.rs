@@ -1,6 +1,6 @@
 //! Soaks, also across runs (section 18).
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 #[test]
 fn u112_a_new_run_soaks_what_was_just_upgraded() {

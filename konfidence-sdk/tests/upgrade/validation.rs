@@ -2,7 +2,7 @@
 
 use sha2::{Digest, Sha256};
 
-use crate::fixture::*;
+use crate::upgrade::fixture::*;
 
 #[test]
 fn u2_u3_u10_u109_an_invalid_plan_does_nothing() {

@@ -5,7 +5,7 @@ use konfidence_types::crds;
 use kube::core::cel::{compile_schema, estimate_rule_cost};
 use serde_json::Value;
 
-use crate::admission::openapi;
+use crate::rules::admission::openapi;
 
 #[test]
 fn no_rule_is_too_expensive() {

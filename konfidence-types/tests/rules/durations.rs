@@ -3,8 +3,8 @@
 use konfidence_types::GoDuration;
 use proptest::prelude::*;
 
-use crate::admission::{assert_refused, create};
-use crate::example::{config, set, template};
+use crate::rules::admission::{assert_refused, create};
+use crate::rules::example::{config, set, template};
 
 fn refusals(duration: &str) -> Vec<String> {
     create(&set(config(), "/spec/ttlAfterFinished", duration))

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use crate::admission::{assert_accepted, assert_immutable, assert_refused};
-use crate::example::{landscape, letters, named, set, without};
+use crate::rules::admission::{assert_accepted, assert_immutable, assert_refused};
+use crate::rules::example::{landscape, letters, named, set, without};
 
 #[test]
 fn the_name_has_at_most_46_characters() {

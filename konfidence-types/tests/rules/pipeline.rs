@@ -3,8 +3,8 @@
 use konfidence_types::{crds, pipeline};
 use serde_json::{Value, json};
 
-use crate::admission::{assert_accepted, assert_immutable, assert_refused};
-use crate::example::{letters, named, set};
+use crate::rules::admission::{assert_accepted, assert_immutable, assert_refused};
+use crate::rules::example::{letters, named, set};
 
 fn object(kind: &str, name: &str, spec: Value) -> Value {
     set(json!({"apiVersion": "delivery.kokumi.dev/v1alpha1", "kind": kind, "metadata": {"name": name}}), "/spec", spec)

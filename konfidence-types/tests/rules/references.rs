@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use crate::admission::{assert_accepted, assert_refused};
-use crate::example::{config, letters, promotion, set, without};
+use crate::rules::admission::{assert_accepted, assert_refused};
+use crate::rules::example::{config, letters, promotion, set, without};
 
 #[test]
 fn a_stage_source_needs_a_landscape() {

@@ -4,8 +4,8 @@ use konfidence_types::Stage;
 use kube::core::cel::apply_defaults;
 use serde_json::json;
 
-use crate::admission::{assert_accepted, assert_refused, create, openapi};
-use crate::example::{a_condition, letters, named, set, stage, without};
+use crate::rules::admission::{assert_accepted, assert_refused, create, openapi};
+use crate::rules::example::{a_condition, letters, named, set, stage, without};
 
 #[test]
 fn the_name_has_at_most_49_characters() {

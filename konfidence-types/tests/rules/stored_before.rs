@@ -7,8 +7,8 @@ use kube::core::cel::apply_defaults;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::admission::{assert_accepted, openapi};
-use crate::example::a_condition;
+use crate::rules::admission::{assert_accepted, openapi};
+use crate::rules::example::a_condition;
 
 /// Asserts that a stored object is accepted, and reads it.
 fn read<K: DeserializeOwned>(stored: &Value) -> K {

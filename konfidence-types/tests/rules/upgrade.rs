@@ -4,8 +4,8 @@ use konfidence_types::kratix::{PromiseRevision, ResourceBinding};
 use konfidence_types::upgrade::{UpgradePlan, UpgradeRun};
 use serde_json::{Value, json};
 
-use crate::admission::{assert_accepted, assert_immutable, assert_refused, create, openapi, update};
-use crate::example::{letters, named, set, without};
+use crate::rules::admission::{assert_accepted, assert_immutable, assert_refused, create, openapi, update};
+use crate::rules::example::{letters, named, set, without};
 
 const GROUP: &str = "/spec/rolloutGroups/0";
 

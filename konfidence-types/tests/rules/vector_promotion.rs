@@ -3,8 +3,8 @@
 use konfidence_types::{MAX_SEQUENCE, PromotionState};
 use serde_json::{Value, json};
 
-use crate::admission::{assert_accepted, assert_immutable, assert_refused, update};
-use crate::example::{a_condition, approved, letters, promotion, rejected, set, without};
+use crate::rules::admission::{assert_accepted, assert_immutable, assert_refused, update};
+use crate::rules::example::{a_condition, approved, letters, promotion, rejected, set, without};
 
 #[test]
 fn p19_what_was_approved_is_immutable() {
@@ -71,7 +71,7 @@ fn the_vector_is_not_empty() {
 #[test]
 fn the_sequence_is_between_0_and_2_to_the_53_minus_1() {
     for good in [0, MAX_SEQUENCE] {
-        assert_eq!(crate::admission::create(&set(promotion(), "/spec/sequence", good)), [""; 0]);
+        assert_eq!(crate::rules::admission::create(&set(promotion(), "/spec/sequence", good)), [""; 0]);
     }
     for bad in [-1, MAX_SEQUENCE + 1] {
         assert_refused(&promotion(), &set(promotion(), "/spec/sequence", bad), "spec.sequence");

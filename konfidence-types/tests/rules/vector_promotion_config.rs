@@ -3,8 +3,8 @@
 use konfidence_types::{SourceRef, TargetRef, VectorPromotionConfig, VectorPromotionConfigSpec};
 use serde_json::{Value, json};
 
-use crate::admission::{assert_accepted, assert_refused};
-use crate::example::{config, set, without};
+use crate::rules::admission::{assert_accepted, assert_refused};
+use crate::rules::example::{config, set, without};
 
 fn stage(landscape: &str, name: &str) -> Value {
     json!({ "kind": "Stage", "landscape": landscape, "name": name })
@@ -38,7 +38,7 @@ fn keep_last_promotions_is_at_least_0() {
 
 #[test]
 fn keep_last_promotions_is_10_when_absent() {
-    let spec = &crate::admission::openapi("VectorPromotionConfig")["properties"]["spec"];
+    let spec = &crate::rules::admission::openapi("VectorPromotionConfig")["properties"]["spec"];
     assert_eq!(spec["properties"]["keepLastPromotions"]["default"], json!(10));
     assert_accepted(&config(), &without(config(), "/spec/keepLastPromotions"));
 }

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::admission::{assert_accepted, assert_refused};
-use crate::example::{letters, set, template, without};
+use crate::rules::admission::{assert_accepted, assert_refused};
+use crate::rules::example::{letters, set, template, without};
 
 fn signed(signature: &Value) -> Value {
     set(template(), "/spec/verifyVector", json!({ "signatures": [signature] }))

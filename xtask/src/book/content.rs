@@ -49,7 +49,7 @@ pub(super) fn omitted(files: &Files) -> Vec<String> {
     ));
     names.extend(find("^deploy/manifests/", r"alert: (\w+)"));
     names.extend(find("^konfidence-types/src/condition", r#"&str = "(\w+)""#));
-    names.extend(find("^konfidence-(sdk|kube)/src/", r#"Severity::\w+,\s*"(\w+)""#));
+    names.extend(find("^konfidence-(sdk/\\w+|kube)/src/", r#"Severity::\w+,\s*"(\w+)""#));
     let variant = regex(r"(?m)^ +(\w+),$");
     for list in find("^konfidence-types/src/", r"(?ms)^    (\w+(?:Reason|Condition) \{.*?)^    \}") {
         if !UNWRITTEN.iter().any(|name| list.starts_with(name)) {

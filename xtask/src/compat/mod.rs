@@ -14,6 +14,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+pub(crate) use rust::Libraries;
+
 use crate::{TaskError, TaskResult, api, files, program};
 
 /// What programs may rely on in one interface.

@@ -8,11 +8,12 @@ use rustdoc_types::{Crate, Id, ItemEnum, ItemKind};
 
 use super::Promises;
 use crate::pattern;
+use crate::workspace::is_part;
 
 /// Stands between two paths of one item.
 const IS: &str = " is ";
 
-pub(super) struct Paths {
+pub(crate) struct Paths {
     /// The preferred path of each item of the libraries, by each of its paths, that of its definition included.
     preferred: BTreeMap<String, String>,
     /// The path of the definition by each public path.
@@ -23,11 +24,11 @@ pub(super) struct Paths {
 
 impl Paths {
     pub(super) fn of(crates: &[Crate]) -> Self {
-        let mut public = BTreeMap::new();
+        let (mut public, mut in_parts) = (BTreeMap::new(), BTreeMap::new());
         let mut names = BTreeSet::new();
         for krate in crates {
             let name = definition(krate, krate.root).unwrap_or_default();
-            visit(crates, krate, krate.root, &name, &mut public);
+            visit(crates, krate, krate.root, &name, if is_part(&name) { &mut in_parts } else { &mut public });
             names.insert(name);
         }
         let mut preferred = BTreeMap::new();
@@ -36,7 +37,7 @@ impl Paths {
             if let (0, ItemKind::Struct | ItemKind::Enum | ItemKind::Trait, [first, .., last]) =
                 (item.crate_id, item.kind, &item.path[..])
             {
-                preferred.insert(item.path.join("::"), format!("{first}::_::{last}"));
+                preferred.insert(item.path.join("::"), format!("{}::_::{last}", exporter(first)));
             }
         }
         let mut by_item: BTreeMap<&String, Vec<&String>> = BTreeMap::new();
@@ -45,8 +46,16 @@ impl Paths {
         }
         for (item, paths) in by_item {
             let Some((home, _)) = item.split_once("::").filter(|(home, _)| names.contains(*home)) else { continue };
-            let best = paths.iter().min_by_key(|path| (!path.starts_with(home), path.len())).unwrap_or(&item);
+            let best = paths.iter().min_by_key(|path| (!path.starts_with(exporter(home)), path.len())).unwrap_or(&item);
             preferred.extend(paths.iter().chain([&item]).map(|path| ((*path).clone(), (*best).clone())));
+        }
+        let exported: BTreeSet<_> = public.values().collect();
+        for (path, item) in in_parts {
+            match preferred.get(&item).filter(|_| exported.contains(&item)).cloned() {
+                Some(best) => preferred.insert(path, best),
+                // The parts share it only with each other, so it keeps the name of its part.
+                None => preferred.remove(&item),
+            };
         }
         Self { preferred, public, crates: names, path: pattern(r"\b[a-z]\w*(::\w+)+") }
     }
@@ -58,12 +67,12 @@ impl Paths {
     }
 
     /// Rewrites all paths of a line; returns `None` if it says no more than that two paths name the same item, and
-    /// they do.
-    pub(super) fn rewrite(&self, line: &str) -> Option<String> {
+    /// they do, or if it names an item of a part that is not exported.
+    pub(crate) fn rewrite(&self, line: &str) -> Option<String> {
         let line = self.path.replace_all(line, |found: &Captures<'_>| self.shorten(&found[0]));
         let is_same =
             line.strip_prefix("use ").and_then(|it| it.split_once(IS)).is_some_and(|(one, other)| one == other);
-        (!is_same).then(|| line.into_owned())
+        (!is_same && !line.contains("konfidence_sdk_")).then(|| line.into_owned())
     }
 
     /// Returns the preferred form of the path of an item or of its member.
@@ -85,6 +94,11 @@ impl Paths {
     }
 }
 
+/// Returns the library in which programs find the items of the library `name`.
+fn exporter(name: &str) -> &str {
+    if is_part(name) { "konfidence_sdk" } else { name }
+}
+
 /// Returns the path at which an item of any crate is defined.
 pub(super) fn definition(krate: &Crate, id: Id) -> Option<String> {
     Some(krate.paths.get(&id)?.path.join("::"))
@@ -97,6 +111,8 @@ fn visit(crates: &[Crate], krate: &Crate, module: Id, at: &str, public: &mut BTr
         let (id, path) = match (&item.inner, &item.name) {
             (ItemEnum::Use(export), _) if export.is_glob => (export.id, at.to_owned()),
             (ItemEnum::Use(export), _) => (export.id, format!("{at}::{}", export.name)),
+            // The simulator has this module for the tests of the other parts.
+            (ItemEnum::Module(_), Some(name)) if name == "internal" && !is_part(at) => continue,
             (_, Some(name)) => (Some(item.id), format!("{at}::{name}")),
             (_, None) => continue,
         };
@@ -106,8 +122,8 @@ fn visit(crates: &[Crate], krate: &Crate, module: Id, at: &str, public: &mut BTr
             continue;
         }
         let Some(target) = id.and_then(|id| krate.paths.get(&id)) else { continue };
-        // An exported crate is one promise; its items have their own.
-        let is_module = target.kind == ItemKind::Module && target.path.len() > 1;
+        // An exported crate is one promise; its items have their own. A part is a module of the SDK.
+        let is_module = target.kind == ItemKind::Module && (target.path.len() > 1 || is_part(&target.path[0]));
         let home = crates.iter().filter(|_| is_module).find_map(|home| {
             let found =
                 home.paths.iter().find(|(_, it)| it.crate_id == 0 && it.kind == target.kind && it.path == target.path);

@@ -12,16 +12,16 @@ use crate::{TaskResult, api, files, pattern, workspace};
 const UNNAMED: [&str; 5] = ["Freeze", "UnsafeUnpin", "StructuralPartialEq", "UnwindSafe", "RefUnwindSafe"];
 
 /// Rustdoc's description of the published libraries.
-pub(super) struct Libraries {
-    files: Vec<PathBuf>,
+pub(crate) struct Libraries {
+    pub(crate) files: Vec<PathBuf>,
     crates: Vec<Crate>,
-    pub(super) paths: Paths,
+    pub(crate) paths: Paths,
 }
 
 impl Libraries {
     /// Reads the output of [`api::document`]; `None` after a skip.
-    pub(super) fn read(root: &Path) -> TaskResult<Option<Self>> {
-        api::descriptions(root, "the compatibility of the libraries")?.map(Self::of).transpose()
+    pub(crate) fn read(root: &Path) -> TaskResult<Option<Self>> {
+        api::descriptions(root, "the listing and the compatibility of the libraries")?.map(Self::of).transpose()
     }
 
     fn of(files: Vec<PathBuf>) -> TaskResult<Self> {
@@ -122,7 +122,7 @@ fn limits(krate: &Crate, item: &Item, parent: Option<Id>) -> Vec<String> {
 /// Returns the features of the published crates, and which other features each of them enables.
 pub(super) fn features(root: &Path) -> TaskResult<Promises> {
     let mut promises = Promises::new();
-    for package in workspace::published(root)? {
+    for package in workspace::published(root)?.iter().filter(|package| !workspace::is_part(&package.name)) {
         for (feature, enables) in &package.features {
             promises.insert(format!("{} has the feature {feature}", package.name));
             let own = enables.iter().filter(|it| package.features.contains_key(*it));

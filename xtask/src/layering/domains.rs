@@ -13,10 +13,12 @@ const WITHOUT_FEATURE: [&str; 3] = ["landscape", "promotion", "upgrade"];
 /// doubles do so too, and are no domains.
 pub(crate) fn discover(sdk: &BTreeMap<PathBuf, String>) -> Vec<&str> {
     let implements = |text: &str| text.lines().any(|line| line.starts_with("impl") && line.contains("Domain for "));
-    let files = sdk.iter().filter(|(path, text)| path.iter().count() > 1 && implements(text));
-    let mut folders: Vec<_> = files.filter_map(|(path, _)| path.iter().next()?.to_str()).collect();
+    let files =
+        sdk.iter().filter(|(_, text)| implements(text)).map(|(path, _)| path.strip_prefix("core/src").unwrap_or(path));
+    let mut folders: Vec<_> = files.filter_map(|path| path.iter().next()?.to_str()).collect();
+    folders.sort_unstable();
     folders.dedup();
-    folders.retain(|folder| !["kernel", "sim"].contains(folder));
+    folders.retain(|folder| !["kernel", "sim", "tests"].contains(folder));
     folders
 }
 
@@ -30,12 +32,10 @@ pub(crate) fn omissions(root: &Path, facts: &Facts, domains: &[&str]) -> Vec<Str
 
 /// Returns the omissions that the compiler does not report. `read` returns a file of the repository.
 fn omissions_of(domain: &str, entered: &[String], read: &dyn Fn(&str) -> Option<String>) -> Vec<String> {
-    let mut lines = vec![
-        ("konfidence-sdk/src/lib.rs", format!("pub mod {domain};")),
-        ("deploy/chart/values.yaml", format!("  {domain}:")),
-    ];
-    if read(&format!("konfidence-sdk/src/sim/{domain}/mod.rs")).is_some() {
-        lines.push(("konfidence-sdk/src/sim/mod.rs", format!("mod {domain};")));
+    let own = format!("konfidence-sdk/{domain}/src/lib.rs");
+    let mut lines = vec![("deploy/chart/values.yaml", format!("  {domain}:"))];
+    if read(&format!("konfidence-sdk/{domain}/src/sim/mod.rs")).is_some() {
+        lines.push((&own, "mod sim;".to_owned()));
     }
     if !WITHOUT_FEATURE.contains(&domain) {
         lines.push(("konfidence-sdk/Cargo.toml", format!("{domain} = [")));
@@ -60,24 +60,23 @@ mod tests {
     #[test]
     fn a_folder_that_implements_the_trait_is_a_domain() {
         let sources = [
-            ("kernel/tests.rs", "impl Domain for Oven {"),
-            ("oven/domain.rs", "impl Domain for Ovens {"),
-            ("oven/timer.rs", "impl kernel::Domain for Timers {"),
-            ("project/mod.rs", "//! impl Domain for Nothing"),
-            ("sim/kratix/mod.rs", "impl Domain for Kratix {"),
+            ("core/src/kernel/tests.rs", "impl Domain for Oven {"),
+            ("oven/src/domain.rs", "impl Domain for Ovens {"),
+            ("core/src/mill/timer.rs", "impl kernel::Domain for Timers {"),
+            ("src/project/mod.rs", "//! impl Domain for Nothing"),
+            ("sim/src/kratix/mod.rs", "impl Domain for Kratix {"),
         ];
-        assert_eq!(discover(&sources.map(|(path, text)| (path.into(), text.into())).into()), ["oven"]);
+        assert_eq!(discover(&sources.map(|(path, text)| (path.into(), text.into())).into()), ["mill", "oven"]);
     }
 
     #[test]
     fn every_place_that_lacks_a_domain_is_named() {
-        let read = |path: &str| path.ends_with("sim/oven/mod.rs").then(String::new);
+        let read = |path: &str| path.ends_with("oven/src/sim/mod.rs").then(String::new);
         assert_eq!(
             omissions_of("oven", &[], &read),
             [
-                "konfidence-sdk/src/lib.rs lacks `pub mod oven;`",
                 "deploy/chart/values.yaml lacks `  oven:`",
-                "konfidence-sdk/src/sim/mod.rs lacks `mod oven;`",
+                "konfidence-sdk/oven/src/lib.rs lacks `mod sim;`",
                 "konfidence-sdk/Cargo.toml lacks `oven = [`",
                 "konfidence-sdk/src/lib.rs lacks `#[cfg(feature = \"oven\")]`",
                 "konfidence-controllers/src/domains/mod.rs lacks `oven::ENTRY`",

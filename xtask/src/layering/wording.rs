@@ -16,21 +16,21 @@ const EXCEPTIONS: [(&str, usize); 10] = [
     ("kube/src/store/answer.rs", 1),
     // They lay a message out in lines.
     ("cli/src/upgrade/draw.rs", 1),
-    ("sdk/src/assembly/explain.rs", 1),
+    ("sdk/assembly/src/explain.rs", 1),
     // They read what 8397d8f stored.
-    ("sdk/src/upgrade/legacy.rs", 2),
-    ("sdk/src/promotion/operations/approve.rs", 1),
+    ("sdk/core/src/upgrade/legacy.rs", 2),
+    ("sdk/core/src/promotion/operations/approve.rs", 1),
     // They keep the stored text of a refusal that repeats. Another wording costs one write.
-    ("sdk/src/landscape/decide.rs", 1),
-    ("sdk/src/promotion/memory.rs", 1),
+    ("sdk/landscape/src/decide.rs", 1),
+    ("sdk/core/src/promotion/memory.rs", 1),
 ];
 
 /// Returns the files that search messages more or less often than they may.
 pub(super) fn violations(root: &Path) -> TaskResult<Vec<String>> {
     let (mut violations, is_test, searches) = (Vec::new(), pattern(r"\b(tests?|sim|conformance)\b"), searches());
     for name in CRATES {
-        for (path, text) in read_sources(&root.join(format!("konfidence-{name}/src")))? {
-            let file = format!("{name}/src/{}", path.display());
+        for (path, text) in read_sources(&root.join(format!("konfidence-{name}")))? {
+            let file = format!("{name}/{}", path.display());
             let allowed = EXCEPTIONS.iter().find(|(exempt, _)| *exempt == file).map_or(0, |(_, count)| *count);
             let code = text.split("mod tests {").next().unwrap_or_default();
             let code = code.lines().filter(|line| !line.trim_start().starts_with("//")).collect::<Vec<_>>().join("\n");

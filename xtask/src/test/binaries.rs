@@ -1,8 +1,11 @@
 //! The test binaries of the workspace, as commands. Cargo itself would run them one after another.
 //!
+//! Each module of a `tests/main.rs` is a command of its own, so that the modules run side by side.
+//!
 //! A package's `[package.metadata.tests]` may have `need`, the tools without which none of its integration tests can
-//! run, and `slow`, the names of the binaries that take minutes. Those start first, so that none runs alone at the end.
+//! run, and `slow`, the names of the binaries and modules that take minutes. Those start first, so that none runs alone at the end.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -14,6 +17,8 @@ use crate::{TaskResult, program};
 pub(super) struct Test {
     pub(super) name: String,
     pub(super) command: Command,
+    /// Whether it runs in virtual time alone, and so may wait for a processor for any length of time.
+    pub(super) is_untimed: bool,
     is_slow: bool,
 }
 
@@ -55,15 +60,37 @@ pub(super) fn build(root: &Path) -> TaskResult<Vec<Test>> {
                 Some(kind @ ("test" | "bin" | "example")) => format!("--{kind} {}", target.name),
                 _ => "--lib".to_owned(),
             };
-            let mut command = program::command(executable, package.folder());
-            // The report of a skip is in the output of a test that passes.
-            command.arg("--show-output").env("CARGO_MANIFEST_DIR", package.folder());
-            // No test may reach the user's cluster, not even by a mistake in it.
-            command.env("KUBECONFIG", "/dev/null").env_remove("KUBERNETES_SERVICE_HOST");
-            let is_slow = listed("slow").contains(&target.name.as_str());
-            tests.push(Test { name: format!("test --package {} {selection}", package.name), command, is_slow });
+            for (module, names) in modules(target, executable, package.folder())? {
+                let mut command = program::command(executable, package.folder());
+                // The report of a skip is in the output of a test that passes.
+                command.arg("--show-output").env("CARGO_MANIFEST_DIR", package.folder());
+                command.args((!names.is_empty()).then_some("--exact")).args(names);
+                // No test may reach the user's cluster, not even by a mistake in it.
+                command.env("KUBECONFIG", "/dev/null").env_remove("KUBERNETES_SERVICE_HOST");
+                tests.push(Test {
+                    name: format!("test --package {} {selection} {module}", package.name).trim_end().to_owned(),
+                    command,
+                    is_untimed: package.name.starts_with("konfidence-sdk"),
+                    is_slow: listed("slow")
+                        .iter()
+                        .any(|name| [&target.name, module.trim_end_matches(':')].contains(name)),
+                });
+            }
         }
     }
     tests.sort_by_key(|test| !test.is_slow);
     Ok(tests)
+}
+
+/// Returns the names of the tests in each module of a `tests/main.rs`. Any other binary is one module without a name.
+fn modules(target: &Target, executable: &Path, folder: &Path) -> TaskResult<BTreeMap<String, Vec<String>>> {
+    if !target.src_path.ends_with("tests/main.rs") {
+        return Ok([(String::new(), Vec::new())].into());
+    }
+    let list = program::output(program::command(executable, folder).args(["--list", "--format=terse"]))?;
+    let mut modules: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for name in list.lines().filter_map(|line| line.strip_suffix(": test")) {
+        modules.entry(name.split_inclusive("::").next().unwrap_or(name).to_owned()).or_default().push(name.to_owned());
+    }
+    Ok(modules)
 }

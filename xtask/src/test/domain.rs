@@ -1,4 +1,4 @@
-//! The tests of one domain's rules: its unit tests, its simulations, and its test program in the SDK if it has one.
+//! The tests of one domain's rules: its unit tests, its simulations, and its tests through the SDK's public API.
 
 use std::path::Path;
 
@@ -10,12 +10,12 @@ use crate::program::{cargo, succeed};
 /// The scenarios of policies that take seconds. Policies, histories and notices have no unit tests besides such scenarios, because
 /// each of their rules spans several domains.
 pub(super) const SHORT_SCENARIOS: [&str; 6] = [
-    "sim::releases::checks::",
-    "sim::releases::gates::",
-    "sim::releases::history::",
-    "sim::releases::notification::",
-    "sim::releases::rollouts::",
-    "sim::releases::watches::",
+    "releases::checks::",
+    "releases::gates::",
+    "releases::history::",
+    "releases::notification::",
+    "releases::rollouts::",
+    "releases::watches::",
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -33,29 +33,38 @@ pub(super) enum Domain {
     Upgrade,
 }
 
+/// Stands for the tests in `konfidence-sdk/tests`, in place of the name of a part.
+const WHOLE: &str = "";
+
 impl Domain {
-    /// Returns parts of the names of its tests, and the test program that belongs to it.
-    fn tests(self) -> (&'static [&'static str], Option<&'static str>) {
+    /// Returns the parts of the SDK that have its tests, each with parts of the names of those. No name means all.
+    fn tests(self) -> &'static [(&'static str, &'static [&'static str])] {
         match self {
-            Self::Application => (&["application::", "applications::", "in_place::"], None),
-            Self::Assembly => (&["assembly::"], None),
-            Self::Delivery => (&["delivery::"], None),
-            Self::Deployer => (&["deployer::"], None),
-            Self::History => (&["history::"], None),
-            Self::Landscape => (&["landscape::"], None),
-            Self::Notification => (&["notification::"], None),
-            Self::Pipeline => (&["pipeline::", "pipelines::"], None),
-            Self::Policy => (&["policy::", "sim::releases::"], None),
-            Self::Promotion => (&["promotion::", "sim::tests::"], Some("operations")),
-            Self::Upgrade => (&["upgrade::"], Some("upgrade")),
+            Self::Application => &[(WHOLE, &["releases::applications::"])],
+            Self::Assembly => &[("assembly", &[])],
+            Self::Delivery => &[("delivery", &[])],
+            Self::Deployer => &[("deployer", &[])],
+            Self::History => &[(WHOLE, &["history::"])],
+            Self::Landscape => &[("landscape", &[]), ("sim", &["landscape::"])],
+            Self::Notification => &[(WHOLE, &["notification::"])],
+            Self::Pipeline => &[("pipeline", &[])],
+            Self::Policy => &[("core", &["policy::"]), (WHOLE, &["releases::"])],
+            Self::Promotion => &[("core", &["promotion::"]), (WHOLE, &["operations::"]), ("sim", &[])],
+            Self::Upgrade => &[("core", &["upgrade::"]), (WHOLE, &["upgrade::"]), ("sim", &["upgrade::"])],
         }
     }
 
-    /// Builds the SDK alone. With the whole workspace, an edit would also rebuild every crate above it.
+    /// Builds one package at a time. With the whole workspace, an edit would also rebuild every crate above it.
     pub(super) fn run(self, root: &Path) -> TaskResult {
-        let test = || cargo(root, &["test", "--package=konfidence-sdk", "--all-features"]);
-        let (names, program) = self.tests();
-        succeed(test().args(["--lib", "--"]).args(names))?;
-        program.map_or(Ok(()), |program| succeed(test().args(["--test", program])))
+        // The others are in the core or run all domains, and optimizing those would cost more than it saves.
+        let is_small = matches!(self, Self::Assembly | Self::Delivery | Self::Deployer | Self::Pipeline);
+        let profile = if is_small { "--profile=domain" } else { "--profile=test" };
+        self.tests().iter().try_for_each(|(part, names)| {
+            let (package, target) = match *part {
+                WHOLE => ("--package=konfidence-sdk".to_owned(), "--test=sdk"),
+                part => (format!("--package=konfidence-sdk-{part}"), "--lib"),
+            };
+            succeed(cargo(root, &["test", profile, &package, "--all-features", target, "--"]).args(*names))
+        })
     }
 }

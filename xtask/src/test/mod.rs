@@ -1,12 +1,13 @@
 //! All checks and tests in one command.
 //!
 //! ```text
-//!   tools -> quick checks -> build of the tests -+-> test binaries, several at a time -+-> further parts
-//!                                                +-> doctests, lints, rustdoc          -+
+//!   tools -> quick checks -> build of the tests -+-> tests, several at a time -> real pods -+-> further parts
+//!                                                +-> the SDK's tests                       -+
+//!                                                +-> lints, rustdoc, doctests              -+
 //! ```
 //!
-//! Most tests wait for servers and leases, so they run side by side, and the compiler uses the processors meanwhile. A
-//! failure ends the command after its stage.
+//! Most tests wait for servers and leases, so they run side by side. The compiler and the SDK's tests have no timeouts,
+//! and use the processors at a low priority meanwhile. A failure ends the command after its stage.
 
 mod binaries;
 mod domain;
@@ -24,6 +25,7 @@ use real_apiserver::tools;
 
 use crate::program;
 use crate::{TaskError, TaskResult, api, book, compat, crds, layering, manifests, packages, rbac, statements};
+use binaries::Test;
 use domain::{Domain, SHORT_SCENARIOS};
 use parts::Part;
 pub(crate) use parts::faults;
@@ -68,11 +70,12 @@ pub(crate) fn run(root: &Path, arguments: &Arguments) -> TaskResult {
     let done = if arguments.quick {
         quick(root, &report)
     } else if arguments.only.is_empty() {
-        stages(root, &report)
+        stages(root, &report, arguments.has(Part::Cluster))
     } else {
         report.verdict()
     };
-    for &part in Part::value_variants().iter().filter(|part| done.is_ok() && arguments.has(**part)) {
+    let is_left = |part: Part| arguments.has(part) && (part != Part::Cluster || !arguments.only.is_empty());
+    for &part in Part::value_variants().iter().filter(|part| done.is_ok() && is_left(**part)) {
         report.step(&format!("the part {part:?}").to_lowercase(), || part.run(root));
     }
     report.print();
@@ -107,17 +110,40 @@ fn quick(root: &Path, report: &Report) -> TaskResult {
     if has_component(root, "clippy", "clippy")? {
         report.command("clippy", &mut cargo(CLIPPY));
     }
-    let mut tests = cargo("test --workspace --all-features --lib -- --show-output --skip=sim::");
+    let mut tests =
+        cargo("test --workspace --exclude konfidence-sdk-sim --all-features --lib -- --show-output --skip=sim::");
     report.command("unit tests", tests.env("KUBECONFIG", "/dev/null").env_remove("KUBERNETES_SERVICE_HOST"));
-    report.command("scenarios of releases", cargo("test --workspace --all-features --lib --").args(SHORT_SCENARIOS));
+    report
+        .command("scenarios of releases", cargo("test --workspace --all-features --test=sdk --").args(SHORT_SCENARIOS));
     report.verdict()
 }
 
-fn stages(root: &Path, report: &Report) -> TaskResult {
+fn stages(root: &Path, report: &Report, with_cluster: bool) -> TaskResult {
     check_files(root, report)?;
     let tests = report.step("build of the tests", || binaries::build(root)).unwrap_or_default();
     report.verdict()?;
 
+    let pods = with_cluster.then(|| parts::cluster(&tests)).transpose()?;
+    let (untimed, timed): (Vec<_>, Vec<_>) = tests.into_iter().partition(|test| test.is_untimed);
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            for test in &untimed {
+                report.command(&test.name, &mut at_low_priority(&test.command));
+            }
+        });
+        scope.spawn(|| {
+            side_by_side(root, report, timed);
+            if let Some(mut pods) = pods.filter(|_| report.verdict().is_ok()) {
+                report.step("the part cluster", || program::succeed(&mut pods));
+            }
+        });
+        compile(root, report)
+    })?;
+    report.verdict()
+}
+
+/// Runs the tests that wait for servers.
+fn side_by_side(root: &Path, report: &Report, tests: Vec<Test>) {
     let queue = Mutex::new(tests.into_iter());
     let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
     let work = || {
@@ -126,20 +152,16 @@ fn stages(root: &Path, report: &Report) -> TaskResult {
         }
     };
     thread::scope(|scope| {
-        scope.spawn(|| {
-            report.step("compatibility of programs", || compat::check_programs(root));
-            // Tests on a user's cluster would see each other's objects.
-            if real_apiserver::users_cluster().is_none() {
-                work();
-            }
-        });
         let processors = thread::available_parallelism().map_or(2, NonZero::get);
         for _ in 0..if real_apiserver::users_cluster().is_some() { 1 } else { processors.clamp(2, 6) } {
             scope.spawn(work);
         }
-        compile(root, report)
-    })?;
-    report.verdict()
+        report.step("compatibility of programs", || compat::check_programs(root));
+        // Tests on a user's cluster would see each other's objects.
+        if real_apiserver::users_cluster().is_none() {
+            work();
+        }
+    });
 }
 
 /// Runs the steps that need the compiler. They yield the processors to the tests, which have timeouts.
@@ -148,7 +170,10 @@ fn compile(root: &Path, report: &Report) -> TaskResult {
     if has_component(root, "clippy", "clippy")? {
         report.command("clippy", &mut cargo(CLIPPY));
         // The SDK as a third party builds it: without the features that all other steps enable.
-        report.command("clippy without features", &mut cargo("clippy --package embedded-tool -- --deny warnings"));
+        report.command("clippy with default features", &mut cargo("clippy --package embedded-tool -- --deny warnings"));
+        let bare =
+            "clippy --package konfidence-sdk --no-default-features --features k8s-openapi/v1_36 -- --deny warnings";
+        report.command("clippy without default features", &mut cargo(bare));
     }
     if report.command("rustdoc", &mut at_low_priority(&api::document(root)?)) {
         report.step("listing of the public API", || api::list(root, true));

@@ -7,12 +7,16 @@ use std::{env, fs};
 use clap::ValueEnum;
 use real_apiserver::tools;
 
+use super::binaries::Test;
 use super::fetch;
 use crate::program::{self, succeed};
 use crate::{TaskError, TaskResult, files, packages};
 
 /// The release whose running controllers are upgraded.
 const LAST_RELEASE: &str = "8397d8f";
+
+/// The test that is the part `cluster`.
+const CLUSTER: &str = "the_chain_runs_on_real_pods";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Part {
@@ -37,7 +41,7 @@ pub(crate) enum Part {
 impl Part {
     pub(super) fn run(self, root: &Path) -> TaskResult {
         match self {
-            Self::Cluster => succeed(&mut on_a_node(root, "the_chain_runs_on_real_pods")?),
+            Self::Cluster => succeed(&mut on_a_node(root, CLUSTER)?),
             Self::Searches => search(root),
             Self::Simulations => surveys(root),
             Self::Faults => faults(root),
@@ -47,6 +51,17 @@ impl Part {
             Self::Packages => packages::install(root),
         }
     }
+}
+
+/// Returns the part `cluster` as a command without cargo, which would wait for the lints.
+pub(super) fn cluster(tests: &[Test]) -> TaskResult<Command> {
+    real_node::programs::fetch()?;
+    let pods = tests.iter().find(|test| test.name.ends_with("--test pods")).map(|test| &test.command);
+    let pods = pods.ok_or_else(|| TaskError::new("the tests on real pods were not built"))?;
+    let folder = pods.get_current_dir().unwrap_or(Path::new("."));
+    let mut command = program::command(pods.get_program(), folder);
+    command.env("CARGO_MANIFEST_DIR", folder).args(["--ignored", "--nocapture", "--exact", CLUSTER]);
+    Ok(command)
 }
 
 /// Returns the command for a test that starts a node. What it needs is fetched first, so that its time is its own.
@@ -102,20 +117,24 @@ fn search(root: &Path) -> TaskResult {
 
 /// Runs the long simulations of the domains whose plugs exist only in the tests of the SDK.
 fn surveys(root: &Path) -> TaskResult {
-    let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--lib", "--", "--ignored"]);
-    succeed(test.args(["sim::assembly", "sim::pipeline", "sim::releases"]))
+    let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--lib", "--test=sdk", "--"]);
+    succeed(test.args(["--ignored", "sim::tests::", "releases::"]))
 }
 
 /// Runs the fault tests at their full sizes.
 pub(crate) fn faults(root: &Path) -> TaskResult {
     fetch()?;
-    let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--test=faults", "--test=crash"]);
+    let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--test=faults"]);
     succeed(test.env("KONFIDENCE_FAULTS", "full"))?;
-    let mut chain = program::cargo(root, &["test", "--workspace", "--all-features", "--test=routing", "whole_chain"]);
-    succeed(chain.env("KONFIDENCE_FAULTS", "full"))
+    let mut chain =
+        program::cargo(root, &["test", "--workspace", "--all-features", "--test=cli", "--test=controllers"]);
+    succeed(chain.args(["--", "crash::", "whole_chain"]).env("KONFIDENCE_FAULTS", "full"))
 }
 
 /// Runs the test of pipelines that builds and starts Argo CD.
 fn argocd(root: &Path) -> TaskResult {
-    succeed(&mut program::cargo(root, &["test", "--workspace", "--all-features", "--test=pipeline", "--", "--ignored"]))
+    succeed(&mut program::cargo(
+        root,
+        &["test", "--workspace", "--all-features", "--test=cli", "--", "--ignored", "pipeline::"],
+    ))
 }

@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use super::history::History;
-use crate::world::World;
+use crate::routing::world::World;
 
 /// The controllers outlive the restart of a server, so that they have to recover from it by themselves.
 #[derive(Clone, Copy)]

@@ -10,7 +10,7 @@ use real_apiserver::etcd::{self, Write};
 use serde_json::Value;
 use tokio::sync::watch;
 
-use crate::world::until;
+use crate::routing::world::until;
 
 #[derive(Clone)]
 pub(super) struct History {

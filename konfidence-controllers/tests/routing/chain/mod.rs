@@ -20,9 +20,9 @@ use konfidence_sdk::registry::Keyring;
 use self::faults::Fault;
 use self::history::History;
 use self::user::{APPROVER, Approval, User};
-use crate::clients::Clients;
-use crate::flux::{Flux, Workload};
-use crate::world::World;
+use crate::routing::clients::Clients;
+use crate::routing::flux::{Flux, Workload};
+use crate::routing::world::World;
 
 const SOAK: SignedDuration = SignedDuration::from_secs(3);
 

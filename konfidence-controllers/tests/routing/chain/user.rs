@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use super::SOAK;
 use super::history::History;
-use crate::clients::Clients;
-use crate::world::{SYSTEM, World, until};
+use crate::routing::clients::Clients;
+use crate::routing::world::{SYSTEM, World, until};
 
 pub(super) const APPROVER: &str = "system:serviceaccount:bakery:head-baker";
 const PROJECT: &str = "http://127.0.0.1:8443/konfidence/v1/projects/bakery";

@@ -7,7 +7,7 @@ use konfidence_sdk::types::upgrade::UpgradeRun;
 use konfidence_sdk::upgrade::{EntryOutcome, UpgradeRefusal, UpgradeSettings, Upgrades};
 
 use super::{Bakery, monday, oven, plan};
-use crate::pruning::Mutating;
+use crate::operations::pruning::Mutating;
 
 #[track_caller]
 fn refused<T: std::fmt::Debug>(result: Result<T, UpgradeRefusal>, part: &str) {

@@ -10,9 +10,9 @@ use real_apiserver::{Real, Role, Server, real_pinned, tools};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::repository;
-use crate::text;
-use crate::transcript::{Case, Step};
+use crate::kubectl::repository;
+use crate::kubectl::text;
+use crate::kubectl::transcript::{Case, Step};
 
 /// Timeout for a command, in seconds.
 const TIMEOUT: &str = "300";

@@ -1,0 +1,6 @@
+//! The integration tests of this package. They are one program, so that what they share is compiled and linked once.
+
+mod api;
+mod browser;
+mod limits;
+mod support;

@@ -1,0 +1,17 @@
+//! The integration tests of this package. They are one program, so that what they share is compiled and linked once.
+
+mod assembly;
+mod book;
+mod clock;
+mod commands;
+mod console;
+mod crash;
+mod data_dir;
+mod demo;
+mod dev;
+mod kinds;
+mod pipeline;
+mod released;
+mod routing;
+mod support;
+mod upgrade;

@@ -1,0 +1,7 @@
+//! The integration tests of this package. They are one program, so that what they share is compiled and linked once.
+
+mod client;
+mod cluster;
+mod election;
+mod kinds;
+mod store;

@@ -1,0 +1,277 @@
+//! The annotations through which the policy domain instructs promotion and delivery, which never read a policy.
+//!
+//! ```text
+//!   Namespace   guarded ─► a new Stage is closed before its mark arrives
+//!   Stage       mark ────► promotions need a clearance, and activations an allowance
+//!   promotion   gated, clearance ─► Stage: cleared ─► Stage: allowance, aborted ─► Stage: unproven, recalled
+//! ```
+//!
+//! | annotation | on | written by | read by |
+//! |---|---|---|---|
+//! | `guarded` | Namespace | policy | promotion |
+//! | `mark` | Stage | policy | promotion, delivery, application |
+//! | `gated`, `automatic`, `require-source-rollout` | promotion | promotion | promotion, policy |
+//! | `requested-by`, `reason`, `rollback` | promotion | users, promotion | policy, history, notification |
+//! | `clearance` | promotion | policy | promotion, history |
+//! | `cleared` | Stage | promotion | policy, delivery |
+//! | `rolled-back` | Stage | promotion | promotion, policy |
+//! | `returned` | Stage | promotion | delivery, policy, history |
+//! | `allowance` | Stage | policy | delivery, application, notification |
+//! | `aborted` | Stage | users, policy, application | all |
+//! | `unproven`, `recalled` | Stage | policy | promotion |
+//! | [`journal`] | Stage | policy, promotion | history, notification |
+//!
+//! One that does not parse never opens anything: a mark and an abort count by their presence, and a clearance and an allowance by
+//! their content.
+#![cfg_attr(not(feature = "policy"), allow(dead_code))]
+
+pub mod journal;
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use konfidence_types::extension::Extension;
+use konfidence_types::history::ReleaseOverride;
+use konfidence_types::policy::PolicyTarget;
+use konfidence_types::{GoDuration, Stage, VectorPromotion, annotation};
+use kube::{Resource, ResourceExt};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// Project's Namespace: the target of each policy, by its name (G3).
+pub const GUARDED: Extension<BTreeMap<String, PolicyTarget>> = Extension::new("konfidence.cloud/guarded");
+pub const MARK: Extension<Mark> = Extension::new("konfidence.cloud/mark");
+pub const CLEARED: Extension<Cleared> = Extension::new("konfidence.cloud/cleared");
+pub const ALLOWANCE: Extension<Allowance> = Extension::new("konfidence.cloud/allowance");
+pub const ABORTED: Extension<Abort> = Extension::new("konfidence.cloud/aborted");
+/// Stage: the vectors that were rolled back, newest first.
+pub const ROLLED_BACK: Extension<Vec<String>> = Extension::new("konfidence.cloud/rolled-back");
+/// Stage: after an abort it has been given its active vector again, which needs no second deployment (G52).
+pub const RETURNED: Extension<bool> = Extension::new("konfidence.cloud/returned");
+/// Stage: the vectors that have become active and have not passed their watch, newest first (G53).
+pub const UNPROVEN: Extension<Vec<String>> = Extension::new("konfidence.cloud/unproven");
+pub const RECALLED: Extension<Recall> = Extension::new("konfidence.cloud/recalled");
+
+/// Promotion: it waits for a clearance.
+pub const GATED: Extension<bool> = Extension::new("konfidence.cloud/gated");
+pub const CLEARANCE: Extension<Clearance> = Extension::new("konfidence.cloud/clearance");
+/// Promotion: why a user has asked for it.
+pub const REASON: Extension<String> = Extension::new("konfidence.cloud/reason");
+/// Promotion: the user who asked for it.
+pub const REQUESTED_BY: Extension<String> = Extension::new("konfidence.cloud/requested-by");
+/// Gated promotion: the controller has created it.
+pub const AUTOMATIC: Extension<bool> = Extension::new("konfidence.cloud/automatic");
+/// Promotion: it is a rollback, for this reason.
+pub const ROLLBACK: Extension<String> = Extension::new("konfidence.cloud/rollback");
+/// Promotion: its source has a rollout, which the vector has to pass first (G47).
+pub const REQUIRE_SOURCE_ROLLOUT: Extension<bool> = Extension::new("konfidence.cloud/require-source-rollout");
+
+/// Access to these annotations on any object.
+pub trait Marked: Resource + Sized {
+    fn has<T>(&self, annotation: &Extension<T>) -> bool {
+        self.annotations().contains_key(annotation.name())
+    }
+
+    /// Returns the value, if it is present and parses.
+    fn value<T: Serialize + DeserializeOwned>(&self, annotation: &Extension<T>) -> Option<T> {
+        annotation.read(self.meta())?.ok()
+    }
+
+    /// Sets or removes the value.
+    fn put<T: Serialize + DeserializeOwned>(&mut self, annotation: &Extension<T>, value: Option<&T>) {
+        match value {
+            Some(value) => annotation.write(self.meta_mut(), value),
+            None => _ = self.meta_mut().annotations.as_mut().map(|all| all.remove(annotation.name())),
+        }
+    }
+}
+
+impl<K: Resource> Marked for K {}
+
+/// The policies of a Stage.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Mark {
+    /// By name, the uid and the generation. Empty for one that is missing.
+    pub policies: BTreeMap<String, String>,
+    /// A hash of that list.
+    pub digest: String,
+    /// Whether one of them has steps.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rollout: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keep_previous: Option<GoDuration>,
+}
+
+/// The permission for one promotion to start.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Clearance {
+    pub digest: String,
+    pub stage_uid: String,
+    /// The first write of a vector voids every other clearance of the Stage.
+    pub stage_generation: i64,
+    pub until: Timestamp,
+    /// Whether it is a rollback to a vector that the Stage has had.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rollback: bool,
+    /// The users whose votes counted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub voters: Vec<String>,
+    /// The overrides that it rests on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<ReleaseOverride>,
+}
+
+impl Clearance {
+    /// Returns whether it was given for `stage` as that is now.
+    pub fn is_for(&self, stage: &Stage) -> bool {
+        ablate!(AnyClearanceMatches => return true);
+        stage.value(&MARK).is_some_and(|mark| mark.digest == self.digest)
+            && stage.metadata.uid.as_ref() == Some(&self.stage_uid)
+            && stage.metadata.generation.unwrap_or(1) == self.stage_generation
+    }
+
+    pub fn has_expired(&self, now: Timestamp) -> bool {
+        ablate!(ClearanceNeverExpires => return false);
+        now >= self.until
+    }
+}
+
+/// The promotion that last wrote a marked Stage. Admission demands that it changes with the vector (G9).
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Cleared {
+    /// Its uid.
+    pub promotion: String,
+    pub vector: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created: Option<Timestamp>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rollback: bool,
+}
+
+/// The traffic that one activation may take.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Allowance {
+    /// Its uid. An update in place has users before it has an activation, so the vector id allows it to begin (D41).
+    pub activation: String,
+    /// The number of the step, from 1. `None`: it may take all traffic and become active.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub step: Option<i32>,
+    /// In percent.
+    pub traffic: i32,
+    /// Whether any step shares the traffic between two vectors.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub splits: bool,
+    /// Since when an approver can continue the step. Only notifications read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approval_since: Option<Timestamp>,
+    /// The mark under which users' traffic may begin, and until when. Neither matters once it has begun (G24).
+    pub digest: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<Timestamp>,
+}
+
+/// The end of a rollout. Its author is stored last, because admission compares the end of the text with the caller.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Abort {
+    pub vector: String,
+    pub reason: String,
+    /// Empty for the controller.
+    #[serde(rename = "who")]
+    pub by: String,
+}
+
+impl Abort {
+    /// Returns the abort of `vector` on `stage`.
+    pub fn of(stage: &impl Resource, vector: &str) -> Option<Self> {
+        let unreadable = |why: String| Self { vector: vector.into(), reason: why, by: String::new() };
+        Some(ABORTED.read(stage.meta())?.unwrap_or_else(|why| unreadable(why.to_string())))
+            .filter(|it| it.vector == vector)
+    }
+}
+
+impl std::fmt::Display for Abort {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let by = if self.by.is_empty() { "" } else { " by " };
+        write!(f, "the rollout was aborted{by}{}: {}", self.by, self.reason)
+    }
+}
+
+/// The failure of an active vector's watch, which has promotion take the Stage back (G54).
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Recall {
+    /// The generation of the Stage that has failed.
+    pub generation: i64,
+    pub vector: String,
+    /// The vector to go back to. `None`: the Stage has had no other.
+    pub to: Option<String>,
+    pub reason: String,
+}
+
+impl Recall {
+    /// Returns the recall of the vector that `stage` asks for.
+    pub fn of(stage: &Stage) -> Option<Self> {
+        stage.value(&RECALLED).filter(|it| it.vector == stage.spec.vector && it.generation == generation(stage))
+    }
+
+    /// Returns whether `promotion` is the one that the controller has created for it.
+    pub fn is_answered_by(&self, promotion: &VectorPromotion) -> bool {
+        promotion.has(&ROLLBACK) && promotion.has(&AUTOMATIC) && self.to.as_ref() == Some(&promotion.spec.vector)
+    }
+}
+
+pub fn generation(object: &impl Resource) -> i64 {
+    object.meta().generation.unwrap_or(1)
+}
+
+/// Returns the generation from which the id of `vector` is made, which `stage` asks for. That is the Stage's own, unless it has
+/// returned to its `active` vector and generation (G52).
+pub fn wanted_generation(stage: &impl Resource, vector: &str, active: Option<(&str, i64)>) -> i64 {
+    let returned = active.filter(|(active, _)| *active == vector && stage.has(&RETURNED));
+    returned.map_or(generation(stage), |(_, earlier)| earlier.min(generation(stage)))
+}
+
+/// Returns the [`wanted_generation`] of `stage`.
+pub fn wanted_generation_of(stage: &Stage) -> i64 {
+    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    wanted_generation(stage, &stage.spec.vector, active.map(|it| (&*it.vector, it.stage_generation)))
+}
+
+/// Returns whether the vector that `stage` asks for is its active one. A vector that a Stage asks for anew is not, even if
+/// it was active before, unless the Stage has returned to it after an abort.
+pub fn is_active(stage: &Stage) -> bool {
+    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    active.is_some_and(|it| it.vector == stage.spec.vector && it.stage_generation == wanted_generation_of(stage))
+}
+
+/// Returns whether `vector` has yet to pass its watch in `stage`, or never did. A list that does not parse holds every vector.
+pub fn is_unproven(stage: &Stage, vector: &str) -> bool {
+    UNPROVEN.read(&stage.metadata).is_some_and(|all| all.ok().is_none_or(|all| all.iter().any(|it| it == vector)))
+}
+
+/// Returns whether `stage` reports that it is updated in place (D40).
+pub fn is_in_place(stage: &Stage) -> bool {
+    let conditions = stage.status.as_ref().map_or(&[][..], |status| &status.conditions);
+    konfidence_types::condition(conditions, konfidence_types::delivery::condition_type::IN_PLACE).is_some()
+}
+
+/// Returns whether a promotion has the source gate and that is not open yet (R70, G47).
+pub fn awaits_source(promotion: &VectorPromotion) -> bool {
+    let annotations = promotion.annotations();
+    (annotations.contains_key(annotation::REQUIRE_SOURCE_ACTIVE) || promotion.has(&REQUIRE_SOURCE_ROLLOUT))
+        && annotations.get(annotation::SOURCE_ACTIVE).is_none_or(String::is_empty)
+}
+
+/// Returns the vectors that a Stage has activated, newest first.
+pub fn vector_history(stage: &Stage) -> &[String] {
+    stage.status.as_ref().map_or(&[], |status| &status.vector_history)
+}
+
+pub fn is_rolled_back(stage: &Stage, vector: &str) -> bool {
+    stage.value(&ROLLED_BACK).is_some_and(|vectors| vectors.iter().any(|it| it == vector))
+}

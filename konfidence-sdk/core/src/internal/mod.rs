@@ -1,0 +1,34 @@
+//! What the parts of the SDK share with each other. `konfidence-sdk` does not export it, and it may change in any release.
+
+#[macro_use]
+pub mod ablation;
+pub mod annotations;
+pub mod calendar;
+mod ids;
+pub mod lent;
+mod lists;
+pub mod marks;
+mod private;
+pub mod retried;
+#[cfg(feature = "sim")]
+pub mod simulated;
+pub mod stages;
+pub mod vector_version;
+
+use jiff::SignedDuration;
+
+pub use ids::{VECTOR_ID_HASH, split_vector_id, vector_id};
+pub use lists::{first_of, list};
+pub use private::*;
+
+pub use crate::deprecated::outcomes::{store_error, wake_up};
+pub use crate::kernel::explain::dry_run;
+pub use crate::kernel::operation::{OperationError, edit, ensure_stored, found};
+pub use crate::kernel::refused::fingerprint;
+pub use crate::kernel::stored::not_stored;
+#[cfg(feature = "registry")]
+pub use crate::registry::keyring::value_of;
+pub use crate::store::narrow::is_always_parsed;
+
+/// Maximum trusted difference between the clocks of two writers.
+pub const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);

@@ -1,0 +1,100 @@
+//! What several domains read about a Stage: the namespace that it is in, and the vector that it serves.
+
+use jiff::Timestamp;
+use konfidence_types::delivery::{APPLICATION_TYPE, ASSISTED_TYPE, DeploymentTarget};
+use konfidence_types::{Landscape, ServingReason, Stage, condition, condition_type, label};
+use kube::ResourceExt;
+
+use crate::condition::foreign;
+use crate::kernel::{Reader, Seen};
+use crate::store::{Key, Listed, Namespace, ObjectStore, StoreError};
+
+/// Returns a Landscape's `status.namespace`, unless it contradicts the immutable `spec.namespace` and so was set by
+/// another writer (P1).
+pub fn recorded_namespace(landscape: &Landscape) -> Option<&str> {
+    let recorded = landscape.status.as_ref()?.namespace.as_deref().filter(|namespace| !namespace.is_empty())?;
+    let asked_for = landscape.spec.namespace.as_deref().filter(|namespace| !namespace.is_empty());
+    asked_for.is_none_or(|asked_for| asked_for == recorded).then_some(recorded)
+}
+
+/// Returns whether the labels of a namespace name `landscape` and its parent namespace (R62). A Landscape's name is
+/// unique only within its project.
+pub fn is_labelled_for(namespace: &Seen<Namespace>, parent: &str, landscape: &str) -> bool {
+    namespace.found().is_some_and(|namespace| {
+        let is_label = |name: &str, value: &str| namespace.labels().get(name).is_some_and(|label| label == value);
+        is_label(label::LANDSCAPE, landscape) && is_label(label::PARENT, parent)
+    })
+}
+
+/// Returns the target that has the Stages of its namespace updated in place (D22). Beside one in assisted mode it does not
+/// count, because two deployers would report on each vector.
+#[allow(dead_code, reason = "all domains that use it are features")]
+pub fn application_target(targets: &Listed<DeploymentTarget>) -> Option<&DeploymentTarget> {
+    let of_type = |type_: &'static str| {
+        targets.items.iter().filter(move |it| it.spec.type_ == type_ && it.metadata.deletion_timestamp.is_none())
+    };
+    let oldest = of_type(APPLICATION_TYPE).min_by_key(|target| (target.creation_timestamp(), target.name_any()))?;
+    (oldest.is_local() && of_type(ASSISTED_TYPE).next().is_none()).then_some(&**oldest)
+}
+
+/// The active vector of a Stage that is ready.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Serving {
+    pub vector: String,
+    /// The start of the soak: the latest of the activation and the last transitions of `Ready` and `Serving`. A time in
+    /// the future is taken as it is, because the earlier time of P55 would shorten the soak.
+    pub since: Timestamp,
+    /// The value of the annotation `source-active`.
+    pub stamp: String,
+}
+
+impl Serving {
+    /// Reads the status of `stage`.
+    ///
+    /// # Errors
+    /// What the Stage does instead, as the predicate of a sentence.
+    pub fn of(stage: &Stage) -> Result<Self, String> {
+        let Some((active, status)) = stage.status.as_ref().and_then(|it| Some((it.active.as_ref()?, it))) else {
+            let ready = stage.status.as_ref().and_then(|it| condition(&it.conditions, condition_type::READY));
+            return Err(match ready.filter(|it| it.status == "False") {
+                Some(down) => format!("has no active vector yet ({}: {})", down.reason, foreign(&down.message)),
+                None => "has no readable record of an active vector; check that the domain delivery runs".to_owned(),
+            });
+        };
+        let vector = active.vector.clone();
+        // A vector that exposes nothing has no route to be served through.
+        let route = condition(&status.conditions, condition_type::SERVING);
+        let route = route.filter(|it| it.reason != ServingReason::NoExposedResults.as_str());
+        if let Some(down) = route.filter(|it| it.status != "True") {
+            return Err(format!(
+                "has vector {vector} but is not serving ({}: {})",
+                down.reason,
+                foreign(&down.message)
+            ));
+        }
+        let routed_since = route.map_or(Timestamp::MIN, |it| it.last_transition_time.0);
+        match condition(&status.conditions, condition_type::READY) {
+            Some(ready) if ready.status == "True" => Ok(Self {
+                vector,
+                since: active.activated_at.0.max(ready.last_transition_time.0).max(routed_since),
+                stamp: format!("{}@{}", stage.metadata.uid.as_deref().unwrap_or_default(), active.stage_version),
+            }),
+            Some(ready) => {
+                Err(format!("serves vector {vector} and is not ready ({}: {})", ready.reason, foreign(&ready.message)))
+            }
+            None => Err(format!("serves vector {vector} and has no readable condition Ready")),
+        }
+    }
+}
+
+/// Returns the namespace of a landscape, if its labels confirm that (P1).
+#[allow(dead_code, reason = "all domains that use it are features")]
+pub async fn namespace_of<S: ObjectStore<Landscape> + ObjectStore<Namespace> + ?Sized>(
+    read: &Reader<'_, S>,
+    project: &str,
+    landscape: &str,
+) -> Result<Option<String>, StoreError> {
+    let found = read.not_live().get(&Key::<Landscape>::new(project, landscape)).await?;
+    let Some(name) = found.present().and_then(|it| recorded_namespace(it)) else { return Ok(None) };
+    Ok(is_labelled_for(&read.not_live().get(&Key::cluster(name)).await?, project, landscape).then(|| name.to_owned()))
+}

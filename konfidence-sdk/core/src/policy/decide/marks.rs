@@ -1,0 +1,107 @@
+//! What Namespaces and Stages say about their policies, and a Stage about the vectors that it has served.
+
+use std::collections::BTreeMap;
+
+use super::{Checked, Rules};
+use crate::clock::after;
+use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
+use crate::internal::marks::{ALLOWANCE, GUARDED, MARK, Mark, Marked, RECALLED, UNPROVEN, is_rolled_back};
+use crate::internal::stages::Serving;
+use crate::kernel::{Facts, Step, Write};
+use crate::policy::progress::PROGRESS;
+use crate::policy::snapshot::{OUTDATED, Policy, SERVED, VERIFIED};
+use crate::policy::{Action, Live, Policies};
+use crate::store::Namespace;
+
+/// Maximum number of vectors in the record of a Stage.
+const MAX_SERVED: usize = 20;
+
+/// G3. The entry of a deleted policy stays.
+pub(super) fn guard(
+    facts: &Facts<'_, Policies>,
+    namespace: &Namespace,
+    policies: &[Policy],
+) -> Checked<Option<Step<Policies>>> {
+    let stored = namespace.value(&GUARDED).unwrap_or_default();
+    let mut wanted = stored.clone();
+    for policy in policies {
+        if policy.is_lifted() {
+            wanted.remove(&policy.name);
+        } else {
+            wanted.insert(policy.name.clone(), policy.target.clone());
+        }
+    }
+    let write = || Write::edit(namespace, |it| it.put(&GUARDED, Some(&wanted).filter(|all| !all.is_empty())));
+    Ok((wanted != stored && facts.settled(Live)?).then(|| Step::write(Action::Guard, write())))
+}
+
+impl Rules<'_> {
+    /// G2
+    pub(super) fn mark(&mut self) -> Checked {
+        let (stage, wanted) = (&*self.view.stage, self.view.mark());
+        // One that does not parse may be of a newer release, so only a policy replaces it.
+        if stage.value(&MARK) != wanted && self.facts.settled(Live)? {
+            let (outdated, mut journal) = (wanted.as_ref().map(|mark| self.outdated(mark)), Journal::of(stage));
+            for (policy, by) in self.view.lifted.clone() {
+                journal.note(Decision::Lifted { policy, by }, self.now);
+            }
+            let write = Write::edit(stage, |stage| {
+                stage.put(&MARK, wanted.as_ref());
+                stage.put(&OUTDATED, outdated.as_ref().filter(|all| !all.is_empty()));
+                stage.put(&JOURNAL, journal.entries());
+                if wanted.is_none() {
+                    stage.put(&ALLOWANCE, None);
+                    stage.put(&PROGRESS, None);
+                    stage.put(&VERIFIED, None);
+                    stage.put(&UNPROVEN, None);
+                    stage.put(&RECALLED, None);
+                }
+            });
+            self.plan.push(Step::write(Action::Mark, write));
+        }
+        Ok(())
+    }
+
+    /// Returns for each policy of `mark` the overrides that were given before it was as it is now (G28).
+    fn outdated(&self, mark: &Mark) -> BTreeMap<String, Vec<String>> {
+        let (stage, given) = (&*self.view.stage, self.view.records.overrides_at(self.now));
+        let (marked, stored) =
+            (stage.value(&MARK).unwrap_or_default().policies, stage.value(&OUTDATED).unwrap_or_default());
+        let of_policies = mark.policies.iter().map(|(policy, version)| {
+            let is_outdated = |name: &&String| {
+                marked.get(policy) != Some(version) || stored.get(policy).is_some_and(|names| names.contains(name))
+            };
+            (policy.clone(), given.iter().filter(is_outdated).cloned().collect::<Vec<_>>())
+        });
+        of_policies.filter(|(_, names)| !names.is_empty()).collect()
+    }
+
+    /// G26. The write is conditional, so it succeeds only if the Stage has served without a break until now.
+    #[allow(clippy::unnecessary_wraps, reason = "all families have one type")]
+    pub(super) fn record_served(&mut self) -> Checked {
+        let stage = &*self.view.stage;
+        let stored = stage.value(&SERVED).unwrap_or_default();
+        let mut served = stored.clone();
+        if let Ok(serving) = Serving::of(stage) {
+            for time in &self.view.wanted_times {
+                let end = after(serving.since, time.as_signed_duration());
+                if served.iter().any(|(vector, reached)| *vector == serving.vector && reached >= time) {
+                    continue;
+                }
+                if self.now < end {
+                    self.plan.wake_at(end);
+                    break;
+                }
+                served.retain(|(vector, _)| *vector != serving.vector);
+                served.insert(0, (serving.vector.clone(), *time));
+            }
+        }
+        served.retain(|(vector, _)| !is_rolled_back(stage, vector));
+        served.truncate(MAX_SERVED);
+        if served != stored {
+            self.plan
+                .push(Step::write(Action::RecordServed, Write::edit(stage, |stage| stage.put(&SERVED, Some(&served)))));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,129 @@
+//! The gates that every Stage with a policy has (G23, G31, G45), and the withdrawal of a vector that is on its way (G56).
+
+use konfidence_types::{SucceededReason, VectorPromotion, annotation, condition_type};
+use kube::ResourceExt;
+
+use super::served::has_gone_back;
+use super::{GateState, Gates};
+use crate::internal::marks::{
+    CLEARANCE, CLEARED, GATED, Marked, RECALLED, REQUESTED_BY, ROLLBACK, awaits_source, generation, is_rolled_back,
+    vector_history,
+};
+use crate::kernel::{controller_of, is_controlled_by};
+use crate::policy::snapshot::{outcome, promotion_condition};
+
+impl Gates<'_> {
+    /// Returns whether a promotion calls itself a rollback, and the Stage has really had its vector.
+    pub(in crate::policy) fn is_rollback(&self, promotion: &VectorPromotion) -> bool {
+        let (stage, vector) = (&self.view.stage, &promotion.spec.vector);
+        // Without delivery, a Stage has no status.
+        let mut succeeded =
+            self.view.promotions.iter().filter(|it| outcome(it) == Some(SucceededReason::PromotionSucceeded.as_str()));
+        let is_undelivered = vector_history(stage).is_empty() && self.view.rollout().is_none();
+        promotion.has(&ROLLBACK)
+            && *vector != stage.spec.vector
+            && (vector_history(stage).contains(vector)
+                || (is_undelivered && succeeded.any(|it| it.spec.vector == *vector)))
+    }
+
+    /// Returns whether the Stage has been taken back after a failed watch, and that vector is not active yet (G54).
+    pub(in crate::policy) fn is_returning(&self) -> bool {
+        let (view, recall) = (self.view, self.view.stage.value(&RECALLED));
+        recall
+            .is_some_and(|it| it.generation + 1 == generation(&*view.stage) && it.to.as_deref() == Some(view.vector()))
+            && view.is_changing()
+            && view.cleared().is_some_and(|cleared| cleared.rollback)
+    }
+
+    /// Returns whether nothing but the policies holds a promotion. One that cannot start would block the Stage with its clearance.
+    pub(in crate::policy) fn could_start(&self, promotion: &VectorPromotion) -> bool {
+        let needs_approval =
+            promotion.spec.require_approval || promotion.annotations().contains_key(annotation::REQUIRES_APPROVAL);
+        let config = self.view.configs.get(&promotion.spec.vector_promotion_config_name);
+        promotion.has(&GATED)
+            && promotion_condition(promotion, condition_type::APPROVED)
+                .map_or(!needs_approval, |it| it.status == "True")
+            && !awaits_source(promotion)
+            && config.is_none_or(|it| it.spec.suspend != Some(true) && it.metadata.deletion_timestamp.is_none())
+            && (controller_of(promotion).is_none()
+                || config.is_some_and(|config| is_controlled_by(promotion, &**config)))
+    }
+
+    /// Returns why the vector that is being rolled out is no longer wanted (G56).
+    pub(in crate::policy) fn withdrawal(&self) -> Option<String> {
+        let (view, pending) = (self.view, self.view.pending());
+        let cleared = view.cleared().filter(|_| !pending.is_empty())?;
+        let writer = view.promotions.iter().find(|it| it.metadata.uid.as_ref() == Some(&cleared.promotion))?;
+        let overrides = writer.value(&CLEARANCE).unwrap_or_default().overrides;
+        if self.has_source_gone_back(writer) && !overrides.iter().flat_map(|it| &it.gates).any(|gate| gate == "source")
+        {
+            return Some(format!("{} has gone back from this vector", writer.spec.source));
+        }
+        let active = &view.active_vector().filter(|active| active.vector != view.vector())?.vector;
+        let asking = pending.into_iter().find(|it| {
+            it.spec.vector == *active
+                && it.has(&REQUESTED_BY)
+                && !it.has(&ROLLBACK)
+                && it.creation_timestamp() >= writer.creation_timestamp()
+                && self.could_start(it)
+        })?;
+        Some(format!("promotion {} asks for the vector that is still active", asking.name_any()))
+    }
+
+    pub(super) fn built_in(&self, promotion: &VectorPromotion) -> Vec<GateState> {
+        let (view, mut closed) = (self.view, Vec::new());
+        if is_rolled_back(&view.stage, &promotion.spec.vector) {
+            closed.push(GateState::built_in(
+                "rolled-back",
+                "RolledBack",
+                "this vector was rolled back here; promote another".into(),
+            ));
+        }
+        if self.has_source_gone_back(promotion) {
+            let message = format!("{} has gone back from this vector; reject the promotion", promotion.spec.source);
+            closed.push(GateState::built_in("source", "SourceWentBack", message));
+        }
+        // Within one config the sequence decides. This keeps a waiting release from replacing the hotfix of another config.
+        let last = view.stage.value(&CLEARED).and_then(|cleared| cleared.created);
+        if last.zip(promotion.creation_timestamp()).is_some_and(|(last, created)| created.0 < last) {
+            let message =
+                "a newer promotion has written the Stage; reject this one, and retry it if it is still wanted";
+            closed.push(GateState::built_in("order", "Overtaken", message.into()));
+        }
+        let attempt = view.attempt().map(|progress| progress.rollout);
+        let is_running = attempt.is_some() || view.awaits_return() || (view.is_changing() && view.rollout().is_some());
+        if is_running && !view.has_failed() && !self.is_rollback(promotion) {
+            let state = GateState::built_in(
+                "rollout",
+                "RolloutRunning",
+                format!("the rollout of {} has to end first", view.vector()),
+            );
+            closed.push(GateState {
+                overriders: view.rollout().or(attempt.as_ref()).and_then(|it| it.overriders.clone()),
+                ..state
+            });
+        }
+        closed
+    }
+
+    fn has_source_gone_back(&self, promotion: &VectorPromotion) -> bool {
+        let (view, spec) = (self.view, &promotion.spec);
+        if promotion.has(&REQUESTED_BY)
+            || promotion.has(&ROLLBACK)
+            || promotion.annotations().contains_key(annotation::OVERRULES)
+        {
+            return false;
+        }
+        let stage =
+            spec.source.landscape.as_ref().and_then(|it| view.others.get(&view.name.other(it, &spec.source.name)));
+        let own = view
+            .promotions
+            .iter()
+            .map(|it| &it.spec)
+            .filter(|it| it.vector_promotion_config_name == spec.vector_promotion_config_name);
+        let present = [view.vector()].into_iter().chain(view.active_vector().map(|active| &*active.vector));
+        let mut earlier = own.filter(|it| it.sequence < spec.sequence).map(|it| &*it.vector).chain(present);
+        stage.is_some_and(|stage| has_gone_back(stage, &spec.vector))
+            || view.sources.get(&spec.source).is_some_and(|now| *now != spec.vector && earlier.any(|it| it == now))
+    }
+}

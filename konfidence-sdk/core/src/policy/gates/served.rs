@@ -1,0 +1,76 @@
+//! The gate of earlier Stages (G26). It opens by their records alone; their status only says when that will be.
+
+use konfidence_types::Stage;
+use konfidence_types::policy::ServedIn;
+
+use super::{GateKind, GateState, Gates};
+use crate::clock::after;
+use crate::internal::marks::{Abort, Marked, is_rolled_back, is_unproven, vector_history};
+use crate::internal::stages::Serving;
+use crate::policy::snapshot::SERVED;
+
+/// Number of vectors in a row that a Stage has to replace too early before the gate is starved.
+const OUTPACED: usize = 3;
+
+/// Returns whether a Stage has rolled `vector` back, aborted it, or replaced it by one that it had before.
+pub fn has_gone_back(stage: &Stage, vector: &str) -> bool {
+    let mut history: Vec<_> = [&stage.spec.vector].into_iter().chain(vector_history(stage)).collect();
+    history.dedup();
+    let (later, earlier) = history.split_at(history.iter().position(|it| *it == vector).unwrap_or(0));
+    is_rolled_back(stage, vector)
+        || Abort::of(stage, vector).is_some()
+        || later.last().is_some_and(|next| earlier.contains(next))
+}
+
+impl Gates<'_> {
+    pub(super) fn served_in(&self, stages: &[ServedIn], vector: Option<&str>) -> GateState {
+        let parts: Vec<_> = stages.iter().map(|stage| self.served(stage, vector)).collect();
+        let message = parts.iter().map(|part| &*part.message).collect::<Vec<_>>().join("; ");
+        match parts.into_iter().filter(|part| !part.is_open).max_by_key(|part| (part.until.is_none(), part.until)) {
+            Some(last) => GateState { message, ..last },
+            None => GateState::open(GateKind::ServedIn, message),
+        }
+    }
+
+    fn served(&self, wanted: &ServedIn, vector: Option<&str>) -> GateState {
+        let (name, duration) =
+            (self.view.name.other(&wanted.landscape, &wanted.name), wanted.duration.unwrap_or_default());
+        let time = wanted.duration.map(|duration| format!(" for {duration}")).unwrap_or_default();
+        let closed = |reason, text: &str| GateState::closed(GateKind::ServedIn, reason, format!("{name} {text}"));
+        let Some(vector) = vector else { return closed("NotServed", &format!("has to serve the vector{time}")) };
+        let Some(stage) = self.view.others.get(&name) else {
+            return closed("StageNotFound", "does not exist: create it, or correct the policy");
+        };
+        if has_gone_back(stage, vector) {
+            return closed("RolledBack", "has gone back from it");
+        }
+        if is_unproven(stage, vector) {
+            return closed("NotServed", "has not seen it pass its watch");
+        }
+        let (served, history) = (stage.value(&SERVED).unwrap_or_default(), vector_history(stage));
+        let has_served = |vector: &str| served.iter().any(|(served, time)| served == vector && *time >= duration);
+        if has_served(vector) {
+            return GateState::open(GateKind::ServedIn, format!("{name} has served it{time}"));
+        }
+        let is_starved = history.iter().skip(1).take(OUTPACED).filter(|it| !has_served(it)).count() == OUTPACED;
+        let verdict = match Serving::of(stage) {
+            Ok(serving) if serving.vector == vector => {
+                let end = after(serving.since, duration.as_signed_duration());
+                GateState { until: Some(end), ..closed("Soaking", &format!("has to serve it until {end:.0}")) }
+            }
+            Err(instead) if stage.spec.vector == vector => closed("NotServed", &instead),
+            _ if history.iter().any(|it| it == vector) => {
+                closed("NotServed", &format!("has moved on, without a record of serving it{time}"))
+            }
+            _ => closed("NotServed", "has not served it"),
+        };
+        if !is_starved || wanted.duration.is_none() {
+            return verdict;
+        }
+        let message = format!(
+            "{}, and has no such record of its last {OUTPACED} vectors: shorten `for`, or promote there less often",
+            verdict.message
+        );
+        GateState { reason: "Starved", message, ..verdict }
+    }
+}

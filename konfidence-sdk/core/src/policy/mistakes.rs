@@ -1,0 +1,143 @@
+//! The mistakes of a policy that its schema cannot see. Each closes the policy's Stages (G13).
+
+use std::collections::BTreeSet;
+
+use konfidence_types::Stage;
+use konfidence_types::policy::{Gate, PolicyTarget, Rollout};
+use kube::ResourceExt;
+
+use super::affected::POLICIES_BY_LANDSCAPE;
+use super::load::{Read, policies_of};
+use super::snapshot::Policy;
+use super::{StageName, checks};
+use crate::internal::calendar::Calendar;
+use crate::internal::marks::is_in_place;
+use crate::store::{Query, StoreError};
+
+/// Parses the windows of `policy`, and notes its first mistake.
+pub(super) async fn examine(read: &Read<'_>, project: &str, policy: &mut Policy) -> Result<(), StoreError> {
+    policy.calendar = Calendar::new(policy.gates().iter().map(|gate| (&gate.name, &gate.window, &gate.freeze)));
+    let own = policy.gates().iter().find_map(of_gate).or_else(|| of_rollout(policy.rollout()?));
+    let shared = cycle(read, project, policy).await?.or(second_rollout(read, project, policy).await?);
+    policy.mistake = policy.mistake.take().or(own).or(shared);
+    Ok(())
+}
+
+/// Notes a mistake that depends on how `stage` is updated (D42). That is known once delivery has reported on it.
+pub(super) fn examine_for(stage: &Stage, policy: &mut Policy) {
+    let is_reported = stage.status.as_ref().is_some_and(|status| !status.conditions.is_empty());
+    let mistake = policy.rollout().filter(|_| is_reported).and_then(|rollout| {
+        let (name, checks) = (stage.name_any(), || rollout.checks.iter());
+        if !is_in_place(stage) {
+            let check = &checks().find(|it| it.http.as_ref().is_some_and(|http| http.service.is_some()))?.name;
+            return Some(format!(
+                "check {check} names a Service, but Stage {name} is not updated in place; name its Gateway as the server"
+            ));
+        }
+        if let Some((number, step)) = (1..).zip(&rollout.steps).find(|(_, step)| step.traffic != 100) {
+            return Some(format!(
+                "step {number} has the traffic {}, but Stage {name} is updated in place, where a vector gets all users \
+                 at once; write 100",
+                step.traffic
+            ));
+        }
+        let check = &checks().find(|it| it.prometheus.as_ref().is_some_and(|query| query.preset.is_some()))?.name;
+        Some(format!("check {check} has a preset, but Stage {name} is updated in place and has no route; write a query"))
+    });
+    policy.mistake = policy.mistake.take().or(mistake);
+}
+
+/// A store without a schema accepts these too.
+fn of_gate(gate: &Gate) -> Option<String> {
+    if ["policy", "rollout", "steps", "rolled-back", "source", "order"].contains(&&*gate.name) {
+        return Some(format!("gate {} has the name of a built-in gate; rename it", gate.name));
+    }
+    let kinds = [
+        gate.window.is_some(),
+        gate.freeze.is_some(),
+        gate.approvals.is_some(),
+        !gate.served_in.is_empty(),
+        gate.reported.is_some(),
+    ];
+    if kinds.into_iter().filter(|has| *has).count() != 1 {
+        return Some(format!(
+            "gate {} needs exactly one of window, freeze, approvals, servedIn and reported",
+            gate.name
+        ));
+    }
+    gate.approvals
+        .as_ref()
+        .filter(|it| it.required < 1)
+        .map(|_| format!("gate {} requires no vote; require at least 1", gate.name))
+}
+
+fn of_rollout(rollout: &Rollout) -> Option<String> {
+    let mut before = 0;
+    for (number, step) in (1..).zip(&rollout.steps) {
+        if !(before..=100).contains(&step.traffic) {
+            return Some(format!(
+                "step {number} has the traffic {}; write {before} to 100, because steps never go down",
+                step.traffic
+            ));
+        }
+        before = step.traffic;
+        if let Some(name) = step.checks.iter().find(|name| rollout.checks.iter().all(|check| check.name != **name)) {
+            return Some(format!("step {number} names the unknown check {name:?}; add it to rollout.checks"));
+        }
+    }
+    let watched = rollout.watch.as_ref().map_or(&[][..], |watch| &watch.checks);
+    for name in watched {
+        match rollout.checks.iter().find(|check| check.name == *name) {
+            None => return Some(format!("the watch names the unknown check {name:?}; add it to rollout.checks")),
+            Some(check) if check.prometheus.is_none() && check.http.is_none() => {
+                return Some(format!("the watch names check {name}, which ends by itself; name it in a step instead"));
+            }
+            Some(_) => {}
+        }
+    }
+    let named: Vec<_> = rollout.steps.iter().flat_map(|step| &step.checks).chain(watched).collect();
+    let unused = rollout.checks.iter().find(|check| !named.contains(&&check.name)).map(|check| {
+        format!("check {} would never run; name it in the checks of a step or of the watch, or remove it", check.name)
+    });
+    unused.or_else(|| rollout.checks.iter().find_map(checks::mistake))
+}
+
+/// Follows the gates `servedIn` until they lead back to a Stage of `policy`.
+async fn cycle(read: &Read<'_>, project: &str, policy: &Policy) -> Result<Option<String>, StoreError> {
+    let named = |policy: &Policy, path: &str| -> Vec<_> {
+        let stages = policy.upstream().map(|it| StageName::new(project, &it.landscape, &it.name));
+        stages.map(|stage| (format!("{path}{stage}"), stage)).collect()
+    };
+    let (mut next, mut seen) = (named(policy, ""), BTreeSet::new());
+    while let Some((path, stage)) = next.pop() {
+        if policy.target.covers(&stage.landscape, &stage.name) {
+            return Ok(Some(format!(
+                "servedIn forms a cycle, in which {stage} waits for {path}; remove one of these gates, or narrow the target"
+            )));
+        }
+        if seen.insert(stage.clone()) {
+            next.extend(
+                policies_of(read, &stage)
+                    .await?
+                    .iter()
+                    .flat_map(|other| named(other, &format!("{path}, which waits for "))),
+            );
+        }
+    }
+    Ok(None)
+}
+
+async fn second_rollout(read: &Read<'_>, project: &str, policy: &Policy) -> Result<Option<String>, StoreError> {
+    if policy.rollout().is_none() {
+        return Ok(None);
+    }
+    let own = &policy.target;
+    let overlaps = |other: &PolicyTarget| {
+        own.stages.is_empty() || own.stages.iter().any(|name| other.covers(&own.landscape, name))
+    };
+    let others = read.list(&Query::within(project).by(POLICIES_BY_LANDSCAPE, &own.landscape)).await?.items;
+    let other = others.iter().find(|it| {
+        it.spec.rollout.is_some() && !it.spec.lifted && overlaps(&it.spec.target) && it.name_any() != policy.name
+    });
+    Ok(other.map(|other| format!("policy {} has a rollout for the same Stage; keep one of the two", other.name_any())))
+}

@@ -1,0 +1,145 @@
+//! The gate of stage policies: a promotion to a guarded Stage starts only with a clearance (G4, G7, G8).
+//!
+//! The choice of the next promotion looks only at whether it has a clearance. Whether that is still valid depends on the
+//! Stage and the clock, so an invalid one stops the whole config until the policy domain renews or withdraws it (R3).
+
+use jiff::{SignedDuration, Timestamp};
+use konfidence_types::{Stage, TargetRef, VectorPromotion, annotation};
+use kube::ResourceExt;
+
+use super::Deciding;
+use super::member::Member;
+use crate::clock::after;
+use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
+use crate::internal::marks::{
+    self, ABORTED, Abort, CLEARANCE, CLEARED, Cleared, GATED, GUARDED, MARK, Marked, RETURNED, ROLLBACK, ROLLED_BACK,
+};
+use crate::kernel::Seen;
+use crate::promotion::snapshot::Snapshot;
+use crate::promotion::steps::{Action, Write, step};
+
+/// Maximum number of rolled back vectors that a Stage remembers.
+const MAX_ROLLED_BACK: usize = 20;
+/// How often a policy that has marked nothing yet is read again. No watch reports its deletion.
+const POLICY_PACE: SignedDuration = SignedDuration::from_secs(10);
+
+/// Returns whether the mark of a Stage may be on its way although its policy is enforced already (G3).
+pub(crate) fn is_new(stage: &Stage) -> bool {
+    ablate!(NewStageIsOpen => return false);
+    !stage.has(&MARK) && !stage.annotations().contains_key(annotation::PROMOTIONS)
+}
+
+impl Snapshot {
+    /// Returns whether promotions to `stage`, which is `target`, need a clearance.
+    pub(crate) fn is_guarded(&self, target: &TargetRef, stage: &Stage) -> bool {
+        let project = self.namespaces.get(self.key.namespace()).and_then(Seen::found).filter(|_| is_new(stage));
+        let guarded = project.and_then(|project| GUARDED.read(&project.metadata));
+        stage.has(&MARK)
+            || is_new(stage) && self.policy_targets.iter().any(|it| it.covers(&target.landscape, &target.name))
+            || guarded.is_some_and(|all| {
+                all.ok().is_none_or(|all| all.values().any(|it| it.covers(&target.landscape, &target.name)))
+            })
+    }
+
+    /// Adds to a new promotion what the policies of its target and its source ask for. Drift has no `requester`.
+    pub(crate) fn stamp(&self, promotion: &mut VectorPromotion, requester: Option<&str>) {
+        let target = &promotion.spec.target;
+        if self.target_stage(target).is_ok_and(|stage| self.is_guarded(target, stage)) {
+            promotion.put(&GATED, Some(&true));
+            promotion.put(&marks::REQUESTED_BY, requester.map(str::to_owned).as_ref());
+            promotion.put(&marks::AUTOMATIC, requester.is_none().then_some(&true));
+        }
+        let source = self.source_stage(&promotion.spec.source).ok().flatten().and_then(|stage| stage.value(&MARK));
+        let follows_source = !promotion.annotations().contains_key(annotation::OVERRULES) && !promotion.has(&ROLLBACK);
+        if follows_source && source.is_some_and(|mark| mark.rollout) {
+            promotion.put(&marks::REQUIRE_SOURCE_ROLLOUT, Some(&true));
+        }
+    }
+}
+
+impl Deciding<'_> {
+    /// Stamps the pending members whose Stage has become guarded, and frees those whose Stage no longer is.
+    pub(super) fn update_stamps(&mut self) {
+        ablate!(StampsStay => return);
+        for index in 0..self.members.len() {
+            let Some(member) = self.members.get(index).filter(|member| member.is_pending()) else { continue };
+            let target = &member.stored.spec.target;
+            let Ok(stage) = self.snapshot.target_stage(target) else { continue };
+            let is_guarded = self.snapshot.is_guarded(target, stage);
+            if is_guarded && !self.snapshot.policy_targets.is_empty() {
+                self.plan.wake_at(after(self.now, POLICY_PACE));
+            }
+            if is_guarded != member.stored.has(&GATED) {
+                let write = Write::edit(&*member.stored, |promotion| {
+                    promotion.put(&GATED, is_guarded.then_some(&true));
+                    promotion.put(&CLEARANCE, None);
+                });
+                self.push(step(Action::Stamp, member.reference(), write));
+            }
+        }
+    }
+
+    /// Returns whether the policies of `stage` let `member` start now.
+    pub(crate) fn is_cleared_to_start(&self, member: &Member, stage: &Stage) -> bool {
+        ablate!(StartsOnTheStampAlone => return true);
+        !self.snapshot.is_guarded(&member.stored.spec.target, stage)
+            || member.stored.value(&CLEARANCE).is_some_and(|it| it.is_for(stage) && !it.has_expired(self.now))
+    }
+
+    /// Returns whether the policies of `stage` are still those under which `member` started.
+    pub(super) fn is_cleared_to_resume(&self, member: &Member, stage: &Stage) -> bool {
+        ablate!(ResumesUncleared => return true);
+        !self.snapshot.is_guarded(&member.stored.spec.target, stage)
+            || member.stored.value(&CLEARANCE).is_some_and(|clearance| clearance.is_for(stage))
+    }
+}
+
+/// Returns the annotations of `stage` that change with the vector of `promotion`. `None` removes one.
+pub(super) fn changed_marks(
+    promotion: &VectorPromotion,
+    stage: &Stage,
+    now: Timestamp,
+) -> Vec<(&'static str, Option<String>)> {
+    let (vector, mut changed, mut journal) = (&promotion.spec.vector, Vec::new(), Journal::of(stage));
+    if !marks::is_active(stage) {
+        journal.note_abort(stage, now);
+    }
+    journal.turn_to(vector);
+    if let Some(clearance) = promotion.value(&CLEARANCE) {
+        let cleared = Cleared {
+            promotion: promotion.uid().unwrap_or_default(),
+            vector: vector.clone(),
+            created: promotion.creation_timestamp().map(|time| time.0),
+            rollback: clearance.rollback,
+        };
+        changed.push((CLEARED.name(), serde_json::to_string(&cleared).ok()));
+        clearance.overrides.into_iter().for_each(|used| journal.note(Decision::Overridden(used), now));
+    }
+    if journal.entries() != stage.value(&JOURNAL).as_ref() {
+        changed.extend(journal.entries().map(|entries| (JOURNAL.name(), serde_json::to_string(entries).ok())));
+    }
+    if *vector == stage.spec.vector {
+        return changed;
+    }
+    changed.extend(stage.has(&ABORTED).then_some((ABORTED.name(), None)));
+    if returns_to(stage, vector) {
+        changed.push((RETURNED.name(), Some(true.to_string())));
+    } else if stage.has(&RETURNED) {
+        changed.push((RETURNED.name(), None));
+    }
+    if promotion.has(&ROLLBACK) || marks::is_rolled_back(stage, vector) {
+        let left = promotion.has(&ROLLBACK).then(|| stage.spec.vector.clone());
+        let all = left.into_iter().chain(stage.value(&ROLLED_BACK).unwrap_or_default());
+        let all: Vec<_> = all.filter(|it| it != vector).take(MAX_ROLLED_BACK).collect();
+        changed.push((ROLLED_BACK.name(), serde_json::to_string(&all).ok()));
+    }
+    changed
+}
+
+/// Returns whether `vector` has kept serving beside the aborted vector of `stage` (G52).
+fn returns_to(stage: &Stage, vector: &str) -> bool {
+    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    active.is_some_and(|it| it.vector == vector)
+        && Abort::of(stage, &stage.spec.vector).is_some()
+        && !marks::is_in_place(stage)
+}

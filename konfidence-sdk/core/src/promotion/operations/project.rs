@@ -1,0 +1,100 @@
+//! The objects of a whole project, for the operations that look beyond one config.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use konfidence_types::{Landscape, Stage, VectorPromotionConfig, VectorTemplate};
+use kube::core::ResourceExt;
+
+use crate::internal::annotations::unknown_annotations;
+use crate::kernel::{Reader, Reconciler, Seen};
+use crate::promotion::Promotions;
+use crate::promotion::snapshot::missing::is_valid_name;
+use crate::promotion::snapshot::{Snapshot, recorded_namespace};
+use crate::store::{Key, Listed, Object, ObjectRef, ObjectStore, Query, StoreError};
+
+/// The templates, configs and Stages of a project, as far as they can be read.
+#[derive(Default)]
+pub(super) struct Project {
+    pub(super) templates: Vec<Arc<VectorTemplate>>,
+    pub(super) configs: Vec<Arc<VectorPromotionConfig>>,
+    /// By the names of Landscape and Stage.
+    pub(super) stages: BTreeMap<(String, String), Arc<Stage>>,
+    /// One message for each object or namespace that could not be read.
+    pub(super) problems: Vec<String>,
+}
+
+/// The namespaces in which the Stages of a project live.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StageNamespaces {
+    /// The managed namespace of each Landscape that has one, by the name of the Landscape.
+    pub by_landscape: BTreeMap<String, String>,
+    /// One message for each Landscape that is left out, with the reason.
+    pub problems: Vec<String>,
+}
+
+impl Reconciler<Promotions> {
+    /// Returns the namespaces of the Landscapes in the namespace `project`. A recorded namespace counts only if its
+    /// labels confirm it (P1), so the result never leads to the Stages of another project.
+    ///
+    /// # Errors
+    /// Any error of the store's reads, except that a namespace which the caller may not read is a problem of the result.
+    pub async fn stage_namespaces(&self, project: &str) -> Result<StageNamespaces, StoreError> {
+        let read = Reader::cached(self.store());
+        let mut found = StageNamespaces::default();
+        // References are resolved within a snapshot; this one belongs to no config.
+        let mut snapshot = Snapshot::empty(Key::new(project, ""));
+        for landscape in list::<Landscape, _>(&read, project, &mut found.problems).await? {
+            let name = landscape.name_any();
+            if let Some(namespace) = recorded_namespace(&landscape).filter(|namespace| is_valid_name(namespace)) {
+                match read.get(&Key::cluster(namespace)).await {
+                    Ok(seen) => _ = snapshot.namespaces.insert(namespace.to_owned(), seen),
+                    Err(denied @ StoreError::Forbidden { .. }) => {
+                        found.problems.push(format!("the stages of landscape {name} are left out: {denied}"));
+                        continue;
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+            snapshot.landscapes.insert(name.clone(), Seen::Found(landscape));
+            match snapshot.managed_namespace(&name) {
+                Ok(namespace) => _ = found.by_landscape.insert(name, namespace.to_owned()),
+                Err(missing) => found.problems.push(missing.to_string()),
+            }
+        }
+        Ok(found)
+    }
+
+    pub(super) async fn read_project(&self, project: &str) -> Result<Project, StoreError> {
+        let read = Reader::cached(self.store());
+        let StageNamespaces { by_landscape, mut problems } = self.stage_namespaces(project).await?;
+        let mut stages = BTreeMap::new();
+        for (landscape, namespace) in by_landscape {
+            match list::<Stage, _>(&read, &namespace, &mut problems).await {
+                Ok(listed) => stages.extend(listed.into_iter().map(|it| ((landscape.clone(), it.name_any()), it))),
+                Err(denied @ StoreError::Forbidden { .. }) => {
+                    problems.push(format!("the stages of landscape {landscape} are left out: {denied}"));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        let templates = list(&read, project, &mut problems).await?;
+        let configs = list(&read, project, &mut problems).await?;
+        Ok(Project { templates, configs, stages, problems })
+    }
+}
+
+/// Lists the objects of a namespace, and adds those that do not parse or have unknown annotations to `problems`.
+async fn list<K: Object, S: ObjectStore<K> + ?Sized>(
+    read: &Reader<'_, S>,
+    namespace: &str,
+    problems: &mut Vec<String>,
+) -> Result<Vec<Arc<K>>, StoreError> {
+    let Listed { items, unreadable, .. } = read.list(&Query::<K>::within(namespace)).await?;
+    problems.extend(unreadable.into_iter().map(|object| StoreError::Unreadable(Box::new(object)).to_string()));
+    for object in &items {
+        problems.extend(unknown_annotations(&**object).map(|it| format!("{}: {it}", ObjectRef::of(&**object))));
+    }
+    Ok(items)
+}

@@ -1,0 +1,35 @@
+//! A promotion store in which some kinds are mocked.
+
+use k8s_openapi::api::core::v1::Namespace;
+use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
+
+crate::overlay! {
+    /// A memory store with some kinds mocked, for injecting one specific error into an otherwise real flow.
+    ///
+    /// ```
+    /// use konfidence_sdk::kernel::Failure;
+    /// use konfidence_sdk::promotion::{PromotionOverlay, Promotions};
+    /// use konfidence_sdk::store::{Key, MemoryStore, MockObjectStore, ObjectRef, StoreError};
+    /// use konfidence_sdk::types::VectorPromotionConfig;
+    ///
+    /// # futures::executor::block_on(async {
+    /// let key: Key<VectorPromotionConfig> = Key::new("bakery", "menu-to-dev");
+    /// let mut configs = MockObjectStore::new();
+    /// let object = ObjectRef::named(&key);
+    /// configs.expect_get().returning(move |_| {
+    ///     Err(StoreError::Unavailable { object: object.clone(), message: "no route".into(), outage: true, source: None })
+    /// });
+    /// let store = PromotionOverlay::over(MemoryStore::new()).configs(configs);
+    /// let stopped = Promotions::over(store).reconcile(&key).await;
+    /// assert!(matches!(stopped.unwrap_err().failure, Failure::Uncertain { .. }));
+    /// # });
+    /// ```
+    PromotionOverlay {
+        promotions: VectorPromotion,
+        configs: VectorPromotionConfig,
+        stages: Stage,
+        landscapes: Landscape,
+        namespaces: Namespace,
+        templates: VectorTemplate,
+    }
+}

@@ -1,0 +1,82 @@
+//! What a source Stage serves according to its status, and the verdict of the source gate on it (R70).
+//!
+//! Delivery writes that status. A record or a condition that does not parse is absent here (P59), and keeps the gate
+//! closed like one that was never written.
+
+use jiff::Timestamp;
+use konfidence_types::{GoDuration, SourceRef, Stage, VectorPromotion};
+
+use super::Snapshot;
+use super::missing::Missing;
+use super::source::SourceKey;
+use crate::internal::marks::{Abort, Marked, REQUIRE_SOURCE_ROLLOUT, is_rolled_back, is_unproven, vector_history};
+pub(crate) use crate::internal::stages::Serving;
+use crate::kernel::Seen;
+use crate::kernel::gate::Verdict;
+use crate::promotion::objects::source_gate::soak;
+
+const UNPROVEN: &str = "it has not passed its watch there";
+
+impl Snapshot {
+    /// Resolves `source` to a Stage. Returns `None` if it is of another kind.
+    pub(crate) fn source_stage(&self, source: &SourceRef) -> Result<Option<&Stage>, Missing> {
+        let SourceKey::Stage(key) = self.source_key(source)? else { return Ok(None) };
+        match self.stages.get(&key) {
+            Some(Seen::Unreadable(unreadable)) => Err(Missing::of(unreadable)),
+            seen => seen.and_then(Seen::present).map(|stage| Some(&**stage)).ok_or(Missing::SourceStage(key)),
+        }
+    }
+
+    /// Returns whether `vector` has passed the rollout of `source`, which may have moved on since (G47).
+    fn source_rollout(&self, source: &SourceRef, vector: &str) -> Verdict {
+        let why = match self.source_stage(source) {
+            Ok(Some(stage)) if let Some(abort) = Abort::of(stage, vector) => format!(": {abort}"),
+            Ok(Some(stage)) if is_rolled_back(stage, vector) => ": it was rolled back there".into(),
+            Ok(Some(stage)) if is_unproven(stage, vector) => format!(": {UNPROVEN}"),
+            Ok(Some(stage)) if vector_history(stage).iter().any(|it| it == vector) => return Verdict::Open,
+            Ok(_) => String::new(),
+            Err(missing) => format!(": {missing}"),
+        };
+        Verdict::Wait {
+            reason: "SourceNotActive",
+            message: format!("waits until it has passed the rollout of {source}{why}"),
+            until: None,
+        }
+    }
+
+    /// Returns whether the source of `promotion` has served its vector for the soak, whatever was stored earlier.
+    pub(crate) fn source_gate(&self, promotion: &VectorPromotion, now: Timestamp) -> Verdict {
+        let (source, vector) = (&promotion.spec.source, &promotion.spec.vector);
+        let soak: GoDuration = match soak(promotion, source) {
+            Ok(Some(soak)) => soak,
+            Ok(None) if promotion.has(&REQUIRE_SOURCE_ROLLOUT) => return self.source_rollout(source, vector),
+            Ok(None) => return Verdict::Open,
+            Err(why) => {
+                return Verdict::Closed { reason: "InvalidGate", message: format!("never starts, because {why}") };
+            }
+        };
+        let not_active = |why: String| Verdict::Wait {
+            reason: "SourceNotActive",
+            message: format!("waits until its source serves vector {vector}: {why}"),
+            until: None,
+        };
+        let serving = match self.source_stage(source) {
+            Ok(Some(stage)) if is_unproven(stage, vector) => return not_active(UNPROVEN.into()),
+            Ok(Some(stage)) => Serving::of(stage),
+            Ok(None) => Err("serves nothing".to_owned()),
+            Err(missing) => return not_active(missing.to_string()),
+        };
+        let since = match serving {
+            Ok(serving) if serving.vector == *vector => serving.since,
+            Ok(other) => return not_active(format!("{source} serves vector {}", other.vector)),
+            Err(instead) => return not_active(format!("{source} {instead}")),
+        };
+        let end = since.saturating_add(soak.as_signed_duration()).unwrap_or(Timestamp::MAX);
+        if now >= end {
+            return Verdict::Open;
+        }
+        let message =
+            format!("soaks until {end}: {source} has served its vector since {since}, and {soak} is required");
+        Verdict::Wait { reason: "Soaking", message, until: Some(end) }
+    }
+}

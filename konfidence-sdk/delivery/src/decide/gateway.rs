@@ -1,0 +1,216 @@
+//! The Gateway of a stage: which one is wanted (R20), whether it can be used (R21, R44), and the move to it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::list;
+use konfidence_sdk_core::store::{Key, Listed, ObjectRef};
+use konfidence_types::delivery::ActivationReason::{GatewayNotFound, GatewayRefusesRoute, StageNameCollision};
+use konfidence_types::delivery::{DEFAULT_GATEWAY, DeploymentTarget, GatewayRef, label};
+use konfidence_types::gateway::{self, Gateway, HttpRoute, Listener};
+use kube::core::{ResourceExt, Selector, SelectorExt};
+
+use super::{Rules, Wait};
+use crate::Action;
+use crate::route::{Verdict, was_accepted};
+use crate::snapshot::{StageView, is_route_of_a_stage};
+use crate::steps::{self, Write};
+
+/// The Gateway that the targets of a namespace name (R20).
+pub(crate) enum Reference {
+    None,
+    One(GatewayRef),
+    /// The targets disagree, as the text describes.
+    Conflict(String),
+}
+
+impl Reference {
+    pub(crate) fn of(view: &StageView) -> Self {
+        Self::among(&view.targets)
+    }
+
+    pub(super) fn among(targets: &Listed<DeploymentTarget>) -> Self {
+        if let Some(it) = targets.unreadable.first() {
+            return Self::Conflict(format!("{} cannot be read: {}; repair or delete it", it.object, it.message));
+        }
+        let mut named: BTreeSet<_> = present(targets).filter_map(|target| target.gateway()).collect();
+        if named.len() > 1 {
+            let each = present(targets).filter_map(|it| Some(format!("{} names {}", it.name_any(), it.gateway()?)));
+            let named = list(&Vec::from_iter(each.collect::<BTreeSet<_>>()), ", ");
+            return Self::Conflict(format!("the DeploymentTargets name different Gateways: {named}; make them agree"));
+        }
+        named.pop_first().map_or(Self::None, Self::One)
+    }
+
+    /// Returns the Gateway that the stage should be on. During a conflict it stays where it is, if it is anywhere.
+    pub(crate) fn wanted(self, view: &StageView) -> Option<GatewayRef> {
+        match self {
+            Self::One(gateway) => Some(gateway),
+            Self::None => {
+                present_gateway(view).or_else(|| Some(GatewayRef::new(view.namespace_name(), DEFAULT_GATEWAY, None)))
+            }
+            Self::Conflict(_) => present_gateway(view),
+        }
+    }
+}
+
+/// Returns the targets that are not being deleted.
+pub(super) fn present(targets: &Listed<DeploymentTarget>) -> impl Iterator<Item = &Arc<DeploymentTarget>> {
+    targets.items.iter().filter(|target| target.metadata.deletion_timestamp.is_none())
+}
+
+/// Returns the Gateway of the record, or else that of the route.
+fn present_gateway(view: &StageView) -> Option<GatewayRef> {
+    view.record().and_then(|record| record.gateway.clone()).or_else(|| view.own_route()?.gateways().next())
+}
+
+impl Rules<'_> {
+    pub(crate) fn wanted_gateway(&self) -> Option<GatewayRef> {
+        Reference::of(self.view).wanted(self.view)
+    }
+
+    pub(super) fn attached_gateway(&self) -> Option<GatewayRef> {
+        self.view.own_route()?.gateways().next()
+    }
+
+    /// Returns the Gateway that the route is to be attached to now: always the record's, if it has one (R21).
+    pub(super) fn parent(&self) -> Option<GatewayRef> {
+        self.record.and_then(|record| record.gateway.clone()).or_else(|| match self.pending_move() {
+            Some((_, Some(_))) => present_gateway(self.view),
+            _ => self.wanted_gateway(),
+        })
+    }
+
+    /// Returns the Gateway that the stage has to move to, and what prevents that.
+    pub(super) fn pending_move(&self) -> Option<(GatewayRef, Option<Wait>)> {
+        let wanted =
+            self.wanted_gateway().filter(|wanted| present_gateway(self.view).is_some_and(|it| it != *wanted))?;
+        let obstacle = self.obstacle_on(&wanted);
+        Some((wanted, obstacle))
+    }
+
+    /// R21: the record moves first, and the route follows it.
+    pub(super) fn move_record(&mut self) -> bool {
+        let Some(record) = self.record.filter(|record| !record.rules.is_empty()) else { return false };
+        let Some((gateway, None)) = self.pending_move() else { return false };
+        let mut record = record.clone();
+        record.gateway = Some(gateway);
+        let write = Write::edit_status(&*self.view.stage, |stage| {
+            stage.status.get_or_insert_default().active = Some(record.into());
+        });
+        self.draft.propose([], steps::write(Action::MoveRecord, write))
+    }
+
+    /// Returns why the route cannot be on `gateway`. Where it is already, the Gateway's own verdict tells if it is admitted.
+    pub(super) fn obstacle_on(&self, gateway: &GatewayRef) -> Option<Wait> {
+        let Some(found) = self.gateway(gateway) else { return Some(not_found(gateway)) };
+        let is_there = self.attached_gateway().as_ref() == Some(gateway);
+        if let Some(wait) = self.fault_of(gateway) {
+            return Some(wait);
+        }
+        // A class that no controller serves leaves no other trace, and a route must not leave a working Gateway for it.
+        let is_move = present_gateway(self.view).is_some_and(|present| present != *gateway);
+        if is_move && found.spec.programmed.as_ref().is_none_or(|programmed| programmed.status != "True") {
+            let message = format!("gateway {gateway} has not reported Programmed=True; check that its controller runs");
+            return Some(Wait::new(GatewayRefusesRoute, message).on(ObjectRef::of(found)));
+        }
+        if !is_there && !found.spec.listeners.iter().any(|listener| self.admits(listener, gateway)) {
+            let message = format!(
+                "gateway {gateway} has no HTTP listener that admits HTTPRoutes of namespace {}; correct its listeners \
+                 or the gatewayRef of the DeploymentTarget",
+                self.view.namespace_name()
+            );
+            return Some(Wait::new(GatewayRefusesRoute, message).on(ObjectRef::of(found)));
+        }
+        self.collision(gateway)
+    }
+
+    /// Returns why a Gateway that exists can carry no route (R46).
+    pub(super) fn fault_of(&self, gateway: &GatewayRef) -> Option<Wait> {
+        let found = self.gateway(gateway)?;
+        let why = if self.controller(gateway).is_none() {
+            format!("its GatewayClass {} does not exist", foreign(&found.spec.gateway_class_name))
+        } else {
+            let programmed = found.spec.programmed.as_ref().filter(|programmed| programmed.status == "False")?;
+            foreign(
+                format!("it reports Programmed=False, {}: {}", programmed.reason, programmed.message)
+                    .trim_end_matches([':', ' ']),
+            )
+        };
+        let message = format!("gateway {gateway} does not work ({why}); the Gateway's admin must correct that");
+        Some(Wait::new(GatewayRefusesRoute, message).on(ObjectRef::of(found)))
+    }
+
+    pub(super) fn gateway(&self, gateway: &GatewayRef) -> Option<&Gateway> {
+        self.view.gateways.get(gateway)?.gateway.found().map(|found| &**found)
+    }
+
+    pub(super) fn controller(&self, gateway: &GatewayRef) -> Option<&str> {
+        self.view.gateways.get(gateway)?.controller.as_deref()
+    }
+
+    /// Returns what the Gateway that the route belongs on says about it.
+    pub(super) fn verdict(&self) -> Verdict {
+        let route = self.view.own_route().zip(self.parent());
+        route.map_or(Verdict::Silent, |(route, parent)| self.verdict_of(route, &parent))
+    }
+
+    /// Returns what `gateway` says about `route`. If it does not work itself, what it says about a route does not count.
+    pub(super) fn verdict_of(&self, route: &HttpRoute, gateway: &GatewayRef) -> Verdict {
+        match self.fault_of(gateway) {
+            Some(wait) => Verdict::Refused(wait.message),
+            None => Verdict::of(route, gateway, self.controller(gateway)),
+        }
+    }
+
+    fn admits(&self, listener: &Listener, gateway: &GatewayRef) -> bool {
+        let allowed = &listener.allowed_routes;
+        let admits_namespace = match allowed.namespaces.from.as_deref() {
+            None | Some("Same") => gateway.namespace == self.view.namespace_name(),
+            Some("All") => true,
+            Some("Selector") => {
+                let selector = allowed.namespaces.selector.clone().and_then(|it| Selector::try_from(it).ok());
+                selector.zip(self.view.namespace.found()).is_some_and(|(it, namespace)| it.matches(namespace.labels()))
+            }
+            Some(_) => false,
+        };
+        let mut kinds = allowed.kinds.iter().filter(|it| it.group.as_deref().is_none_or(|it| it == gateway::GROUP));
+        admits_namespace
+            && gateway.section_name.as_ref().is_none_or(|name| *name == listener.name)
+            && matches!(&*listener.protocol, "HTTP" | "HTTPS")
+            && (allowed.kinds.is_empty() || kinds.any(|it| it.kind == "HTTPRoute"))
+    }
+
+    /// Returns the wait for a stage of the same name in another namespace that holds the name on `gateway` (R44).
+    pub(super) fn collision(&self, gateway: &GatewayRef) -> Option<Wait> {
+        let age = |route: &HttpRoute| (route.creation_timestamp(), route.namespace());
+        let attached = self.view.own_route().filter(|route| route.gateways().any(|it| it == *gateway));
+        let holds = |rival: &HttpRoute| {
+            is_route_of_a_stage(rival, self.view.name())
+                && rival.labels().get(label::STAGE_NAME).is_some_and(|stage| stage == self.view.name())
+                && rival
+                    .gateways()
+                    .any(|it| overlap(&it, gateway) && was_accepted(rival, &it, self.controller(gateway)))
+        };
+        let mut namesakes = self.view.gateways.get(gateway)?.namesakes.iter();
+        let holder = namesakes.find(|rival| holds(rival) && attached.is_none_or(|own| age(rival) < age(own)))?;
+        let holder = ObjectRef::of(&**holder);
+        let remedy = "rename one Stage, or give each landscape its own Gateway or listener";
+        let message = format!("{holder} already serves a stage of this name on gateway {gateway}; {remedy}");
+        Some(Wait::new(StageNameCollision, message).on(holder))
+    }
+}
+
+/// Returns whether two references can mean the same listener.
+fn overlap(one: &GatewayRef, other: &GatewayRef) -> bool {
+    (&one.namespace, &one.name) == (&other.namespace, &other.name)
+        && one.section_name.as_ref().zip(other.section_name.as_ref()).is_none_or(|(one, other)| one == other)
+}
+
+pub(super) fn not_found(gateway: &GatewayRef) -> Wait {
+    let key = Key::<Gateway>::new(&gateway.namespace, &gateway.name);
+    let message =
+        format!("gateway {key} does not exist; create it, or name another in the gatewayRef of a DeploymentTarget");
+    Wait::new(GatewayNotFound, message).on(ObjectRef::named(&key))
+}

@@ -1,0 +1,92 @@
+//! The health of the active vector, from the endpoints of its Services (R97).
+//!
+//! A deployer's word is not enough: Flux looks at workloads only every few minutes, and calls them ready in between.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use konfidence_sdk_core::condition::foreign;
+use konfidence_types::RouteRule;
+use konfidence_types::condition_type::READY;
+use konfidence_types::delivery::{ActiveVector, EndpointSlice, label};
+use kube::core::ResourceExt;
+
+use super::{Checked, Rules};
+use crate::Check;
+use crate::snapshot::reported;
+
+/// A Service of the active vector that cannot take requests.
+pub(super) struct Outage {
+    pub(super) message: String,
+    /// Whether the route sends requests to it.
+    pub(super) is_exposed: bool,
+}
+
+fn by_service(slices: &[Arc<EndpointSlice>]) -> BTreeMap<&str, Vec<&EndpointSlice>> {
+    let mut services: BTreeMap<&str, Vec<&EndpointSlice>> = BTreeMap::new();
+    for slice in slices {
+        services.entry(slice.labels().get(label::SERVICE_NAME).map_or("", String::as_str)).or_default().push(slice);
+    }
+    services
+}
+
+/// Returns a Service outside of `rules` that has pods and no ready one. It may have none on purpose, as that of a Job that
+/// has ended.
+pub(super) fn inner_outage<'s>(slices: &'s [Arc<EndpointSlice>], rules: &[RouteRule]) -> Option<&'s str> {
+    let down = by_service(slices).into_iter().find(|(service, slices)| {
+        !rules.iter().any(|rule| rule.service == *service)
+            && slices.iter().any(|slice| slice.endpoints.iter().flatten().next().is_some())
+            && !slices.iter().any(|slice| slice.has_ready_endpoint())
+    });
+    down.map(|(service, _)| service)
+}
+
+impl Rules<'_> {
+    /// Returns the first Service of the active vector that is down.
+    pub(super) fn find_outage(&self) -> Checked<Option<Outage>> {
+        let Some(record) = self.record.filter(|_| self.view.settings.require_endpoints) else { return Ok(None) };
+        let watched = by_service(&self.view.active_slices);
+        let is_doubtful = |rule: &&RouteRule| {
+            watched.get(&*rule.service).is_none_or(|slices| !slices.iter().any(|it| it.takes_requests(None)))
+        };
+        if let Some(outage) = self.exposed_outage(record.rules.iter().filter(is_doubtful))? {
+            return Ok(Some(outage));
+        }
+        Ok(inner_outage(&self.view.active_slices, &record.rules)
+            .map(|service| Outage { message: self.describe(&format!("Service {service}")), is_exposed: false }))
+    }
+
+    /// Returns why the active vector cannot take requests while another one is on its way. `Ready` is about that other one.
+    pub(super) fn downtime_beside(&self, record: Option<&ActiveVector>) -> Option<String> {
+        let record =
+            record.filter(|it| self.current.as_ref().is_some_and(|current| current.id != it.vector_deployment))?;
+        // In place, the next vector replaces the workloads of the active one.
+        if self.is_in_place() {
+            return None;
+        }
+        let active = self.view.children(record.stage_generation, &record.vector);
+        let ready = active.deployment.own().and_then(|it| reported(it, READY)).filter(|it| it.status == "False");
+        let reported =
+            ready.map(|it| format!("the active vector {} is not ready: {}", active.id, foreign(&it.message)));
+        self.outage.as_ref().map(|outage| outage.message.clone()).or(reported)
+    }
+
+    /// Returns the first Service of `rules` that a live read finds down.
+    pub(super) fn exposed_outage<'r>(&self, rules: impl IntoIterator<Item = &'r RouteRule>) -> Checked<Option<Outage>> {
+        let rules: Vec<_> = rules.into_iter().collect();
+        self.draft.read(rules.iter().map(|rule| Check::Endpoints(rule.service.clone())))?;
+        let down = rules.into_iter().find(|rule| !self.takes_requests(&rule.service, None));
+        let message = down.map(|rule| self.describe(&format!("Service {} of {}", rule.service, rule.path())));
+        Ok(message.map(|message| Outage { message, is_exposed: true }))
+    }
+
+    /// Returns whether a Service has a ready endpoint on the port of this name, or on any. Its endpoints must have been read.
+    pub(super) fn takes_requests(&self, service: &str, port: Option<&str>) -> bool {
+        self.view.live.slices.get(service).into_iter().flatten().any(|slice| slice.takes_requests(port))
+    }
+
+    fn describe(&self, service: &str) -> String {
+        let id = self.record.map_or("", |record| &record.vector_deployment);
+        format!("{service} of the active vector {id} has no ready endpoint; check its pods, or promote another vector")
+    }
+}

@@ -1,0 +1,28 @@
+//! A stage's HTTPRoute as data: the route that is wanted, how a stored one differs, and what the Gateway says of it.
+
+mod split;
+mod stored;
+mod verdict;
+mod wanted;
+
+pub(super) use split::{Side, Split, has_users};
+pub(super) use stored::{keep_other_writers, lost_field, names, other_writer, paths, served_id, standby};
+pub(super) use verdict::{Verdict, has_report, was_accepted};
+pub(super) use wanted::{Backend, Wanted};
+
+const PREFIX: &str = "konfidence-stage-";
+
+/// Returns the name of the HTTPRoute of the Stage `stage`, which is in the same namespace (R25).
+///
+/// ```
+/// # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_delivery as delivery}; }
+/// assert_eq!(konfidence_sdk::delivery::route_name("dev"), "konfidence-stage-dev");
+/// ```
+pub fn route_name(stage: &str) -> String {
+    format!("{PREFIX}{stage}")
+}
+
+/// Returns the name of the Stage whose route would be called `route`.
+pub(super) fn stage_of_route(route: &str) -> Option<&str> {
+    route.strip_prefix(PREFIX)
+}

@@ -1,0 +1,261 @@
+//! The objects of Flux that a record asks for (D32).
+//!
+//! A vector gives paths, values, images and patches. The account, the namespace and all else is fixed here, so a tenant
+//! can do only what the landscape's account can (D36).
+
+use konfidence_sdk_core::naming::fnv;
+use konfidence_sdk_core::registry::application::{Chart, PRUNED, Part, Pin, split_image};
+use konfidence_sdk_core::registry::{Digest, media_type};
+use konfidence_types::delivery::label::{DEPLOYMENT_NAME, STAGE_NAME};
+use konfidence_types::deployer::{APPLICATION_ACCOUNT, APPLICATION_MANAGER, APPLICATION_OBJECT, Workload};
+use konfidence_types::label::MANAGED_BY;
+use serde_json::{Value, json};
+
+use super::record::{Installed, Phase, Record, Release, Way};
+use crate::WorkloadKind::{self, HelmRelease, Kustomization, OciRepository};
+
+/// The annotations that keep Flux and Helm from deleting an object, each with its value.
+const KEEP_IN_FLUX: (&str, &str) = ("kustomize.toolkit.fluxcd.io/prune", "disabled");
+const KEEP_IN_HELM: (&str, &str) = ("helm.sh/resource-policy", "keep");
+/// Marks the objects that got one of those from us, and not from their author.
+const KEPT_BY_US: &str = "konfidence.cloud/kept";
+
+/// What an object of Flux is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    Source,
+    /// It creates the stores or runs a migration, and is suspended at all other times.
+    Preparation,
+    Application,
+}
+
+/// One wanted object.
+#[derive(Clone, Debug)]
+pub(super) struct Wanted {
+    pub(super) kind: WorkloadKind,
+    pub(super) role: Role,
+    pub(super) object: Workload,
+    /// The digest of the artifact that it fetches or applies.
+    pub(super) digest: Digest,
+}
+
+/// All that the objects depend on.
+pub(super) struct Objects<'a> {
+    pub(super) record: &'a Record,
+    pub(super) namespace: &'a str,
+    /// The Secret with the authority of the registry.
+    pub(super) authority: Option<&'a str>,
+}
+
+impl Release {
+    /// Returns the digests of the artifacts that Flux needs.
+    pub(super) fn artifacts(&self) -> Vec<Digest> {
+        let needs_objects = self.plan.chart.is_none() || !self.plan.migrations.is_empty();
+        self.plan.chart.iter().map(|chart| chart.digest).chain(needs_objects.then_some(self.digest)).collect()
+    }
+}
+
+/// Returns the end of the names of a migration's Job and config. Another attempt has another Job.
+pub(super) fn suffix(id: &str, attempt: u32) -> String {
+    format!("-{}", fnv(&format!("{id}/{attempt}"), 8))
+}
+
+fn source_name(digest: Digest) -> String {
+    format!("{APPLICATION_OBJECT}-{:.12}", digest.hex())
+}
+
+impl Objects<'_> {
+    /// Returns the wanted objects, sources first.
+    pub(super) fn all(&self) -> Vec<Wanted> {
+        let (record, mut all) = (self.record, Vec::<Wanted>::new());
+        for release in record.releases.values() {
+            for digest in release.artifacts() {
+                if all.iter().all(|source| source.digest != digest) {
+                    all.push(self.source(release, digest));
+                }
+            }
+        }
+        all.extend(self.preparation());
+        all.extend(record.installed.as_ref().zip(record.installed_release()).map(|(installed, release)| {
+            match &release.plan.chart {
+                Some(chart) => self.helm_release(release, chart, installed),
+                None => self.kustomization(release, installed),
+            }
+        }));
+        all
+    }
+
+    fn wanted(&self, kind: WorkloadKind, role: Role, name: String, digest: Digest, mut spec: Value) -> Wanted {
+        spec["serviceAccountName"] = APPLICATION_ACCOUNT.into();
+        // A write is a merge patch, which cannot store null, and the server may drop an empty list.
+        if let Some(fields) = spec.as_object_mut() {
+            fields.retain(|_, field| !field.is_null() && *field != json!([]));
+        }
+        let (resource, mut object) = (kind.resource(), Workload::default());
+        (object.api_version, object.kind, object.spec) = (resource.api_version, resource.kind, spec);
+        (object.metadata.namespace, object.metadata.name) = (Some(self.namespace.into()), Some(name));
+        let labels = [(MANAGED_BY, APPLICATION_MANAGER), (STAGE_NAME, &self.record.stage)];
+        object.metadata.labels = Some(labels.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
+        Wanted { kind, role, object, digest }
+    }
+
+    /// An artifact has a source of its own, so one write of the application changes source, values and patches together.
+    fn source(&self, release: &Release, digest: Digest) -> Wanted {
+        let is_chart = digest != release.digest;
+        let spec = json!({
+            "interval": "24h",
+            "url": format!("oci://{}/{}", release.parent, if is_chart { "chart" } else { &release.name }),
+            "ref": {"digest": digest},
+            "layerSelector": is_chart.then(|| json!({"mediaType": media_type::HELM_CHART, "operation": "copy"})),
+            "insecure": release.is_http.then_some(true),
+            "certSecretRef": self.authority.filter(|_| !release.is_http).map(|name| json!({"name": name})),
+        });
+        self.wanted(OciRepository, Role::Source, source_name(digest), digest, spec)
+    }
+
+    /// Returns the spec that applies one part of a release.
+    fn applying(&self, release: &Release, part: Part, left_out: &[Pin]) -> Value {
+        json!({
+            "interval": "10m",
+            "retryInterval": "10s",
+            "timeout": go_seconds(release),
+            "sourceRef": {"kind": "OCIRepository", "name": source_name(release.digest)},
+            "path": part.folder(&self.record.stage),
+            "targetNamespace": self.namespace,
+            "wait": true,
+            "prune": true,
+            "deletionPolicy": "Orphan",
+            "images": images(release, left_out),
+        })
+    }
+
+    fn preparation(&self) -> Option<Wanted> {
+        let attempt = self.record.attempt.as_ref()?;
+        let release = self.record.releases.get(&attempt.id)?;
+        let (name, spec) = match attempt.phase {
+            Phase::Stores => {
+                let mut spec = self.applying(release, Part::Stores, &self.record.adopted);
+                let only_creates = json!({"annotations": {"kustomize.toolkit.fluxcd.io/ssa": "IfNotPresent"}});
+                let patch = format!("{}\n# attempt {}", merging(&only_creates), self.record.attempts);
+                (spec["prune"], spec["patches"]) = (false.into(), json!([{"target": {"kind": ".*"}, "patch": patch}]));
+                ("stores", spec)
+            }
+            Phase::Migration(index) => {
+                // Kustomize also renames the Job's references to its copies of the config.
+                let mut spec = self.applying(release, Part::Migration(index), &[]);
+                spec["nameSuffix"] = suffix(&attempt.id, self.record.attempts).into();
+                ("migration", spec)
+            }
+            Phase::Fetch | Phase::Update | Phase::Done => return None,
+        };
+        Some(self.wanted(
+            Kustomization,
+            Role::Preparation,
+            format!("{APPLICATION_OBJECT}-{name}"),
+            release.digest,
+            spec,
+        ))
+    }
+
+    fn kustomization(&self, release: &Release, installed: &Installed) -> Wanted {
+        let mut spec = self.applying(release, Part::All, &self.record.adopted);
+        // The pod template of a Job cannot change.
+        let replaced = merging(&json!({"annotations": {"kustomize.toolkit.fluxcd.io/force": "enabled"}}));
+        let replaced = json!({"target": {"group": "batch", "kind": "Job"}, "patch": replaced});
+        spec["patches"] = [replaced].into_iter().chain(common_patches(installed, KEEP_IN_FLUX)).collect();
+        self.wanted(Kustomization, Role::Application, APPLICATION_OBJECT.into(), release.digest, spec)
+    }
+
+    fn helm_release(&self, release: &Release, chart: &Chart, installed: &Installed) -> Wanted {
+        let own =
+            chart.patches.iter().map(|it| json!({"target": {"kind": it.kind, "name": it.name}, "patch": it.patch}));
+        let migrations = release.plan.migrations.iter().map(|job| {
+            // Only Helm can create a store with a generated password, so the first release runs its migrations itself.
+            let name = format!("{job}{}", suffix(&installed.id, installed.attempt));
+            let patch = match installed.way {
+                Way::First => json!([{"op": "replace", "path": "/metadata/name", "value": name}]),
+                _ => json!({"$patch": "delete", "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": job}}),
+            };
+            json!({"target": {"group": "batch", "kind": "Job", "name": job}, "patch": patch.to_string()})
+        });
+        let patches: Vec<_> = own.chain(migrations).chain(common_patches(installed, KEEP_IN_HELM)).collect();
+        let secrets = chart.secrets.iter().map(|(path, secret)| {
+            json!({"kind": "Secret", "name": secret.name, "valuesKey": secret.key, "targetPath": path, "literal": true})
+        });
+        let mut upgrade = json!({
+            "crds": "Skip",
+            "chartNameChangeStrategy": "InPlaceUpdate",
+            "disableHooks": matches!(installed.way, Way::Again | Way::Return),
+            "serverSideApply": if chart.applies_on_server { "enabled" } else { "auto" },
+        });
+        match installed.way {
+            Way::Return => upgrade["strategy"] = json!({"name": "RetryOnFailure", "retryInterval": "30s"}),
+            // Only Helm's rollback removes the objects that a failed upgrade has added.
+            Way::Forward | Way::Again => upgrade["remediation"] = json!({"remediateLastFailure": true}),
+            Way::First => {}
+        }
+        let spec = json!({
+            "interval": "10m",
+            "timeout": go_seconds(release),
+            "chartRef": {"kind": "OCIRepository", "name": source_name(chart.digest)},
+            "releaseName": chart.release,
+            "install": {"crds": "Skip"},
+            "upgrade": upgrade,
+            "rollback": {"disableHooks": true, "disableWait": true},
+            // Flux repairs objects as it does for manifests, but runs no Job again, and undoes no scaling and no new password.
+            "driftDetection": {"mode": "enabled", "ignore": [
+                {"paths": [""], "target": {"kind": "Job|PersistentVolumeClaim|Pod|Secret"}},
+                {"paths": ["/spec/replicas"]},
+            ]},
+            "values": chart.values,
+            "valuesFrom": secrets.collect::<Value>(),
+            "postRenderStrategy": "combined",
+            "postRenderers": [{"kustomize": {"patches": patches, "images": images(release, &self.record.adopted)}}],
+        });
+        self.wanted(HelmRelease, Role::Application, APPLICATION_OBJECT.into(), chart.digest, spec)
+    }
+}
+
+/// Flux takes no day, and no duration that is empty.
+fn go_seconds(release: &Release) -> String {
+    format!("{}s", release.plan.timeout.as_signed_duration().as_secs().max(1))
+}
+
+fn images(release: &Release, left_out: &[Pin]) -> Value {
+    let image = |pin: &Pin| {
+        let (repository, tag, digest) = split_image(&pin.to);
+        // Kustomize reads the name as a pattern that any tag may follow, and one repository often has several images.
+        let fields = [("newName", Some(repository)), ("newTag", tag), ("digest", digest)];
+        let fields = fields.into_iter().filter_map(|(name, text)| Some((name, text?.to_owned())));
+        fields.chain([("name", format!("{}$", pin.from))]).collect::<Value>()
+    };
+    release.plan.images.iter().filter(|pin| !left_out.contains(pin)).map(image).collect()
+}
+
+/// Returns a patch of the metadata of any object.
+fn merging(metadata: &Value) -> String {
+    let mut patch = json!({"apiVersion": "v1", "kind": "Any", "metadata": metadata});
+    patch["metadata"]["name"] = "any".into();
+    patch.to_string()
+}
+
+/// Returns the patches that keep all but the stateless kinds (D30), and that let delivery watch the endpoints (R97).
+///
+/// A pattern of Kustomize cannot exclude kinds, so every object is marked first, and the stateless ones lose the mark.
+fn common_patches(installed: &Installed, (keep, value): (&str, &str)) -> Vec<Value> {
+    let marked = merging(&json!({"annotations": {keep: value, KEPT_BY_US: "true"}}));
+    let mut patches = vec![json!({"target": {"annotationSelector": format!("{keep}!={value}")}, "patch": marked})];
+    // In a merging patch, Kustomize would turn null into the text "null".
+    let removal =
+        |name: &str| json!({"op": "remove", "path": format!("/metadata/annotations/{}", name.replace('/', "~1"))});
+    let unmarked = json!([removal(keep), removal(KEPT_BY_US)]).to_string();
+    patches.extend(PRUNED.iter().map(|(group, kinds)| {
+        let target = json!({"group": format!("({group})"), "kind": kinds.join("|"), "annotationSelector": KEPT_BY_US});
+        json!({"target": target, "patch": unmarked})
+    }));
+    // Flux makes another attempt only if the spec has changed, which the comment sees to.
+    let labelled = merging(&json!({"labels": {DEPLOYMENT_NAME: installed.id}}));
+    let labelled = format!("{labelled}\n# attempt {}", installed.attempt);
+    patches.push(json!({"target": {"group": "()", "kind": "Service"}, "patch": labelled}));
+    patches
+}

@@ -1,0 +1,73 @@
+//! The deployer's built-in way: a team's own application is updated in place, under its own names.
+//!
+//! ```text
+//!   Stage asks for a vector
+//!        │ read it            ┌───────── only with migrations ────────┐
+//!        ▼                    ▼                                       │
+//!      Fetch ─ gates open ─► Stores ─► Migration 1 … n ───────────────┴─► Update ─► Done ─► checks, commit
+//!        └─────────────────────┴────────────┴───────────────────────────────┴────────┴─► abort: back to the active vector
+//! ```
+//!
+//! A *record* beside the controllers says how far the attempt is, and which vector is installed. Each decision either
+//! moves the record on, or makes the objects of Flux what the stored record says. So a crash loses nothing.
+//!
+//! The objects of Flux have no owner, and only sources are ever deleted: deleting a `HelmRelease` would uninstall it. The
+//! rules are in `docs/spec/applications.md`. A pass decides for one Stage.
+
+mod affected;
+mod decide;
+mod domain;
+mod explain;
+mod flux;
+mod load;
+mod progress;
+mod read;
+mod record;
+mod steps;
+
+use konfidence_types::delivery::DeliveredStage;
+
+pub use self::domain::InPlaceStore;
+use super::{Settings, VectorSource};
+use konfidence_sdk_core::kernel::Background;
+use konfidence_sdk_core::store::Key;
+
+/// The domain that runs the Stages of each landscape with a DeploymentTarget of the type `konfidence.cloud/application`.
+///
+/// ```
+/// # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_deployer as deployer}; }
+/// use std::sync::Arc;
+///
+/// use konfidence_sdk::deployer::{InPlace, Settings, VectorSource};
+/// use konfidence_sdk::kernel::Reconciler;
+/// use konfidence_sdk::registry::MemoryRegistry;
+/// use konfidence_sdk::store::{Key, MemoryStore};
+/// use konfidence_sdk::{clock::SystemClock, event::NoEvents};
+///
+/// # futures::executor::block_on(async {
+/// let vectors = VectorSource::new(Arc::new(MemoryRegistry::new()), vec!["registry.example/{project}".parse()?]);
+/// let in_place = InPlace::new(Settings::default()).with_vectors(vectors);
+/// let reconciler = Reconciler::over(in_place, MemoryStore::new(), Arc::new(SystemClock), Arc::new(NoEvents));
+/// reconciler.reconcile(&Key::new("shop-dev", "dev")).await?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// # }).unwrap();
+/// ```
+#[derive(Clone, Debug, Default)]
+pub struct InPlace {
+    settings: Settings,
+    vectors: Option<VectorSource>,
+    background: Background<Key<DeliveredStage>>,
+}
+
+impl InPlace {
+    /// Returns the domain with `settings`. It deploys nothing until it may [read vectors](Self::with_vectors).
+    pub fn new(settings: Settings) -> Self {
+        Self { settings, ..Self::default() }
+    }
+
+    /// Sets where vectors and their applications are read.
+    #[must_use]
+    pub fn with_vectors(self, source: VectorSource) -> Self {
+        Self { vectors: Some(source), ..self }
+    }
+}

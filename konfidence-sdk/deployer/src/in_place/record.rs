@@ -1,0 +1,173 @@
+//! The record of a landscape's application, in a ConfigMap where tenants cannot write (D31).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::ConfigMap;
+use konfidence_sdk_core::registry::Digest;
+use konfidence_sdk_core::registry::application::{Pin, Plan};
+use konfidence_sdk_core::store::Key;
+use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::delivery::label::STAGE_NAME;
+use konfidence_types::deployer::APPLICATION_MANAGER;
+use konfidence_types::label::MANAGED_BY;
+use kube::core::{ObjectMeta, ResourceExt};
+use serde::{Deserialize, Serialize};
+
+const DATA_KEY: &str = "record.json";
+const SUFFIX: &str = ".application";
+/// Maximum number of vectors whose migrations are remembered.
+const MAX_REMEMBERED: usize = 100;
+
+/// A field that this release does not know makes the record unreadable, and the Stage then stays as it is.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+pub(super) struct Record {
+    /// The one Stage of the landscape.
+    pub(super) stage: String,
+    /// Whether that Stage is gone, and has been told what stays.
+    pub(super) is_left: bool,
+    /// What `active`, `installed` and `attempt` name, by vector id.
+    pub(super) releases: BTreeMap<String, Release>,
+    /// The vector that the application returns to.
+    pub(super) active: Option<String>,
+    pub(super) installed: Option<Installed>,
+    pub(super) attempt: Option<Attempt>,
+    /// Number of attempts so far.
+    pub(super) attempts: u32,
+    /// What each vector has done here, newest first.
+    pub(super) done: Vec<Done>,
+    /// The pins that are left out, because a store ran these images when it was adopted (D24).
+    pub(super) adopted: Vec<Pin>,
+    /// The objects that may hold data, and that the installed vector no longer has.
+    pub(super) left_behind: BTreeSet<String>,
+}
+
+/// All that is needed to run one vector, so that a return does not depend on reading it again.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Release {
+    pub(super) vector: String,
+    /// The repository that has the application and the chart below it, as `HOST/PATH`.
+    pub(super) parent: String,
+    /// The last element of the application's repository.
+    pub(super) name: String,
+    pub(super) digest: Digest,
+    pub(super) is_http: bool,
+    pub(super) plan: Plan,
+}
+
+/// What the `HelmRelease` or the `Kustomization` is to have.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Installed {
+    pub(super) id: String,
+    pub(super) attempt: u32,
+    pub(super) way: Way,
+    /// The uid and the generation at which Flux has reported the object as ready.
+    pub(super) ready_at: Option<String>,
+}
+
+/// How a vector comes to be installed.
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Way {
+    /// There is no active vector that it could return to.
+    First,
+    /// It is new here, and follows the active vector.
+    Forward,
+    /// It has run here before, so its hooks do not run again.
+    Again,
+    /// It is the active vector, and another one has failed.
+    Return,
+}
+
+/// The way of the vector that the Stage asks for, until it is active or given up.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Attempt {
+    pub(super) id: String,
+    pub(super) phase: Phase,
+    pub(super) since: Timestamp,
+    /// When the phase has failed unless it has ended. `None`: it waits for a gate or for the checks.
+    pub(super) deadline: Option<Timestamp>,
+}
+
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Phase {
+    /// Flux fetches the sources, and then the gates have to be open. Nothing has changed yet.
+    Fetch,
+    /// What the migrations need is created, where it does not exist.
+    Stores,
+    /// The migration with this index runs.
+    Migration(usize),
+    Update,
+    Done,
+}
+
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Done {
+    pub(super) vector: String,
+    /// Number of its migrations that have succeeded.
+    pub(super) migrations: usize,
+    /// Whether its update has succeeded.
+    pub(super) has_run: bool,
+}
+
+impl Record {
+    /// Returns where the record of the landscape in `namespace` is.
+    pub(super) fn key(own_namespace: &str, namespace: &str) -> Key<ConfigMap> {
+        Key::new(own_namespace, format!("{namespace}{SUFFIX}"))
+    }
+
+    /// Returns the Stage whose record `map` is, if it is one.
+    pub(super) fn stage_of(map: &ConfigMap) -> Option<Key<DeliveredStage>> {
+        map.labels().get(MANAGED_BY).filter(|manager| *manager == APPLICATION_MANAGER)?;
+        Some(Key::new(map.metadata.name.as_deref()?.strip_suffix(SUFFIX)?, map.labels().get(STAGE_NAME)?))
+    }
+
+    pub(super) fn parse(map: &ConfigMap) -> Option<Self> {
+        let record: Self = serde_json::from_str(map.data.as_ref()?.get(DATA_KEY)?).ok()?;
+        record.named().iter().all(|id| record.releases.contains_key(id)).then_some(record)
+    }
+
+    pub(super) fn to_config_map(&self, key: &Key<ConfigMap>) -> ConfigMap {
+        let labels = [(MANAGED_BY, APPLICATION_MANAGER), (STAGE_NAME, &self.stage)];
+        let metadata = ObjectMeta {
+            namespace: Some(key.namespace().to_owned()),
+            name: Some(key.name().to_owned()),
+            labels: Some(labels.map(|(name, value)| (name.to_owned(), value.to_owned())).into()),
+            ..ObjectMeta::default()
+        };
+        let data = [(DATA_KEY.into(), serde_json::to_string(self).unwrap_or_default())].into();
+        ConfigMap { metadata, data: Some(data), ..ConfigMap::default() }
+    }
+
+    fn named(&self) -> Vec<String> {
+        let (installed, attempt) = (self.installed.as_ref().map(|it| &it.id), self.attempt.as_ref().map(|it| &it.id));
+        [self.active.as_ref(), installed, attempt].into_iter().flatten().cloned().collect()
+    }
+
+    /// Forgets the releases that nothing names any more.
+    pub(super) fn tidy(&mut self) {
+        let named = self.named();
+        self.releases.retain(|id, _| named.contains(id));
+    }
+
+    pub(super) fn installed_release(&self) -> Option<&Release> {
+        self.releases.get(&self.installed.as_ref()?.id)
+    }
+
+    pub(super) fn done(&self, vector: &str) -> Option<&Done> {
+        self.done.iter().find(|done| done.vector == vector)
+    }
+
+    /// Changes what is remembered of `vector`.
+    pub(super) fn remember(&mut self, vector: &str, change: impl FnOnce(&mut Done)) {
+        let mut done = self.done(vector).cloned().unwrap_or_else(|| Done { vector: vector.into(), ..Done::default() });
+        change(&mut done);
+        self.done.retain(|other| other.vector != vector);
+        self.done.insert(0, done);
+        self.done.truncate(MAX_REMEMBERED);
+    }
+}

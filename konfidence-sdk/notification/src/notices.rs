@@ -1,0 +1,436 @@
+//! What the objects of a project show as having happened (N1). This is the only place that knows the kinds of other domains.
+
+use std::sync::Arc;
+
+use konfidence_sdk_core::condition::cut;
+use konfidence_sdk_core::internal::first_of;
+use konfidence_sdk_core::internal::marks::journal::{Decision, JOURNAL};
+use konfidence_sdk_core::internal::marks::{ALLOWANCE, Abort, GATED, Marked, REASON, REQUESTED_BY, ROLLBACK};
+use konfidence_sdk_core::internal::stages::namespace_of;
+use konfidence_sdk_core::naming::fnv;
+use konfidence_sdk_core::store::{Index, Key, Object, ObjectStore, Query, StoreError};
+use konfidence_sdk_core::text::OneLine;
+use konfidence_types::condition_type::{APPROVED, READY, STALLED, SUCCEEDED};
+use konfidence_types::history::{Lift, StageHistory};
+use konfidence_types::notification::Occasion::{Aborted, Failed, NeedsApproval, Overridden, RolledBack, Serves};
+use konfidence_types::notification::{Notice, Notifier, Occasion};
+use konfidence_types::pipeline::{Order, Preparation, Product, QueuedReason, Serving, condition_type::QUEUED};
+use konfidence_types::policy::StagePolicy;
+use konfidence_types::upgrade::{RunState, UpgradeRun};
+use konfidence_types::{
+    Condition, Conditions, Landscape, Stage, StageReason, SucceededReason, Time, VectorPromotion, VectorTemplate,
+    condition,
+};
+use kube::ResourceExt;
+use serde_json::json;
+
+use super::decide::names;
+use super::domain::{NotificationStore, Read};
+
+/// Maximum length of each text of a notice, in bytes.
+const MAX_TEXT: usize = 500;
+
+pub(super) const PROMOTIONS_BY_STATE: Index<VectorPromotion> =
+    Index::<VectorPromotion>::new("state", |it| Vec::from_iter(it["status"]["state"].as_str().map(str::to_owned)))
+        .typed(|it| Vec::from_iter(it.status.as_ref().and_then(|status| status.state.clone())));
+
+/// What some notices are about.
+#[derive(Default)]
+struct Subject<'a> {
+    /// What tells it from all other subjects, for ever.
+    identity: String,
+    stage: &'a str,
+    vector: &'a str,
+    page: String,
+}
+
+#[derive(Default)]
+struct Notices {
+    project: String,
+    templates: Vec<Arc<VectorTemplate>>,
+    found: Vec<(String, Notice)>,
+}
+
+fn version(vector: &str) -> &str {
+    cut(vector.rsplit('/').next().unwrap_or(vector), 200)
+}
+
+async fn all<K: Object>(read: &Read<'_>, namespace: &str) -> Result<Vec<Arc<K>>, StoreError>
+where
+    dyn NotificationStore: ObjectStore<K>,
+{
+    Ok(read.list(&Query::within(namespace)).await?.items)
+}
+
+pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<Vec<(String, Notice)>, StoreError> {
+    let project = &*notifier.namespace().unwrap_or_default();
+    let mut notices = Notices { project: project.into(), templates: all(read, project).await?, found: Vec::new() };
+    let (histories, policies) = (all::<StageHistory>(read, project).await?, policies(read, project).await?);
+    for history in &histories {
+        notices.of_history(history);
+    }
+    for state in ["Waiting", "Failed"] {
+        for promotion in read.list(&Query::within(project).by(PROMOTIONS_BY_STATE, state)).await?.items {
+            notices.of_promotion(&promotion, &policies, &histories);
+        }
+    }
+    let stages = named_stages(read, project).await?;
+    for (name, stage) in &stages {
+        notices.of_journal(name, stage);
+        notices.of_stage(name, stage);
+    }
+    for template in notices.templates.clone() {
+        notices.if_stalled(
+            &*template,
+            template.status.as_ref().map_or(&[], |it| &it.conditions),
+            "",
+            &format!("templates/{}", template.name_any()),
+        );
+    }
+    for policy in &policies {
+        // It closes its Stages, so it is news for a Notifier that selects one of them.
+        let closed = stages.iter().map(|(name, _)| name).find(|stage| {
+            stage.split_once('/').is_some_and(|(landscape, name)| policy.spec.target.covers(landscape, name))
+                && notifier.spec.stages.iter().any(|entry| names(entry, stage))
+        });
+        notices.if_stalled(&**policy, policy.conditions(), closed.map_or("", String::as_str), "stages");
+    }
+    notices.of_pipelines(read, &histories).await?;
+    let plans = &notifier.spec.upgrade_plans;
+    for run in if plans.is_empty() { Vec::new() } else { read.list(&Query::<UpgradeRun>::all()).await?.items } {
+        if plans.iter().any(|plan| plan == "*" || *plan == run.spec.upgrade_plan_ref.name) {
+            notices.of_run(&run);
+        }
+    }
+    Ok(notices.found)
+}
+
+/// Returns the policies of a project. Of one that does not parse, the spec has only its target.
+async fn policies(read: &Read<'_>, project: &str) -> Result<Vec<Arc<StagePolicy>>, StoreError> {
+    let listed = read.list(&Query::<StagePolicy>::within(project)).await?;
+    let reduced = listed.unreadable.iter().filter_map(|it| {
+        let mut raw = (*it.raw).clone();
+        let target = &raw["spec"]["target"];
+        raw["spec"] = json!({"target": {"landscape": target["landscape"], "stages": target["stages"].as_array().unwrap_or(&Vec::new())}});
+        serde_json::from_value(raw).ok().map(Arc::new)
+    });
+    Ok(listed.items.into_iter().chain(reduced).collect())
+}
+
+/// Returns the Stages and Orders of a project, named as notices name them.
+pub(super) async fn stages(read: &Read<'_>, project: &str) -> Result<Vec<String>, StoreError> {
+    let mut names: Vec<_> =
+        all::<Order>(read, project).await?.iter().map(|it| format!("Order/{}", it.name_any())).collect();
+    names.extend(named_stages(read, project).await?.into_iter().map(|(name, _)| name));
+    Ok(names)
+}
+
+async fn named_stages(read: &Read<'_>, project: &str) -> Result<Vec<(String, Arc<Stage>)>, StoreError> {
+    let mut named = Vec::new();
+    for landscape in all::<Landscape>(read, project).await? {
+        let Some(namespace) = namespace_of(read, project, &landscape.name_any()).await? else { continue };
+        let stages = all::<Stage>(read, &namespace).await?.into_iter();
+        named.extend(stages.map(|stage| (format!("{}/{}", landscape.name_any(), stage.name_any()), stage)));
+    }
+    Ok(named)
+}
+
+impl Notices {
+    /// Adds a notice, if there is a `time` at which it has happened.
+    fn add(&mut self, subject: &Subject<'_>, event: Occasion, time: Option<&Time>, title: &str, detail: &str) {
+        let Some(time) = time else { return };
+        let (mut notice, bounded) =
+            (Notice::default(), |text: &str| cut(&OneLine(text).to_string(), MAX_TEXT).to_owned());
+        (notice.event, notice.time, notice.stage, notice.page) =
+            (event, Some(time.clone()), subject.stage.into(), subject.page.clone());
+        [notice.vector, notice.title, notice.detail] = [subject.vector, title, detail].map(bounded);
+        self.found.push((fnv(&format!("{} {event:?} {}", subject.identity, time.0), 13), notice));
+    }
+
+    fn in_stage<'a>(&self, object: &impl Object, stage: &'a str, vector: &'a str) -> Subject<'a> {
+        let page =
+            stage.strip_prefix("Order/").map_or_else(|| format!("stages/{stage}"), |order| format!("orders/{order}"));
+        Subject {
+            identity: object.uid().unwrap_or_default(),
+            stage,
+            vector,
+            page: format!("/p/{}/{page}", self.project),
+        }
+    }
+
+    /// Says what a vector replaces, with the components if its template still knows them.
+    fn change(&self, from: &str, to: &str) -> String {
+        let statuses = self
+            .templates
+            .iter()
+            .filter_map(|it| it.status.as_ref())
+            .filter(|it| it.latest_vector.as_deref() == Some(to));
+        let changes =
+            statuses.filter_map(|it| it.changes.as_ref()).filter(|it| it.previous_vector.as_deref() == Some(from));
+        let components = changes.flat_map(|it| &it.entries).map(|it| {
+            format!("{} {} → {}", it.name, it.from.as_deref().unwrap_or("none"), it.to.as_deref().unwrap_or("none"))
+        });
+        let text = format!("It replaces {}: {}", version(from), first_of(components, 5, ", "));
+        if from.is_empty() { String::new() } else { format!("{}.", text.trim_end_matches([':', ' '])) }
+    }
+
+    fn change_in(&self, histories: &[Arc<StageHistory>], stage: &str, to: &str) -> String {
+        let mut releases = histories.iter().filter(|it| it.spec.stage == stage).flat_map(|it| &it.spec.releases);
+        let served = releases.find(|it| it.served_at.is_some() || !it.aborted && it.delivered != Some(true));
+        self.change(served.map_or("", |it| &it.vector), to)
+    }
+
+    fn of_history(&mut self, history: &StageHistory) {
+        let stage = &*history.spec.stage;
+        for release in &history.spec.releases {
+            let (mut subject, version) = (self.in_stage(history, stage, &release.vector), version(&release.vector));
+            subject.identity = format!("{stage} {} {}", release.promotion, release.vector);
+            let detail =
+                with_request(&self.change(&release.previous, &release.vector), &release.requested_by, &release.reason);
+            self.add(
+                &subject,
+                RolledBack,
+                release.promoted_at.as_ref().filter(|_| release.rollback),
+                &format!("{stage} is rolled back to {version}"),
+                &detail,
+            );
+            self.add(&subject, Serves, release.served_at.as_ref(), &format!("{stage} serves {version}"), &detail);
+            let is_unreported = release.delivered == Some(false) && !release.rollback;
+            let given = release.promoted_at.as_ref().filter(|_| is_unreported && release.served_at.is_none());
+            self.add(&subject, Serves, given, &format!("{version} is promoted to {stage}"), &detail);
+            self.add(
+                &subject,
+                Aborted,
+                release.failed_at.as_ref().filter(|_| release.aborted),
+                &format!("{version} is aborted in {stage}"),
+                &release.failure,
+            );
+        }
+    }
+
+    fn of_promotion(
+        &mut self,
+        promotion: &VectorPromotion,
+        policies: &[Arc<StagePolicy>],
+        histories: &[Arc<StageHistory>],
+    ) {
+        let (spec, conditions) = (&promotion.spec, promotion.status.as_ref().map_or(&[][..], |it| &it.conditions));
+        let (stage, version) = (format!("{}/{}", spec.target.landscape, spec.target.name), version(&spec.vector));
+        let page = format!("/p/{}/flows/{}", self.project, spec.vector_promotion_config_name);
+        let mut subject = Subject { page, ..self.in_stage(promotion, &stage, &spec.vector) };
+        let mut covering = policies
+            .iter()
+            .filter(|it| !it.spec.lifted && it.spec.target.covers(&spec.target.landscape, &spec.target.name));
+        match condition(conditions, SUCCEEDED) {
+            Some(end)
+                if matches!(
+                    end.reason.parse(),
+                    Ok(SucceededReason::PromotionFailed | SucceededReason::PromotionTimedOut)
+                ) =>
+            {
+                self.add(
+                    &subject,
+                    Failed,
+                    Some(&end.last_transition_time),
+                    &format!("The promotion of {version} to {stage} has failed"),
+                    &end.message,
+                );
+            }
+            None if condition(conditions, APPROVED).is_some_and(|it| it.status == "False")
+                || promotion.has(&GATED)
+                    && covering.any(|it| it.spec.gates.iter().any(|gate| gate.approvals.is_some())) =>
+            {
+                subject.page = format!("{}?dialog=approve&of={}", subject.page, promotion.name_any());
+                let [by, reason] =
+                    [promotion.value(&REQUESTED_BY), promotion.value(&ROLLBACK).or(promotion.value(&REASON))]
+                        .map(Option::unwrap_or_default);
+                let detail = with_request(&self.change_in(histories, &stage, &spec.vector), &by, &reason);
+                // The command that creates a rollback usually approves it too.
+                let grace = jiff::SignedDuration::from_secs(if promotion.has(&ROLLBACK) { 5 } else { 0 });
+                self.add(
+                    &subject,
+                    NeedsApproval,
+                    promotion
+                        .creation_timestamp()
+                        .map(|time| Time(konfidence_sdk_core::clock::after(time.0, grace)))
+                        .as_ref(),
+                    &format!("{version} needs approval for {stage}"),
+                    &detail,
+                );
+            }
+            _ => {}
+        }
+    }
+
+    fn of_journal(&mut self, name: &str, stage: &Stage) {
+        for entry in stage.value(&JOURNAL).unwrap_or_default() {
+            let (mut subject, version) = (self.in_stage(stage, name, &entry.vector), version(&entry.vector));
+            let (event, title, detail) = match entry.decision {
+                Decision::Overridden(used) => (
+                    Overridden,
+                    format!("{} overrides {} of {name} for {version}", used.by, used.gates.join(", ")),
+                    used.reason,
+                ),
+                Decision::Lifted { policy, by } => {
+                    let mut lift = Lift::default();
+                    (lift.policy, lift.by, subject.vector) = (policy, by, "");
+                    (Overridden, format!("{name}: {lift}"), "Its gates and checks no longer apply there.".into())
+                }
+                Decision::Recalled(cause) => (Failed, format!("{version} has failed in {name}"), cause),
+                _ => continue,
+            };
+            // A restored Stage has a new uid and the same journal.
+            subject.identity.clone_from(&title);
+            self.add(&subject, event, Some(&Time(entry.time)), &title, &detail);
+        }
+    }
+
+    fn of_stage(&mut self, name: &str, stage: &Stage) {
+        let (conditions, version) =
+            (stage.status.as_ref().map_or(&[][..], |it| &it.conditions), version(&stage.spec.vector));
+        let mut subject = self.in_stage(stage, name, &stage.spec.vector);
+        let ready = condition(conditions, READY).filter(|it| it.observed_generation == stage.metadata.generation);
+        let Some(ready) = ready.filter(|_| Abort::of(stage, subject.vector).is_none()) else { return };
+        // After a retry the status shows the abort for a moment longer, which its history has announced.
+        let is_announced =
+            self.found.iter().any(|(_, it)| (it.event, &*it.stage, &*it.vector) == (Aborted, name, subject.vector));
+        let failure = match ready.reason.parse() {
+            Ok(StageReason::ActiveVectorNotReady) => Some(ready),
+            Ok(StageReason::ActivationFailed) if is_announced => None,
+            _ => condition(conditions, STALLED),
+        };
+        if let Some(failure) = failure {
+            self.add(
+                &subject,
+                Failed,
+                Some(&failure.last_transition_time),
+                &format!("{version} has failed in {name}"),
+                &failure.message,
+            );
+        }
+        if let Some(allowance) = stage.value(&ALLOWANCE)
+            && let Some(step) = allowance.step
+        {
+            (subject.identity, subject.page) =
+                (format!("{} {step}", allowance.activation), format!("{}?dialog=continue", subject.page));
+            let detail = format!("Step {step} of its rollout gives it {}% of the traffic.", allowance.traffic);
+            self.add(
+                &subject,
+                NeedsApproval,
+                allowance.approval_since.map(Time).as_ref(),
+                &format!("{version} needs approval to continue in {name}"),
+                &detail,
+            );
+        }
+    }
+
+    /// `Stalled` means the same on every kind: a user has to correct something.
+    fn if_stalled<K: Object>(&mut self, object: &K, conditions: &[Condition], stage: &str, page: &str) {
+        let Some(stalled) = condition(conditions, STALLED) else { return };
+        let subject = Subject { page: format!("/p/{}/{page}", self.project), ..self.in_stage(object, stage, "") };
+        self.add(
+            &subject,
+            Failed,
+            Some(&stalled.last_transition_time),
+            &format!("{} {} has failed", K::kind(&()), object.name_any()),
+            &stalled.message,
+        );
+    }
+
+    async fn of_pipelines(&mut self, read: &Read<'_>, histories: &[Arc<StageHistory>]) -> Result<(), StoreError> {
+        for product in all::<Product>(read, &self.project).await? {
+            self.if_stalled(&*product, product.conditions(), "", &format!("products/{}", product.name_any()));
+        }
+        for order in all::<Order>(read, &self.project).await? {
+            let (stage, page) = (format!("Order/{}", order.name_any()), format!("orders/{}", order.name_any()));
+            self.if_stalled(&*order, order.conditions(), &stage, &page);
+            let Some(serving) = read.get(&Key::<Serving>::new(&self.project, order.name_any())).await?.found().cloned()
+            else {
+                continue;
+            };
+            self.if_stalled(&*serving, serving.conditions(), &stage, &page);
+            let waits =
+                serving.condition(QUEUED).is_some_and(|it| it.reason == QueuedReason::WaitingForApprovals.as_str());
+            let Some((name, status)) = serving
+                .status
+                .as_ref()
+                .filter(|_| waits)
+                .and_then(|it| Some((it.queued_preparation_name.as_ref()?, it)))
+            else {
+                continue;
+            };
+            let preparation = read.get(&Key::<Preparation>::new(&self.project, name)).await?;
+            let version = preparation.found().and_then(|it| it.version()).unwrap_or(name);
+            let subject = Subject {
+                identity: name.clone(),
+                stage: &stage,
+                vector: version,
+                page: format!("/p/{}/preparations/{name}?dialog=approve&of={name}", self.project),
+            };
+            self.add(
+                &subject,
+                NeedsApproval,
+                status.waiting_since.as_ref(),
+                &format!("{version} needs approval for {stage}"),
+                &self.change_in(histories, &stage, version),
+            );
+        }
+        Ok(())
+    }
+
+    fn of_run(&mut self, run: &UpgradeRun) {
+        let Some(status) = &run.status else { return };
+        let mut subject = Subject {
+            identity: run.uid().unwrap_or_default(),
+            page: format!("/upgrade/runs/{}", run.name_any()),
+            ..Subject::default()
+        };
+        let name = format!("The upgrade {} of the plan {}", run.name_any(), run.spec.upgrade_plan_ref.name);
+        let detail = format!(
+            "{} of {} resources are done.",
+            status.completed_resources.unwrap_or(0),
+            status.total_resources.unwrap_or(0)
+        );
+        let approval = condition(&status.conditions, APPROVED).filter(|it| it.status == "False" && !run.is_terminal());
+        match (run.state(), condition(&status.conditions, STALLED), approval) {
+            (Some(RunState::Completed), ..) => {
+                self.add(&subject, Serves, status.finished_at.as_ref(), &format!("{name} is complete"), &detail);
+            }
+            (Some(RunState::Cancelled), ..) => {
+                self.add(&subject, Aborted, status.finished_at.as_ref(), &format!("{name} is cancelled"), &detail);
+            }
+            (Some(RunState::Failed), cause, _) => self.add(
+                &subject,
+                Failed,
+                status.finished_at.as_ref(),
+                &format!("{name} has failed"),
+                cause.map_or(&detail, |it| &it.message),
+            ),
+            (_, _, Some(approval)) => {
+                subject.identity +=
+                    status.rollout_groups.iter().find(|group| !group.is_closed()).map_or("", |group| &group.name);
+                self.add(
+                    &subject,
+                    NeedsApproval,
+                    Some(&approval.last_transition_time),
+                    &format!("{name} needs approval"),
+                    &approval.message,
+                );
+            }
+            (_, Some(stalled), _) => self.add(
+                &subject,
+                Failed,
+                Some(&stalled.last_transition_time),
+                &format!("{name} is stalled"),
+                &stalled.message,
+            ),
+            _ => {}
+        }
+    }
+}
+
+fn with_request(change: &str, by: &str, reason: &str) -> String {
+    let by = (!by.is_empty()).then(|| format!(" Asked for by {by}."));
+    let reason = (!reason.is_empty()).then(|| format!(" Reason: {reason}"));
+    format!("{change}{}{}", by.unwrap_or_default(), reason.unwrap_or_default()).trim().into()
+}

@@ -1,0 +1,99 @@
+//! What users' operations answer.
+
+use futures::executor::block_on;
+use konfidence_sdk_core::kernel::Classified;
+use konfidence_sdk_core::registry::{Access, FakeCryptography, Location, Outage, RegistryError, Repository};
+use konfidence_types::pipeline::Decision::{Approve, Reject};
+use konfidence_types::pipeline::{Kitchen, Serving};
+use kube::core::ResourceExt;
+
+use super::approvals::voting;
+use super::world::{World, after, key, manual};
+use crate::{History, Refusal, User, Verifier, history, kitchen_keys, promote, vote, withdraw};
+
+fn code<T>(result: Result<T, Refusal>) -> &'static str {
+    result.err().map_or("", |refusal| refusal.code())
+}
+
+#[test]
+fn k92_promote_and_withdraw_refuse_without_a_write() {
+    let mut world = World::new();
+    world.stage("dev", after(&[]));
+    world.stage("prod", manual(after(&[("dev", 0)])));
+    let (ada, before) = (User::new("ada", [""; 0]), world.store.engine().revision());
+    let promote =
+        |order, name, holds: bool| block_on(promote(&world.store, &key(order), name, &ada, world.now(), &|_| holds));
+    let withdraw = |order| block_on(withdraw(&world.store, &key(order), &|_| true));
+    let foreign = world.name("dev", 1);
+    assert_eq!(code(promote("absent", None, true)), "OrderNotFound");
+    assert_eq!(code(promote("dev", None, true)), "Automatic");
+    assert_eq!(code(promote("prod", Some("absent"), true)), "PreparationNotFound");
+    assert_eq!(code(promote("prod", Some(&foreign), true)), "ForeignPreparation");
+    assert_eq!(code(promote("prod", None, false)), "Changed");
+    assert_eq!([code(withdraw("dev")), code(withdraw("prod"))], ["Automatic", "NothingQueued"]);
+    assert_eq!(world.store.engine().revision(), before);
+
+    let promoted = promote("prod", None, true).unwrap();
+    assert!(promoted.changed && !promote("prod", None, true).unwrap().changed);
+    assert_eq!(promoted.explanation.about("upstream").next().unwrap().reason, "NotDeployedUpstream");
+    assert_eq!(world.get::<Serving>("prod").annotations()["delivery.kokumi.dev/promoted-by"], "ada");
+    assert_eq!(withdraw("prod").unwrap(), promoted.preparation);
+}
+
+#[test]
+fn k92_a_vote_is_refused_where_it_could_not_count() {
+    let mut world = voting(1);
+    let outsider = User::new("eve", ["staff"]);
+    let refused =
+        block_on(vote(&world.store, &key(&world.name("prod", 1)), &outsider, Approve, "", world.now(), &|_| true));
+    assert!(refused.unwrap_err().to_string().ends_with("ask a member of head-bakers"));
+    assert_eq!(code(world.vote("dev", "ada", Approve)), "ApprovalNotRequired");
+    let codes = [Approve, Approve, Reject, Reject, Approve].map(|decision| code(world.vote("prod", "ada", decision)));
+    assert_eq!(codes, ["", "AlreadyVoted", "", "AlreadyVoted", ""]);
+    world.healthy("dev");
+    assert_eq!(code(world.vote("prod", "bob", Reject)), "VotesSealed");
+}
+
+fn verified(world: &World) -> Result<History, Refusal> {
+    let (cryptography, locate) =
+        (FakeCryptography::default(), |it: &Repository| Location::new(it.clone(), Access::default()));
+    let keys = kitchen_keys(&cryptography, &world.get::<Kitchen>("kokumi/default")).unwrap();
+    let verifier = Verifier::new(&world.registry, &cryptography, &keys, &locate);
+    let mut history = block_on(history(&world.store, &key("edge")))?;
+    block_on(verifier.verify(&mut history)).and_then(|()| block_on(verifier.chain(&mut history))).map(|()| history)
+}
+
+#[test]
+fn k77_k92_the_chain_leads_to_the_first_stage_by_the_registry_alone() {
+    let mut world = voting(1);
+    world.stage("edge", after(&[("prod", 0), ("dev", 0)]));
+    world.healthy("dev");
+    world.vote("prod", "ada", Approve).unwrap();
+    world.healthy("prod");
+    world.healthy("edge");
+    let dev = world.entry("dev");
+    for order in ["dev", "prod"] {
+        world.delete::<konfidence_types::pipeline::Order>(order);
+    }
+    world.lose(&dev.oci_ref, dev.promotion_record.as_ref().unwrap());
+    let chain = verified(&world).unwrap().chain;
+    let chain: Vec<_> =
+        chain.iter().map(|it| format!("{} {} {} {}", it.depth, it.kind, it.order, it.check.state)).collect();
+    let expected = [
+        "0 Deployment bakery/edge Verified",
+        "1 Promotion bakery/edge Verified",
+        "2 Deployment bakery/dev Verified",
+        "3 Promotion bakery/dev Missing",
+        "2 Deployment bakery/prod Verified",
+        "3 Promotion bakery/prod Verified",
+        "4 Approval bakery/prod Verified",
+        "4 Deployment bakery/dev Verified",
+    ];
+    assert_eq!(chain, expected);
+
+    world.forge("edge", |status| status.history[0].deployment_record = status.history[0].promotion_record.clone());
+    let entry = serde_json::json!(verified(&world).unwrap().entries[0]);
+    assert_eq!([&entry["promotion"]["state"], &entry["deployment"]["state"]], ["Verified", "Invalid"]);
+    world.outage(Some(RegistryError::unavailable(Outage::Dns)));
+    assert_eq!(code(verified(&world)), "Registry");
+}

@@ -1,0 +1,58 @@
+//! The simulator: deterministic runs of a domain in virtual time, with faults.
+//!
+//! ```text
+//!                 users      foreign controllers      garbage collector
+//!                       \             |              /
+//!   controller A --cache--> [ one linearizable store ] <--cache-- controller B
+//!                                     |
+//!                          checker: sees every write
+//! ```
+//!
+//! A [`World`] holds one store, several active controllers and the actors around them. Each [`SimStep`] lets one thing
+//! happen: one request of one controller, one change that reaches one cache, one action of one user. There are no
+//! threads and no executor: a reconcile is the production [`reconcile`](konfidence_sdk_core::kernel::reconcile()), polled once per
+//! request. Each controller sees each kind as a prefix of its history, of an age of its own.
+//!
+//! A domain enters through a [`Plug`], which provides its actors and its [`Checker`], as [`promotion`], [`upgrade`]
+//! and [`landscape`] do. A [`Scenario`] sets what users do and which faults occur. [`run()`] chooses the steps from a seed,
+//! with the same result on every machine, and shrinks a violation to a short [`Counterexample`]. A [`Survey`] runs many
+//! seeds, [`replay`] given steps:
+//!
+//! ```
+//! # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_sim as sim}; }
+//! use konfidence_sdk::sim::{Scenario, SimStep, Survey, replay};
+//!
+//! let flow = Scenario::named("automatic").unwrap();
+//! let report = Survey::of(2_000, 7).run(|seed| flow.clone().randomized(seed));
+//! assert!(report.counterexample.is_none() && report.statistics.steps >= 2_000);
+//!
+//! let trace = replay(&flow, &[
+//!     SimStep::Begin { controller: 0, key: 0 },
+//!     SimStep::Read { controller: 0, key: 0 },
+//!     SimStep::Turn { controller: 0, key: 0, fault: None },
+//!     SimStep::Turn { controller: 0, key: 0, fault: None },
+//!     // The config has its number base; the controller restarts with a cache that does not show it.
+//!     SimStep::Crash { controller: 0, ages: vec![0, 1] },
+//!     SimStep::Settle { healthy: 2 },
+//! ]);
+//! println!("{}", trace.unwrap());
+//! ```
+
+pub mod argocd;
+mod audit;
+mod deprecated;
+#[cfg(feature = "internal")]
+#[doc(hidden)]
+pub mod internal;
+mod kernel;
+pub mod kratix;
+pub mod landscape;
+pub mod promotion;
+#[cfg(test)]
+mod tests;
+pub mod upgrade;
+
+#[doc(hidden)]
+pub use audit::Audit;
+pub use deprecated::*;
+pub use kernel::*;

@@ -1,0 +1,178 @@
+//! A world whose Stage `prod` is updated in place, with a Flux that writes down what it applies.
+//!
+//! `tests/node` shows the same releases with the real Flux.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk::clock::Clock;
+use konfidence_sdk::deployer::VectorSource;
+use konfidence_sdk::registry::application::{ARTIFACT, CONFIG};
+use konfidence_sdk::registry::vector::{Component, Content, Format, Vector};
+use konfidence_sdk::registry::{Artifact, Bytes, Descriptor, Digest, Manifest, MemoryRegistry, Reference};
+use konfidence_sdk::store::{Namespace, Object};
+use konfidence_types::VectorTemplate;
+use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget};
+use konfidence_types::deployer::{HelmRelease, Kustomization, OciRepository};
+use konfidence_types::label::KEEP;
+
+use crate::releases::world::*;
+
+pub(super) struct Landscape {
+    pub(super) world: World,
+    registry: MemoryRegistry,
+    /// The version of each artifact, by the name of its source.
+    versions: BTreeMap<String, u32>,
+    /// What Flux has applied, such as `2 stores`, `2 migration-1`, `2 all` or `2 chart without hooks`.
+    applied: Vec<String>,
+    /// What fails when it is applied, and what never ends.
+    pub(super) failing: &'static str,
+    pub(super) hanging: &'static str,
+}
+
+pub(super) const MIGRATING: &str = "migrations: [first, second]";
+
+pub(super) fn chart(version: u32, release: &str) -> String {
+    let digest = Digest::of(version.to_string().as_bytes());
+    format!(
+        "chart: {{digest: '{digest}', release: {release}, values: {{}}, secrets: {{}}, patches: [], appliesOnServer: false}}"
+    )
+}
+
+impl Landscape {
+    pub(super) fn new() -> Self {
+        let (mut world, registry) = (World::new(), MemoryRegistry::new());
+        world.down = vec!["deployer"];
+        world.vectors =
+            Some(VectorSource::new(Arc::new(registry.clone()), vec!["registry.example/bakery".parse().unwrap()]));
+        world.write::<Namespace>(&world.namespace, json!({"metadata": {"labels": {KEEP: "true"}}}));
+        world.write::<DeploymentTarget>(
+            "own",
+            json!({"spec": {"type": APPLICATION_TYPE, "connection": {"type": "local"}}}),
+        );
+        for template in ["test", "prod"] {
+            world.write::<VectorTemplate>(template, yaml("spec: {uploadTarget: registry.example/bakery/vector}"));
+        }
+        world.restart();
+        Self { world, registry, versions: BTreeMap::new(), applied: Vec::new(), failing: "", hanging: "" }
+    }
+
+    /// Returns one that runs version 1 of plain manifests.
+    pub(super) fn running() -> Self {
+        let mut landscape = Self::new();
+        assert_eq!(landscape.push(1, ""), ["1 all"]);
+        landscape
+    }
+
+    /// Releases a version whose plan has these fields, and returns what Flux applies within a minute.
+    pub(super) fn push(&mut self, version: u32, fields: &str) -> Vec<String> {
+        self.push_to("prod", version, fields)
+    }
+
+    pub(super) fn push_to(&mut self, stage: &str, version: u32, fields: &str) -> Vec<String> {
+        let mut plan =
+            yaml(&format!("namespace: {}, timeout: 5m, images: [], migrations: [], kept: []", self.world.namespace));
+        json_patch::merge(&mut plan, &yaml(fields));
+        let (tag, [repository, vectors]) = (
+            version.to_string(),
+            ["application", "vector"].map(|it| format!("registry.example/bakery/{it}").parse::<Reference>().unwrap()),
+        );
+        let (config, layer) = (Bytes::from(json!({"stages": {stage: plan}}).to_string()), Bytes::from(tag.clone()));
+        let manifest =
+            Manifest::new(Some(ARTIFACT), Descriptor::of(CONFIG, &config), vec![Descriptor::of("any/any", &layer)]);
+        let application = Artifact::new(&manifest, vec![config, layer]);
+        for digest in
+            [self.registry.insert(&repository.repository(), Some(&tag), &application), Digest::of(tag.as_bytes())]
+        {
+            self.versions.insert(format!("konfidence-{:.12}", digest.hex()), version);
+        }
+        let component =
+            Component::plain("application", &tag, repository.repository(), &application.manifest, &manifest);
+        let vector = Vector::new(&vectors, &tag, Content::new(Format::Oci, vec![component], None));
+        self.registry.insert(&vectors.repository(), Some(&tag), &vector.encode(Timestamp::UNIX_EPOCH));
+        block_on(self.world.promotions.publish(&self.world.key(stage), &format!("{vectors}:{tag}"))).unwrap();
+        self.wait(60)
+    }
+
+    /// Returns what Flux applies meanwhile.
+    pub(super) fn wait(&mut self, seconds: i64) -> Vec<String> {
+        let end = self.world.clock.now() + SignedDuration::from_secs(seconds);
+        loop {
+            let (before, active, next) = (self.world.revision(), self.active(), self.world.round());
+            if self.active() != active {
+                let object =
+                    [self.world.get::<Kustomization>("konfidence"), self.world.get::<HelmRelease>("konfidence")];
+                let object = object.iter().find(|it| !it.is_null()).unwrap();
+                let is_ready = object["status"]["conditions"][0]["status"] == "True";
+                assert!(
+                    is_ready && self.version_of(object) == self.active(),
+                    "D33: it is active, and does not run: {object}"
+                );
+            }
+            self.reconcile::<OciRepository>();
+            self.reconcile::<Kustomization>();
+            self.reconcile::<HelmRelease>();
+            match next.filter(|next| *next <= end) {
+                _ if before != self.world.revision() => {}
+                Some(next) => self.world.clock.set(next),
+                None => break self.world.clock.set(end),
+            }
+        }
+        std::mem::take(&mut self.applied)
+    }
+
+    pub(super) fn active(&self) -> u32 {
+        let stage = self.world.get::<Stage>("prod");
+        stage["status"]["active"]["vector"].as_str().map_or(0, |it| it.rsplit(':').next().unwrap().parse().unwrap())
+    }
+
+    pub(super) fn ready(&self) -> String {
+        self.world.condition::<Stage>("prod", "Ready")
+    }
+
+    fn version_of(&self, object: &Value) -> u32 {
+        self.versions[source_of(object)]
+    }
+
+    fn reconcile<K: Object>(&mut self) {
+        for object in self.world.all::<K>() {
+            let (spec, generation) = (&object["spec"], &object["metadata"]["generation"]);
+            if object["status"]["observedGeneration"] == *generation
+                || spec["suspend"] == true
+                || spec["serviceAccountName"].is_null()
+            {
+                continue;
+            }
+            let part = match spec["upgrade"]["disableHooks"].as_bool() {
+                Some(is_without) => Some(if is_without { "chart without hooks" } else { "chart" }),
+                None => spec["path"].as_str().and_then(|path| path.rsplit('/').next()),
+            };
+            let entry = part.map(|part| format!("{} {part}", self.version_of(&object)));
+            if entry.as_deref() == Some(self.hanging) {
+                continue;
+            }
+            let (has_failed, name) =
+                (entry.as_deref() == Some(self.failing), object["metadata"]["name"].as_str().unwrap());
+            let (status, reason) = match part {
+                _ if !has_failed => ("True", "Succeeded"),
+                Some("chart") => ("False", "UpgradeFailed"),
+                _ => ("False", "HealthCheckFailed"),
+            };
+            let digest = &self.world.get::<OciRepository>(source_of(&object))["spec"]["ref"]["digest"];
+            let status = json!({
+                "conditions": [{"type": "Ready", "status": status, "reason": reason, "message": "as told", "observedGeneration": generation}],
+                "observedGeneration": generation, "lastAttemptedGeneration": generation, "failures": i64::from(has_failed),
+                "artifact": {"revision": digest}, "lastAttemptedRevision": digest, "lastAttemptedRevisionDigest": digest,
+            });
+            self.world.write::<K>(name, json!({"status": status}));
+            self.applied.extend(entry);
+        }
+    }
+}
+
+/// A source is its own.
+fn source_of(object: &Value) -> &str {
+    let names = [&object["spec"]["sourceRef"], &object["spec"]["chartRef"], &object["metadata"]];
+    names.iter().find_map(|it| it["name"].as_str()).unwrap()
+}

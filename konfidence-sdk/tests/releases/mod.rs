@@ -1,0 +1,14 @@
+//! Policies, histories and notifications act only through promotion and delivery, so they are tested together with those.
+#![allow(clippy::unwrap_used, clippy::panic, reason = "what fails in a helper fails its test")]
+
+mod applications;
+mod checks;
+mod faults;
+mod gates;
+mod history;
+mod invariants;
+mod notification;
+mod rollouts;
+mod search;
+mod watches;
+mod world;

@@ -1,0 +1,148 @@
+//! What is announced, and how it is delivered. The tests of the command line have the formats, over HTTP.
+
+use std::collections::BTreeSet;
+
+use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk::outgoing::{Request, Response};
+use konfidence_types::notification::Notifier;
+use konfidence_types::upgrade::UpgradeRun;
+
+use super::world::*;
+
+fn notifying(policy: &str, fields: &str) -> World {
+    let mut world = World::with(policy);
+    add_notifier(&mut world, fields);
+    world
+}
+
+fn add_notifier(world: &mut World, fields: &str) {
+    world.write::<Secret>(
+        "hook",
+        json!({"stringData": {"url": "https://chat.example/t0ken\n", "signingSecret": "a".repeat(32)}}),
+    );
+    world.write::<Notifier>("chat", json!({"spec": yaml(&format!("secretRef: {{name: hook}}, {fields}"))}));
+    world.settle();
+}
+
+fn titles(requests: &[Request]) -> Vec<Value> {
+    let bodies = requests.iter().map(|it| serde_json::from_str::<Value>(it.body.as_ref().unwrap()).unwrap());
+    bodies.flat_map(|body| body["data"]["notices"].as_array().unwrap().clone()).map(|it| it["title"].clone()).collect()
+}
+
+#[test]
+fn n1_each_occasion_is_announced_once_and_nothing_from_before_the_notifier() {
+    let policy = "gates: [{name: vote, approvals: {required: 1}}], rollout: {steps: [{traffic: 0, approval: true}]}";
+    let mut world = notifying(policy, "type: Webhook, stages: [prod], upgradePlans: [ovens]");
+    world.publish("test", 2);
+    world.publish("prod", 2);
+    world.overrule("vote");
+    world.abort().unwrap();
+    world.wait(1);
+    world.roll_back();
+    world.wait(10);
+    let run =
+        yaml("spec: {upgradePlanRef: {name: ovens}}, status: {state: Failed, finishedAt: '2026-09-01T06:00:15Z'}");
+    world.write::<UpgradeRun>("ovens-1", run);
+    world.restart();
+    world.wait(60);
+    let expected = [
+        "menu:2 needs approval for eu/prod",
+        "olga overrides vote of eu/prod for menu:2",
+        "menu:2 needs approval to continue in eu/prod",
+        "menu:2 is aborted in eu/prod",
+        "eu/prod is rolled back to menu:1",
+        "eu/prod serves menu:1",
+        "The upgrade ovens-1 of the plan ovens has failed",
+    ];
+    assert_eq!(titles(&world.sent()), expected);
+}
+
+#[test]
+fn n2_n3_a_message_survives_an_outage_and_a_restart_under_its_id() {
+    let mut world = notifying("", "type: Webhook, events: [Serves]");
+    world.answer(|_| {
+        Ok(changed(Response::new(429, ""), |it| it.headers = [("retry-after".into(), "1000".into())].into()))
+    });
+    (2..5).for_each(|version| world.publish("prod", version));
+    world.restart();
+    world.wait(HOUR);
+    assert_has(&world.condition::<Notifier>("chat", "Ready"), "False/Unavailable");
+    let refused = world.sent();
+    world.answer(|_| Ok(Response::new(204, "")));
+    world.wait(HOUR);
+    let accepted = world.sent();
+    let distinct: BTreeSet<_> = refused.iter().chain(&accepted[..1]).map(|it| (&it.headers[1], &it.body)).collect();
+    assert_eq!((refused.len(), distinct.len()), (4, 1));
+    assert_eq!(titles(&accepted), [2, 3, 4].map(|version| format!("eu/prod serves menu:{version}")));
+}
+
+#[test]
+fn n4_a_burst_becomes_a_digest() {
+    let mut world = notifying("", "type: Teams");
+    (2..14).for_each(|version| world.publish("prod", version));
+    world.wait(60);
+    let sent = world.sent();
+    assert_eq!(sent.len(), 2);
+    for part in ["serves menu:13", "And 1 more"] {
+        assert_has(sent[1].body.as_ref().unwrap(), part);
+    }
+}
+
+#[test]
+fn n5_a_message_that_can_never_arrive_is_counted_in_the_next() {
+    let mut world = notifying("", "type: Slack");
+    world.answer(|_| Ok(Response::new(400, "")));
+    world.publish("prod", 2);
+    world.wait(HOUR);
+    assert_eq!(world.sent().len(), 1);
+    world.publish("prod", 3);
+    assert_has(world.sent()[0].body.as_ref().unwrap(), "And 1 more");
+}
+
+#[test]
+fn n8_a_misspelt_stage_and_a_quoted_url_are_reported() {
+    let mut world = notifying("", "type: Slack, stages: [prod, eu/*, porod]");
+    assert_has(&world.condition::<Notifier>("chat", "StagesFound"), "matches porod in");
+    world.write::<Secret>("hook", json!({"stringData": {"url": "'https://chat.example/'"}}));
+    world.publish("prod", 2);
+    assert_has(&world.condition::<Notifier>("chat", "Ready"), "False/SecretInvalid");
+}
+
+#[test]
+fn n1_a_stage_without_delivery_a_lift_and_a_policy_that_closes_a_selected_stage_are_announced() {
+    let mut world = World::without(vec!["delivery"]);
+    world.policy("main", "gates: []");
+    add_notifier(&mut world, "type: Webhook, stages: [prod]");
+    world.publish("prod", 1);
+    world.lift("main");
+    world.policy("odd", "gates: [{name: a, moonPhase: full}]");
+    world.wait(60);
+    let expected = ["menu:1 is promoted to eu/prod", "eu/prod: olga lifted policy main", "StagePolicy odd has failed"];
+    assert_eq!(titles(&world.sent()), expected);
+}
+
+#[test]
+fn n2_an_edit_keeps_what_was_to_be_sent_and_adds_no_old_news() {
+    let mut world = notifying("", "type: Webhook, stages: [prod]");
+    world.down = vec!["notification"];
+    for stage in ["prod", "test"] {
+        world.publish(stage, 2);
+    }
+    world.write::<Notifier>("chat", yaml("spec: {stages: [prod, test]}"));
+    world.down.clear();
+    world.wait(60);
+    assert_eq!(titles(&world.sent()), ["eu/prod serves menu:2"]);
+}
+
+#[test]
+fn n5_a_receiver_that_is_gone_gets_nothing_more_until_an_edit() {
+    let mut world = notifying("", "type: Webhook");
+    world.answer(|_| Ok(Response::new(410, "")));
+    (2..4).for_each(|version| world.publish("prod", version));
+    world.wait(HOUR);
+    assert_eq!(world.sent().iter().map(|it| it.timeout.as_secs()).collect::<Vec<_>>(), [30]);
+    world.answer(|_| Ok(Response::new(204, "")));
+    world.write::<Notifier>("chat", yaml("spec: {events: [Serves]}"));
+    world.wait(60);
+    assert_eq!(titles(&world.sent()).len(), 2);
+}
