@@ -20,8 +20,17 @@ fn main() -> io::Result<ExitCode> {
             xtask.env_remove(&name);
         }
     }
+    // A run of all tests gains little from incremental builds, whose caches would double the size of `target`.
+    let arguments: Vec<_> = env::args_os().skip(1).collect();
+    let is_whole = arguments.split_first().is_some_and(|(task, flags)| {
+        task == "test" && flags.iter().all(|flag| flag == "--cluster" || flag == "--full")
+    });
+    if is_whole && env::var_os("CARGO_INCREMENTAL").is_none() {
+        cargo.env("CARGO_INCREMENTAL", "0");
+        xtask.env("CARGO_INCREMENTAL", "0");
+    }
     if !cargo.status()?.success() {
         return Ok(ExitCode::FAILURE);
     }
-    Err(xtask.args(env::args_os().skip(1)).exec())
+    Err(xtask.args(arguments).exec())
 }

@@ -203,8 +203,10 @@ fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// The running jobs of a driver that has no executor.
 #[derive(Default)]
+#[cfg_attr(not(feature = "sim"), allow(unreachable_pub, reason = "only the simulator imports it"))]
 pub struct Jobs(FuturesUnordered<BoxFuture<'static, ()>>);
 
+#[cfg_attr(not(feature = "sim"), allow(unreachable_pub, reason = "only the simulator imports it"))]
 impl Jobs {
     /// Advances the jobs of `background`, and returns the keys to reconcile.
     pub fn poll<K: DomainKey>(&mut self, background: Option<&Background<K>>, context: &mut Context<'_>) -> Vec<K> {
