@@ -15,7 +15,7 @@ const TOPIC: &str = "assembly";
 /// has no vector.
 ///
 /// ```
-/// # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_assembly as assembly}; pub use konfidence_types as types; }
+/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_assembly as assembly, konfidence_types as types}; }
 /// use konfidence_sdk::{assembly::explain, types::VectorTemplate};
 ///
 /// assert_eq!(explain(&VectorTemplate::default()).unwrap().reason, "External");

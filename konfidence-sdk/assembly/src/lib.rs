@@ -101,7 +101,7 @@ struct Ports {
 /// The domain of assembly. Clones share their checks, so a clone can pass on [hints](Self::notify).
 ///
 /// ```
-/// # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_assembly as assembly}; pub use konfidence_types as types; pub use serde_json::json; }
+/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_assembly as assembly, konfidence_types as types, serde_json::json, jiff::Timestamp}; }
 /// use std::sync::Arc;
 ///
 /// use konfidence_sdk::assembly::{Assembly, Settings};

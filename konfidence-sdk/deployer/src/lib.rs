@@ -100,7 +100,7 @@ impl Deployer {
     /// [`with_clock`](Reconciler::with_clock) and [`with_events`](Reconciler::with_events) replace them.
     ///
     /// ```
-    /// # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_deployer as deployer}; }
+    /// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_deployer as deployer}; }
     /// use konfidence_sdk::deployer::Deployer;
     /// use konfidence_sdk::store::{Key, MemoryStore};
     ///

@@ -99,7 +99,7 @@ impl Landscapes {
     /// [`with_clock`](Reconciler::with_clock) and [`with_events`](Reconciler::with_events) replace them.
     ///
     /// ```
-    /// # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_landscape as landscape}; pub use konfidence_types as types; }
+    /// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_landscape as landscape, konfidence_types as types}; }
     /// use konfidence_sdk::landscape::{Landscapes, Settings};
     /// use konfidence_sdk::store::{Key, MemoryStore, ObjectStore};
     /// use konfidence_sdk::types::{Landscape, LandscapeSpec};

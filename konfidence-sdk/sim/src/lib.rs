@@ -19,7 +19,7 @@
 //! seeds, [`replay`] given steps:
 //!
 //! ```
-//! # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_sim as sim}; }
+//! # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_sim as sim}; }
 //! use konfidence_sdk::sim::{Scenario, SimStep, Survey, replay};
 //!
 //! let flow = Scenario::named("automatic").unwrap();

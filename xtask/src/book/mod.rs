@@ -25,7 +25,7 @@ pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
         program::succeed(program::cargo(root, &["test", "--workspace", "--all-features"]).args(arguments))
     };
     // With the whole workspace, these share their libraries with the other tests.
-    test(&["--test", "book"])?;
+    test(&["--test=cli", "book::"])?;
     test(&["--doc", "AddADomain"])
 }
 

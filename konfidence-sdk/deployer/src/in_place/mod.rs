@@ -35,7 +35,7 @@ use konfidence_sdk_core::store::Key;
 /// The domain that runs the Stages of each landscape with a DeploymentTarget of the type `konfidence.cloud/application`.
 ///
 /// ```
-/// # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_deployer as deployer}; }
+/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_deployer as deployer}; }
 /// use std::sync::Arc;
 ///
 /// use konfidence_sdk::deployer::{InPlace, Settings, VectorSource};

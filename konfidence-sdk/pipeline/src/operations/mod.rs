@@ -78,7 +78,7 @@ pub struct Promoted {
 /// Requests a Preparation of a `Manual` stage, by default its newest Ready one. It is deployed once its gates are open.
 ///
 /// ```
-/// # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_pipeline as pipeline}; }
+/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_pipeline as pipeline, jiff::Timestamp}; }
 /// # use konfidence_sdk::{Timestamp, pipeline::{Refusal, User, promote}, store::{Key, MemoryStore}};
 /// # futures::executor::block_on(async {
 /// let (store, ada) = (MemoryStore::new(), User::new("ada", ["head-bakers"]));

@@ -28,7 +28,7 @@ domain_store! {
 /// The objects of the pipelines in one namespace.
 ///
 /// ```
-/// # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_pipeline as pipeline}; pub use konfidence_types as types; pub use serde_json::json; }
+/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_pipeline as pipeline, konfidence_types as types, serde_json::json}; }
 /// use konfidence_sdk::kernel::Reader;
 /// use konfidence_sdk::pipeline::Pipelines;
 /// use konfidence_sdk::types::pipeline::{Order, Product};

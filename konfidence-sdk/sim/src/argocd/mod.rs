@@ -22,7 +22,7 @@
 //! ```
 //!
 //! ```
-//! # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_sim as sim}; pub use konfidence_types as types; pub use serde_json::json; }
+//! # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_sim as sim, konfidence_types as types, serde_json::json, jiff::Timestamp, jiff::SignedDuration}; }
 //! use konfidence_sdk::clock::ManualClock;
 //! use konfidence_sdk::sim::argocd::ArgoCd;
 //! use konfidence_sdk::store::{Key, MemoryStore, ObjectStore};

@@ -4,7 +4,7 @@
 //! chooses the steps at random, and a [`Script`] lets the caller choose them.
 //!
 //! ```
-//! # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_sim as sim}; pub use konfidence_types as types; }
+//! # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_sim as sim, konfidence_types as types}; }
 //! use konfidence_sdk::sim::promotion::UserAction;
 //! use konfidence_sdk::sim::{Scenario, run};
 //! use konfidence_sdk::types::{SourceRef, TargetRef, VectorPromotionConfig, VectorPromotionConfigSpec};

@@ -45,7 +45,7 @@ pub enum ScriptError {
 /// faults through [`disturb`](Self::disturb).
 ///
 /// ```
-/// # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_sim as sim}; pub use konfidence_types as types; }
+/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_sim as sim, konfidence_types as types}; }
 /// use konfidence_sdk::sim::Scenario;
 /// use konfidence_sdk::sim::promotion::Script;
 /// use konfidence_sdk::store::Key;
