@@ -35,37 +35,65 @@ fn address_of(url: &Url) -> Option<IpAddr> {
 
 /// One pool of connections for each set of roots: a connection that one tenant trusts must not serve another.
 #[derive(Default)]
-pub(super) struct Connections(Recent<(Digest, bool), Result<Client, RegistryError>>);
+pub(super) struct Connections(Recent<(Digest, bool, Option<String>), Result<Client, RegistryError>>);
 
 impl Connections {
     pub(super) fn client(&self, url: &Url, roots: &[Vec<u8>], timeout: Duration) -> Result<Client, RegistryError> {
         let is_loopback = url.host_str() == Some("localhost") || address_of(url).is_some_and(|it| it.is_loopback());
+        self.pooled(roots, is_loopback, None, timeout)
+    }
+
+    /// Returns a client that connects to the host of `server`, whatever host a URL names for TLS.
+    pub(super) fn client_via(
+        &self,
+        server: &Url,
+        roots: &[Vec<u8>],
+        timeout: Duration,
+    ) -> Result<Client, RegistryError> {
+        self.pooled(roots, true, server.host_str().map(|host| host.trim_matches(['[', ']'])), timeout)
+    }
+
+    fn pooled(
+        &self,
+        roots: &[Vec<u8>],
+        is_direct: bool,
+        via: Option<&str>,
+        timeout: Duration,
+    ) -> Result<Client, RegistryError> {
         let mut hasher = Hasher::default();
         for root in roots {
             hasher.update(root);
         }
-        (*self.0.get((hasher.finish(), is_loopback), || build(roots, is_loopback, timeout))).clone()
+        let key = (hasher.finish(), is_direct, via.map(str::to_owned));
+        (*self.0.get(key, || build(roots, is_direct, Resolver(via.map(str::to_owned)), timeout))).clone()
     }
 }
 
-fn build(own_roots: &[Vec<u8>], is_loopback: bool, timeout: Duration) -> Result<Client, RegistryError> {
+fn build(
+    own_roots: &[Vec<u8>],
+    is_direct: bool,
+    resolver: Resolver,
+    timeout: Duration,
+) -> Result<Client, RegistryError> {
     let failed = |why: &dyn fmt::Display| RegistryError::Certificate { why: format!("cannot be checked: {why}") };
     let tls = tls_config(own_roots, true).map_err(|_| failed(&"ca.crt holds a broken certificate"))?;
     let builder = Client::builder()
         .tls_backend_preconfigured(tls)
         .user_agent(concat!("konfidence/", env!("CARGO_PKG_VERSION")))
         .redirect(redirect::Policy::none())
-        .dns_resolver(Resolver)
+        .dns_resolver(resolver)
         .connect_timeout(timeout);
-    if is_loopback { builder.no_proxy() } else { builder }.build().map_err(|error| failed(&error))
+    if is_direct { builder.no_proxy() } else { builder }.build().map_err(|error| failed(&error))
 }
 
-struct Resolver;
+/// It may have the name that it resolves in place of every other.
+struct Resolver(Option<String>);
 
 impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
+        let name = self.0.clone().unwrap_or_else(|| name.as_str().to_owned());
         Box::pin(async move {
-            let found = tokio::net::lookup_host((name.as_str(), 0)).await;
+            let found = tokio::net::lookup_host((name, 0)).await;
             let addresses: Addrs = Box::new(usable(found.into_iter().flatten().collect())?.into_iter());
             Ok(addresses)
         })

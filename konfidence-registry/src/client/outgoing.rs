@@ -57,6 +57,13 @@ impl HttpOutgoing {
         std::fs::read_to_string(self.credentials.as_ref()?.join(name)).ok()
     }
 
+    /// Returns the certificates of `ca.crt`, in DER.
+    fn roots(&self) -> Result<Vec<Vec<u8>>, String> {
+        let blocks = pem::parse_many(self.file("ca.crt").unwrap_or_default().trim_start_matches('\u{feff}'));
+        let blocks = blocks.map_err(|_| "ca.crt is not a list of certificates in PEM; correct it")?;
+        Ok(blocks.into_iter().filter(|block| block.tag() == "CERTIFICATE").map(pem::Pem::into_contents).collect())
+    }
+
     fn url(&self, destination: &Destination) -> Result<Url, String> {
         match destination {
             Destination::Server(name, path) => {
@@ -120,16 +127,22 @@ impl Outgoing for HttpOutgoing {
     }
 
     async fn probe(&self, request: &Request) -> Result<Response, NoResponse> {
-        let url = self.url(&request.destination).map_err(NoResponse::Unreached)?;
+        let mut url = self.url(&request.destination).map_err(NoResponse::Unreached)?;
         let host = host(&url);
         let failed = |error: RegistryError| NoResponse::Unreached(format!("{host}: {error}"));
         let unfinished = |error: reqwest::Error| NoResponse::Unfinished(format!("{host}: {}", classify(&error)));
         admit(&url, true).map_err(failed)?;
         // Connecting has to time out first, or a host that drops packets would look like one that is slow to answer.
-        let client = self
-            .connections
-            .client(&url, self.file("ca.crt").map(String::into_bytes).as_slice(), TIMEOUT / 2)
-            .map_err(failed)?;
+        let (roots, timeout, server) = (self.roots().map_err(NoResponse::Unreached)?, TIMEOUT / 2, url.clone());
+        // A Gateway chooses its certificate and its listener by the host name, so TLS has to name that too.
+        let named = request.headers.iter().find(|(name, _)| *name == "host").filter(|_| url.scheme() == "https");
+        let client = if named.is_some_and(|(_, host)| url.set_host(Some(host)).is_ok()) {
+            url.domain().ok_or_else(|| NoResponse::Unreached("the host of the request is no name".into()))?;
+            self.connections.client_via(&server, &roots, timeout)
+        } else {
+            self.connections.client(&url, &roots, timeout)
+        };
+        let client = client.map_err(failed)?;
         let mut builder = match &request.body {
             Some(body) => client.post(url).body(body.clone()),
             None => client.get(url),

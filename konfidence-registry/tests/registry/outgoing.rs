@@ -1,5 +1,7 @@
 //! The client of checks, against a server that answers badly. The simulator's double relies on these answers.
 
+use std::io::{Read, Write};
+use std::sync::Arc;
 use std::time::Duration;
 
 use konfidence_registry::HttpOutgoing;
@@ -28,4 +30,31 @@ async fn g62_a_late_or_cut_response_is_unfinished_and_a_closed_connection_is_not
     assert!(matches!(failure(Some(cut), TIMEOUT).await, NoResponse::Unfinished(_)));
     assert!(matches!(failure(None, Duration::from_secs(1)).await, NoResponse::Unfinished(_)));
     assert!(matches!(failure(Some(""), TIMEOUT).await, NoResponse::Unreached(_)));
+}
+
+#[tokio::test]
+async fn r108_tls_names_the_host_of_the_request_and_trusts_ca_crt() {
+    let issued = rcgen::generate_simple_self_signed(["shop.example".to_owned()]).unwrap();
+    let key = rustls::pki_types::PrivatePkcs8KeyDer::from(issued.signing_key.serialize_der());
+    let config = rustls::ServerConfig::builder_with_provider(rustls::crypto::ring::default_provider().into());
+    let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
+    let config = Arc::new(config.with_single_cert(vec![issued.cert.der().clone()], key.into()).unwrap());
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let server = format!("gateway=https://{}", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for socket in listener.incoming().flatten() {
+            let mut stream = rustls::StreamOwned::new(rustls::ServerConnection::new(config.clone()).unwrap(), socket);
+            _ = stream.read(&mut [0; 4096]).and_then(|_| stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n"));
+        }
+    });
+    let credentials = tempfile::tempdir().unwrap();
+    std::fs::write(credentials.path().join("ca.crt"), issued.cert.pem()).unwrap();
+    let client = HttpOutgoing::new(vec![server.parse().unwrap()], Vec::new(), Some(credentials.path().into()));
+    let status = async |host: &str| {
+        let mut request = Request::to(Destination::Server("gateway".into(), "/web".into()));
+        request.headers.push(("host", host.into()));
+        client.send(&request).await.map(|response| response.status)
+    };
+    assert_eq!(status("shop.example").await, Ok(204));
+    assert!(status("mill.example").await.unwrap_err().contains("is for another host"));
 }
