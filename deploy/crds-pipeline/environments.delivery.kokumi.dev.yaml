@@ -430,6 +430,11 @@ spec:
                               - TraefikErrorRate
                               - TraefikLatencyP99
                               - TraefikClientErrorRise
+                              - IstioErrorRate
+                              - IstioLatencyP99
+                              - IstioClientErrorRise
+                              - EnvoyErrorRate
+                              - EnvoyLatencyP99
                               type: string
                             query:
                               description: >-

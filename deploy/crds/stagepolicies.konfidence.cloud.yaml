@@ -372,6 +372,11 @@ spec:
                               - TraefikErrorRate
                               - TraefikLatencyP99
                               - TraefikClientErrorRise
+                              - IstioErrorRate
+                              - IstioLatencyP99
+                              - IstioClientErrorRise
+                              - EnvoyErrorRate
+                              - EnvoyLatencyP99
                               type: string
                             query:
                               description: >-

@@ -90,6 +90,12 @@ spec:
                       Whether the Stage has policies. A controller that does not know this field
                       stops, instead of ignoring them.
                     type: boolean
+                  hosts:
+                    description: "The host names of the route. Empty: the stage header selects it."
+                    items:
+                      type: string
+                    maxItems: 16
+                    type: array
                   kept:
                     description: The previous vector, while `keepPrevious` keeps it running.
                     properties:

@@ -162,6 +162,8 @@ vocabulary! {
         RouteContested,
         /// `False`: a Service of the route has no ready endpoint (R97).
         BackendNotReady,
+        /// `False`: the stage cannot have the host names that it asks for, or needs some (R100 to R103).
+        HostRefused,
     }
 }
 

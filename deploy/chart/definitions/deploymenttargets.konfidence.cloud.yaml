@@ -91,6 +91,17 @@ spec:
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                         type: string
                     type: object
+                  hostsOnly:
+                    description: >-
+                      Whether a stage needs host names to be on that Gateway. Set it if the public
+                      can reach the Gateway.
+                    type: boolean
+                  split:
+                    description: "How a rollout divides the traffic. Absent: `Full`. If the targets of a namespace differ, `Core` counts."
+                    enum:
+                    - Full
+                    - Core
+                    type: string
                 type: object
               registryCaSecret:
                 description: |-

@@ -126,6 +126,9 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              host:
+                description: The first host name of the stage, which checks send their requests to.
+                type: string
               observedGeneration:
                 description: "`metadata.generation` that the status was computed for."
                 format: int64
@@ -198,10 +201,26 @@ spec:
                     description: When it was first seen programmed, in RFC 3339 with milliseconds.
                     format: date-time
                     type: string
+                  destinations:
+                    description: |-
+                      The positions of the rules that lead to this vector alone, such as `1`, and of its backends in the others, such as
+                      `0/backend/1`. Empty: a rule leads to both vectors, and has no filters by which a proxy would count them apart.
+                    items:
+                      type: string
+                    type: array
                   generation:
                     description: "`metadata.generation` of the route."
                     format: int64
                     type: integer
+                  preview:
+                    description: "The value of the preview header. Absent: the vector id."
+                    type: string
+                  split:
+                    description: "The split that this attempt keeps to its end. Absent: `Full`."
+                    enum:
+                    - Full
+                    - Core
+                    type: string
                   step:
                     description: Its number, from 1.
                     format: int32

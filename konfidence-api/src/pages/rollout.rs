@@ -18,7 +18,7 @@ pub(super) fn show(gates: &StageGates, marks: &Marks, now: Timestamp) -> Markup 
         @if let Some(rollout) = &gates.rollout { (card("Rollout", &gates.stage.to_string(), &html! {
             div.body.stack { (state(rollout, marks, now)) }
             footer {
-                @if rollout.ends.is_some() && !rollout.is_in_place && !rollout.is_watched { span.grow.dim.small { "Preview with " code { (PREVIEW_HEADER) ": " (rollout.id) } } } @else { span.grow {} }
+                @if rollout.ends.is_some() && !rollout.is_in_place && !rollout.is_watched { span.grow.dim.small { "Preview with " code { (PREVIEW_HEADER) ": " (rollout.preview.as_ref().unwrap_or(&rollout.id)) } } } @else { span.grow {} }
                 @if rollout.is_aborted { a.button href=(dialog("retry")) { "Retry…" } }
                 @if rollout.failure.is_none() && !rollout.is_watched {
                     @if rollout.pause.is_none() && rollout.steps.len() >= usize::try_from(rollout.step).unwrap_or(0) {

@@ -13,6 +13,7 @@ use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 use kube::core::ResourceExt;
 use serde::Deserialize;
 
+use super::claims::NAMESPACES_BY_PARENT;
 use super::{Delivery, DeliveryStore, Unit, route, stage_of};
 
 type Read<'a> = Reader<'a, dyn DeliveryStore>;
@@ -109,8 +110,13 @@ pub(super) async fn by_deployment(read: &Read<'_>, changed: &Changed<VectorDeplo
     Ok(units)
 }
 
+/// Returns the Stages in a namespace, and in the landscapes of the project that it is, whose hosts it allows.
 pub(super) async fn by_namespace(read: &Read<'_>, changed: &Changed<Namespace>) -> Found {
-    stages_in(read, changed.key.name()).await
+    let mut units = stages_in(read, changed.key.name()).await?;
+    for landscape in read.list(&Query::all().by(NAMESPACES_BY_PARENT, changed.key.name())).await?.items {
+        units.extend(stages_in(read, &landscape.name_any()).await?);
+    }
+    Ok(units)
 }
 
 pub(super) async fn by_target(read: &Read<'_>, changed: &Changed<DeploymentTarget>) -> Found {

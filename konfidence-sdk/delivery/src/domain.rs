@@ -17,7 +17,7 @@ use konfidence_types::delivery::{
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 use konfidence_types::{Stage, label};
 
-use super::{Action, Check, Delivery, MANAGER, Memory, Snapshot, affected, decide, load, route};
+use super::{Action, Check, Delivery, MANAGER, Memory, Snapshot, affected, claims, decide, load, route};
 
 domain_store! {
     /// The kinds that this domain reads and writes.
@@ -98,10 +98,15 @@ impl Domain for Delivery {
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
         type Row<K> = KindUse<K, Delivery>;
-        kinds.kind(Row::<DeliveredStage>::watched(affected::by_stage).verbs([Get]).writing_status());
+        kinds.kind(
+            Row::<DeliveredStage>::watched(affected::by_stage)
+                .indexed([claims::STAGES_BY_HOST])
+                .verbs([Get])
+                .writing_status(),
+        );
         let namespace = Row::<Namespace>::watched(|read, it| Box::pin(affected::by_namespace(read, it)));
         // A listener may select namespaces by any label.
-        kinds.kind(namespace.reading_metadata(&[""]));
+        kinds.kind(namespace.reading_metadata(&[""]).indexed([claims::NAMESPACES_BY_PARENT]));
 
         let version = Row::<StageVersion>::watched(affected::by_child).indexed([affected::by_stage_name()]);
         kinds.kind(version.verbs([Get, Create, Delete]).writing_status());
@@ -115,7 +120,7 @@ impl Domain for Delivery {
         let route = Row::<HttpRoute>::watched(|read, it| Box::pin(affected::by_route(read, it)))
             .scoped(|_| CacheScope::Labels([(label::MANAGED_BY, MANAGER)].into_iter().collect()))
             .trimmed(route::keep_other_writers)
-            .indexed([affected::ROUTES_BY_GATEWAY]);
+            .indexed([affected::ROUTES_BY_GATEWAY, claims::ROUTES_BY_HOST]);
         kinds.kind(route.optional().verbs([Create, Patch, Delete]));
         // A Gateway's status changes with every route that attaches, and may be shared by a thousand stages.
         let gateway = Row::<Gateway>::watched(|read, it| Box::pin(affected::by_gateway(read, it)));

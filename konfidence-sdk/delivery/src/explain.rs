@@ -9,7 +9,7 @@ use konfidence_types::{Conditions, ServingReason, StageReason};
 use kube::core::ResourceExt;
 
 use super::decide::{Kept, Rules, judge_target};
-use super::route::{self, Wanted};
+use super::route;
 use super::snapshot::{Subject, reported};
 use super::{Delivery, vector_id};
 
@@ -33,6 +33,11 @@ impl Explain for Delivery {
                     .object(ObjectRef::of(&*view.stage))
                     .with([wanted(&view.stage).detail("route", planned_route(&rules))])
                     .with(rules.halted.is_none().then(|| serving(&rules)))
+                    .with(
+                        rules
+                            .split_in_use()
+                            .map(|(kind, text)| Fact::new("split", Note, text).detail("split", format!("{kind:?}"))),
+                    )
                     .with(wait)
                     .with(remembered.map(Fact::reported))
                     .with(next(plan))
@@ -67,7 +72,7 @@ fn wanted(stage: &DeliveredStage) -> Fact {
 /// Returns the route that the candidate will switch to, whether or not its preflight passes.
 fn planned_route(rules: &Rules<'_>) -> Option<serde_json::Value> {
     let plan = rules.candidate()?.plan().filter(|plan| !plan.rules.is_empty())?;
-    serde_json::to_value(Wanted::of_plan(&rules.view.stage, plan).route(rules.wanted_gateway().as_ref())).ok()
+    serde_json::to_value(rules.route_of_plan(plan).route(rules.wanted_gateway().as_ref())).ok()
 }
 
 fn serving(rules: &Rules<'_>) -> Fact {
@@ -87,6 +92,7 @@ fn serving(rules: &Rules<'_>) -> Fact {
         .reason(reason.as_str())
         .detail("id", route.and_then(route::served_id))
         .detail("gateway", route.and_then(|route| route.gateways().next()).map(|gateway| gateway.to_string()))
+        .detail("hosts", route.map(|route| route.spec.hostnames.clone()).filter(|hosts| !hosts.is_empty()))
         .detail("paths", route.map(route::paths))
 }
 

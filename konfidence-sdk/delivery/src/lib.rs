@@ -30,10 +30,12 @@ use konfidence_sdk_core::internal::split_vector_id;
 use konfidence_sdk_core::kernel::Reconciler;
 
 mod affected;
+mod claims;
 mod content;
 mod decide;
 mod domain;
 mod explain;
+mod hosts;
 mod load;
 mod memory;
 mod route;
@@ -49,7 +51,7 @@ pub use domain::{DeliveryStore, Unit};
 pub use load::Check;
 #[doc(hidden)]
 pub use memory::Memory;
-pub use route::route_name;
+pub use route::{route_name, trial_rules};
 #[doc(hidden)]
 pub use snapshot::Snapshot;
 pub use steps::{Action, RouteWrite};
@@ -60,7 +62,7 @@ pub const MANAGER: &str = "delivery-controller";
 /// Returns the vector id: the name of the objects of one generation of a Stage, and the value of `x-vector-id`.
 ///
 /// ```
-/// # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_delivery as delivery}; }
+/// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_delivery as delivery}; }
 /// let vector = "registry.example.com/bakery//bakery.example/menu:2026.9.1-060000000Z";
 /// assert_eq!(konfidence_sdk::delivery::vector_id("dev", vector, 1), "dev-454d9sd667v7z");
 /// ```
@@ -109,7 +111,7 @@ impl Delivery {
     /// [`with_clock`](Reconciler::with_clock) and [`with_events`](Reconciler::with_events) replace them.
     ///
     /// ```
-    /// # mod konfidence_sdk { pub use {konfidence_sdk_core::*, konfidence_sdk_delivery as delivery}; pub use konfidence_types as types; pub use serde_json::json; }
+    /// # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_delivery as delivery, konfidence_types as types, serde_json::json}; }
     /// use konfidence_sdk::delivery::{Delivery, Settings, Unit, vector_id};
     /// use konfidence_sdk::store::{Key, MemoryStore, Namespace, ObjectStore};
     /// use konfidence_sdk::types::{Stage, delivery::VectorDeployment};

@@ -16,8 +16,8 @@ use kube::core::ResourceExt;
 
 use super::affected::{ROUTES_BY_GATEWAY, by_stage_name, claim};
 use super::decide::Reference;
-use super::snapshot::{GatewayView, LiveReads, Snapshot, StageView, Subject};
-use super::{DeliveryStore, Settings, Unit, route_name, vector_id};
+use super::snapshot::{GatewayView, HostsView, LiveReads, Snapshot, StageView, Subject};
+use super::{DeliveryStore, Settings, Unit, claims, route_name, vector_id};
 
 type Read<'a> = Reader<'a, dyn DeliveryStore>;
 
@@ -92,6 +92,7 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredSta
         route: read.optional().get(&Key::new(namespace, route_name(name))).await?,
         targets: read.list(&Query::within(namespace)).await?,
         gateways: BTreeMap::new(),
+        hosts: HostsView::default(),
         active_slices: Vec::new(),
         candidate_slices: Vec::new(),
         kept: None,
@@ -135,6 +136,7 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredSta
         view.activations.insert(id.clone(), read.get(&Key::new(namespace, &id)).await?);
     }
 
+    view.hosts = claims::load(read, &view).await?;
     if !matches!(view.route, Seen::NotServed) {
         let attached = view.own_route().and_then(|route| route.gateways().next());
         let gateways = [Reference::of(&view).wanted(&view), view.record().and_then(|it| it.gateway.clone()), attached];

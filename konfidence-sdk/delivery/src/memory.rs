@@ -51,7 +51,7 @@ struct Content {
 impl Content {
     fn of(spec: &HttpRouteSpec) -> Self {
         let mut rules = DefaultHasher::new();
-        serde_json::to_string(&spec.rules).unwrap_or_default().hash(&mut rules);
+        (serde_json::to_string(&spec.rules).unwrap_or_default(), &spec.hostnames).hash(&mut rules);
         Self { rules: rules.finish(), gateway: spec.parent_refs.first().and_then(|parent| parent.gateway("")) }
     }
 }

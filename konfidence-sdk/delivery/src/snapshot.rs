@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use konfidence_sdk_core::internal::marks::wanted_generation;
 use konfidence_sdk_core::kernel::{Seen, controller_of, is_controlled_by};
-use konfidence_sdk_core::store::{Listed, Namespace, Object};
+use konfidence_sdk_core::store::{Listed, Namespace, Object, ObjectRef};
 use konfidence_types::delivery::{
     ActiveVector, ArtifactDeployment, DeliveredStage, DeliveredStageStatus, DeploymentTarget, EndpointSlice,
     GatewayRef, Service, StageVersion, StageVersionSpec, VectorActivation, VectorActivationSpec, VectorDeployment,
@@ -46,6 +46,7 @@ pub(super) struct StageView {
     pub(super) targets: Listed<DeploymentTarget>,
     /// The Gateways of the record, of the route and of the reference.
     pub(super) gateways: BTreeMap<GatewayRef, GatewayView>,
+    pub(super) hosts: HostsView,
     /// The `EndpointSlices` that have the id of the active vector in their label, or belong to a Service of the record (R97).
     pub(super) active_slices: Vec<Arc<EndpointSlice>>,
     /// Those of the vector that the Stage asks for, unless that is the active one.
@@ -65,6 +66,26 @@ pub(super) struct GatewayView {
     pub(super) features: Vec<String>,
     /// The routes of the stage's name in other namespaces that are attached to it.
     pub(super) namesakes: Vec<Arc<HttpRoute>>,
+}
+
+/// What decides whether a stage may have the host names that it asks for. It is empty if it asks for none.
+#[derive(Debug, Default)]
+pub(super) struct HostsView {
+    /// The namespace of its project.
+    pub(super) project: String,
+    /// The patterns that an admin has allowed there.
+    pub(super) allowed: String,
+    /// The first host that the stage does not have yet and that is not free.
+    pub(super) rival: Option<(String, Claim)>,
+}
+
+/// Why a host is not free (R102).
+#[derive(Debug)]
+pub(super) enum Claim {
+    Held(ObjectRef),
+    Asked(ObjectRef),
+    /// The list of Stages is older than the request for the host.
+    Unknown,
 }
 
 /// The objects that are not watched. Each is read when a [`Check`](super::Check) asks for it.
@@ -186,6 +207,12 @@ impl StageView {
     /// Returns the active record, if there is one that parses.
     pub(super) fn record(&self) -> Option<&ActiveVector> {
         self.status()?.active.as_ref()?.get().ok()
+    }
+
+    /// Returns the host names of the record if that has a Gateway, or else those of the route.
+    pub(super) fn present_hosts(&self) -> &[String] {
+        let recorded = self.record().filter(|record| record.gateway.is_some()).map(|record| &*record.hosts);
+        recorded.or_else(|| Some(&*self.own_route()?.spec.hostnames)).unwrap_or_default()
     }
 
     /// Returns what a stored generation counts as: 0 if the Stage has not reached it, as after a restore (R51).

@@ -55,7 +55,7 @@ pub enum Action {
     },
     /// Records on the Stage that the activation must not be committed (R47).
     Refuse,
-    /// Writes another Gateway into the active record (R21).
+    /// Writes another Gateway or other host names into the active record (R21, R104).
     MoveRecord,
     /// Restores a lost active record (R69).
     RestoreRecord,
@@ -93,7 +93,7 @@ pub enum RouteWrite {
     Attach,
     /// Removes the parent (R44, R75).
     Detach,
-    /// Changes the parent (R21).
+    /// Changes the parent or the host names (R21, R104).
     Move,
     /// Undoes what another writer did (R52).
     Repair,
@@ -120,7 +120,7 @@ impl fmt::Display for Action {
             Self::Route(RouteWrite::Return) => "switch the route back to the active vector",
             Self::Route(RouteWrite::Attach) => "attach the route to its Gateway",
             Self::Route(RouteWrite::Detach) => "detach the route from its Gateway",
-            Self::Route(RouteWrite::Move) => "move the route to another Gateway",
+            Self::Route(RouteWrite::Move) => "move the route to its new Gateway or host names",
             Self::Route(RouteWrite::Repair) => "repair the route",
             Self::Route(RouteWrite::Split) => "give the new vector the share of its step",
             Self::UpdateRecord => "update the active record",

@@ -33,13 +33,37 @@ fn id(stage: &Value) -> String {
     )
 }
 
+/// Returns the header that a request needs for `rule`, apart from that of the stage, and whether that is a pin to the active vector.
+fn audience(rule: &Value) -> String {
+    let mut headers = rule["matches"][0]["headers"].as_array().into_iter().flatten();
+    let header = headers.find(|header| header["name"] != "x-konfidence-stage");
+    header.map(|it| format!("{} {}", it["name"], it["value"].as_str().unwrap().contains("=not-"))).unwrap_or_default()
+}
+
+/// R105: a proxy may combine the rule at an index of one route with the backends at that index of the next.
+fn check_positions(old: &Value, new: &Value) {
+    let [old, new] = [old, new].map(|route| route["spec"]["rules"].as_array().cloned().unwrap_or_default());
+    let path = |rule: &Value| rule["matches"][0]["path"].clone();
+    let service = |rule: &Value| rule["backendRefs"][0]["name"].clone();
+    // A new path has no users yet, and the preview that has held its place leads to the same backend.
+    let gains_users = |was: &Value, is: &Value| {
+        service(was) == service(is) && !old.iter().any(|it| path(it) == path(is) && audience(it).is_empty())
+    };
+    let loses_path = old.iter().any(|was| !new.iter().any(|is| path(is) == path(was)));
+    for (at, (was, is)) in old.iter().zip(&new).enumerate() {
+        let keeps_path = path(was) == path(is) || (loses_path && audience(was).is_empty() && audience(is).is_empty());
+        let loses_users =
+            service(was) == service(is) && !new.iter().any(|it| path(it) == path(was) && audience(it).is_empty());
+        assert!(
+            keeps_path && (audience(was) == audience(is) || gains_users(was, is) || loses_users),
+            "R105: rule {at} was {was}, and is {is}"
+        );
+    }
+}
+
 /// Returns the Services, which are named like their vectors, and the weights for requests without a header or a cookie.
 pub(super) fn weights(route: &Value) -> Vec<(&str, i64)> {
-    let defaults = route["spec"]["rules"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter(|rule| rule["matches"][0]["headers"][1].is_null());
+    let defaults = route["spec"]["rules"].as_array().into_iter().flatten().filter(|rule| audience(rule).is_empty());
     let backends = defaults.flat_map(|rule| rule["backendRefs"].as_array().into_iter().flatten());
     backends
         .map(|it| (it["name"].as_str().unwrap(), it["weight"].as_i64().unwrap()))
@@ -80,6 +104,7 @@ impl Invariants {
     fn check(&self) {
         let ([before, stage], [old_route, route]) =
             (self.change::<Stage>("prod"), self.change::<HttpRoute>("konfidence-stage-prod"));
+        check_positions(&old_route, &route);
         let [mark, allowance, abort] =
             [MARK.name(), ALLOWANCE.name(), ABORTED.name()].map(|name| annotation(&before, name));
         let is_active = |it: &Value| it["status"]["active"]["vectorDeployment"] == id(&stage);

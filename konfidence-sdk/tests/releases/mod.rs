@@ -5,6 +5,7 @@ mod applications;
 mod checks;
 mod faults;
 mod gates;
+mod gateways;
 mod history;
 mod invariants;
 mod notification;

@@ -65,6 +65,8 @@ pub(super) struct World {
     pub(super) down: Vec<&'static str>,
     /// The `Ingress` of the next deployments.
     pub(super) ingress: Value,
+    /// The names of their results.
+    pub(super) paths: Vec<&'static str>,
     /// Where the domain `application` reads vectors. `None`: it does not run.
     pub(super) vectors: Option<VectorSource>,
     outside: Arc<Mutex<(Answer, Vec<Request>)>>,
@@ -137,6 +139,7 @@ impl World {
             invariants: Arc::new(Invariants::new(&store, &namespace)),
             down,
             ingress: json!({"Enabled": true}),
+            paths: vec!["shop"],
             vectors: None,
             outside: Arc::new(Mutex::new((Box::new(|_| Ok(Response::new(200, ""))), Vec::new()))),
             processes: Vec::new(),
@@ -239,7 +242,7 @@ impl World {
                     json!({"metadata": {"labels": labels}, "endpoints": [{}], "ports": [{"name": "", "port": 80}]}),
                 );
                 let spec = json!({"Namespace": self.namespace, "K8sName": id, "ServicePorts": [{"port": 80}], "Ingress": self.ingress});
-                let results = json!({"menu": [{"name": "shop", "type": "http-k8s-service", "spec": spec}]});
+                let results = json!({"menu": self.paths.iter().map(|name| json!({"name": name, "type": "http-k8s-service", "spec": spec})).collect::<Value>()});
                 self.write::<VectorDeployment>(
                     id,
                     json!({"status": {"conditions": [holds("Ready", &json!(1))], "deploymentResults": results}}),

@@ -4,7 +4,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{ActivationPhase, Checked};
+use super::{ActivationPhase, Checked, SplitKind};
 use crate::{Condition, RouteRule, schema};
 
 /// The vector to activate, and the objects that belong to it. Immutable.
@@ -75,6 +75,9 @@ pub struct VectorActivationStatus {
     /// The step of a rollout that the Gateway has programmed last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub routed: Option<RoutedStep>,
+    /// The first host name of the stage, which checks send their requests to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
 }
 
 impl VectorActivation {
@@ -116,6 +119,7 @@ impl ActivationPlan {
 
 /// A step of a rollout, as it was first seen programmed.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[schemars(transform = schema::absent_not_null)]
 #[non_exhaustive]
 pub struct RoutedStep {
     /// Its number, from 1.
@@ -127,12 +131,22 @@ pub struct RoutedStep {
     /// When it was first seen programmed, in RFC 3339 with milliseconds.
     #[schemars(extend("format" = "date-time"))]
     pub at: String,
+    /// The split that this attempt keeps to its end. Absent: `Full`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub split: Option<SplitKind>,
+    /// The value of the preview header. Absent: the vector id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preview: Option<String>,
+    /// The positions of the rules that lead to this vector alone, such as `1`, and of its backends in the others, such as
+    /// `0/backend/1`. Empty: a rule leads to both vectors, and has no filters by which a proxy would count them apart.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub destinations: Vec<String>,
 }
 
 impl RoutedStep {
     /// Records that the route of `step` was seen programmed in `generation` at the time `at`.
     pub fn new(step: i32, traffic: i32, generation: i64, at: String) -> Self {
-        Self { step, traffic, generation, at }
+        Self { step, traffic, generation, at, split: None, preview: None, destinations: Vec::new() }
     }
 }
 

@@ -44,7 +44,7 @@ pub use service::{Endpoint, EndpointConditions, EndpointSlice, Service, ServiceP
 pub use stage_version::{StageRef, StageVersion, StageVersionSpec, StageVersionStatus};
 pub use target::{
     APPLICATION_TYPE, ASSISTED_TYPE, Connection, ConnectionRef, DEFAULT_GATEWAY, DeploymentTarget,
-    DeploymentTargetSpec, DeploymentTargetStatus, LOCAL_CONNECTION, TargetGatewayRef, TargetIngress,
+    DeploymentTargetSpec, DeploymentTargetStatus, LOCAL_CONNECTION, SplitKind, TargetGatewayRef, TargetIngress,
 };
 
 conditions!(DeliveredStage, StageVersion, VectorDeployment, VectorActivation, DeploymentTarget);
@@ -76,7 +76,7 @@ pub const VECTOR_HEADER: &str = "x-vector-id";
 pub mod condition_type {
     /// Stage and VectorActivation: the wait with this reason has lasted for more than five minutes (R48).
     pub const OVERDUE: &str = "Overdue";
-    /// Stage: its Gateway is to change, and cannot yet (R64).
+    /// Stage: its Gateway, its host names or its split are to change, and cannot yet (R64).
     pub const GATEWAY_PENDING: &str = "GatewayPending";
     /// Stage: its vectors replace each other in place, and it has no route (D40).
     pub const IN_PLACE: &str = "InPlace";
@@ -124,6 +124,10 @@ pub mod annotation {
     pub const ROUTE_WRITTEN_AT: &str = "konfidence.cloud/route-written-at";
     /// Stage: the id of a vector that may become active although it exposes nothing (R38).
     pub const ALLOW_NO_ROUTES: &str = "konfidence.cloud/allow-no-routes";
+    /// Stage: its host names, separated by commas (R100).
+    pub const HOSTS: &str = "konfidence.cloud/hosts";
+    /// Namespace of a project: the host names that its stages may have, such as `*.bakery.example` (R101).
+    pub const ALLOWED_HOSTS: &str = "konfidence.cloud/allowed-hosts";
     /// Service: the name of the result that it is (R8).
     pub const RESULT: &str = "konfidence.cloud/deployment-result";
     /// Service: the component of that result; `default` if absent (R8).

@@ -90,6 +90,18 @@ vocabulary! {
         Aborted,
         /// The annotation `drain-period` of the Stage is no duration (G51).
         InvalidDrainPeriod,
+        /// The annotation `hosts` of the Stage has something that is no host name (R100).
+        InvalidHost,
+        /// The project may not use a host name of the Stage (R101).
+        HostNotAllowed,
+        /// Another Stage has one of its host names, or asks for it too (R102).
+        HostTaken,
+        /// No listener that admits the route takes one of its host names (R103).
+        HostOutsideListener,
+        /// The target takes only stages with host names, and this one has none (R103).
+        HostMissing,
+        /// Only on `GatewayPending`: other host names or another split take effect after the rollout (R104).
+        ChangeDeferred,
     }
 }
 

@@ -38,6 +38,10 @@ pub struct ActiveVector {
     /// The Gateway that the route is attached to. Absent if there are no rules.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gateway: Option<GatewayRef>,
+    /// The host names of the route. Empty: the stage header selects it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    pub hosts: Vec<String>,
     /// When the vector became active, in RFC 3339 with milliseconds.
     #[schemars(extend("format" = "date-time"))]
     pub activated_at: String,

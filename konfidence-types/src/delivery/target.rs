@@ -131,6 +131,23 @@ pub struct TargetIngress {
     /// The Gateway of all stages in the namespace. `{}` moves them to the default; without it they stay where they are.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gateway_ref: Option<TargetGatewayRef>,
+    /// Whether a stage needs host names to be on that Gateway. Set it if the public can reach the Gateway.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hosts_only: bool,
+    /// How a rollout divides the traffic. Absent: `Full`. If the targets of a namespace differ, `Core` counts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub split: Option<SplitKind>,
+}
+
+/// How a route divides the traffic between two vectors.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum SplitKind {
+    /// A cookie keeps a browser on one vector, and every request has `x-vector-id`. The Gateway needs filters on backends and
+    /// regular expressions.
+    Full,
+    /// Only weights. Each request is drawn anew, and has no `x-vector-id` during a weighted step.
+    Core,
 }
 
 /// A Gateway as a target names it.

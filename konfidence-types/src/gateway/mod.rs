@@ -65,6 +65,9 @@ pub struct Listener {
     pub name: String,
     /// `HTTP`, `HTTPS`, or one that takes no HTTPRoute.
     pub protocol: String,
+    /// The host name that it takes, which may begin with `*.`. Absent: all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hostname: Option<String>,
     /// The routes that may attach.
     pub allowed_routes: AllowedRoutes,
 }

@@ -89,9 +89,19 @@ pub enum Preset {
     TraefikLatencyP99,
     /// By how much the share of responses with a status of 4xx exceeds that of the previous vector, on the worst path.
     TraefikClientErrorRise,
+    /// As `TraefikErrorRate`, from the metrics of Istio.
+    IstioErrorRate,
+    /// As `TraefikLatencyP99`, from the metrics of Istio.
+    IstioLatencyP99,
+    /// As `TraefikClientErrorRise`, from the metrics of Istio.
+    IstioClientErrorRise,
+    /// The share of the last minute's requests that got a status of 500 or above, of the worst rule, on Envoy Gateway.
+    EnvoyErrorRate,
+    /// As `TraefikLatencyP99`, from the metrics of Envoy Gateway.
+    EnvoyLatencyP99,
 }
 
-/// A series of GET requests. In a rollout through a route they have the stage header and the preview header.
+/// A series of GET requests. In a rollout through a route they have the stage's host name or header, and the preview header.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(transform = schema::strict)]

@@ -9,9 +9,10 @@ use crate::program::{cargo, succeed};
 
 /// The scenarios of policies that take seconds. Policies, histories and notices have no unit tests besides such scenarios, because
 /// each of their rules spans several domains.
-pub(super) const SHORT_SCENARIOS: [&str; 6] = [
+pub(super) const SHORT_SCENARIOS: [&str; 7] = [
     "releases::checks::",
     "releases::gates::",
+    "releases::gateways::",
     "releases::history::",
     "releases::notification::",
     "releases::rollouts::",

@@ -35,3 +35,7 @@ policies:
     - action: changing the annotation allow-no-routes
       needs: deleteStage
       when: "'konfidence.cloud/allow-no-routes' in variables.changedAnnotations"
+    # Other host names take the stage from its users just the same (R100).
+    - action: changing the annotation hosts
+      needs: deleteStage
+      when: "request.operation == 'UPDATE' && 'konfidence.cloud/hosts' in variables.changedAnnotations"

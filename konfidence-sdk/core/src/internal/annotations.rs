@@ -5,9 +5,9 @@ use kube::{Resource, ResourceExt};
 const PREFIX: &str = "konfidence.cloud/";
 
 /// The names behind [`PREFIX`].
-const KNOWN: &str = "aborted adoptable-by adopted allow-no-routes allowance application assemble assembly attempt automatic \
+const KNOWN: &str = "aborted adoptable-by adopted allow-no-routes allowance allowed-hosts application assemble assembly attempt automatic \
     clearance cleared config-generation corrections delete-when-lifted deployment-result drain-period failures \
-    fenced gated guarded ingress ingress-path ingress-port ingress-rewrite journal keep kept lifted-by mark mode \
+    fenced gated guarded hosts ingress ingress-path ingress-port ingress-rewrite journal keep kept lifted-by mark mode \
     outdated overrules promoted-by promotions provenance reason recalled refresh released requested-by \
     require-source-active require-source-rollout requires-approval retries returned rollback rolled-back rollout \
     route-written-at test served services source-active source-version unproven vector vector-ref verified written";

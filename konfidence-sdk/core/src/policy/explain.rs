@@ -72,11 +72,13 @@ impl RolloutState {
             Fact::new("check", progress, text).detail("name", &*check.name).detail("value", last)
         }));
         root.facts.extend(self.waits_for.iter().map(|text| Fact::new("wait", Waiting, text)));
-        root.facts.extend(
-            self.ends.filter(|_| !self.is_in_place && !self.is_watched).map(|_| {
-                Fact::new("preview", Note, format!("preview: send the header `{PREVIEW_HEADER}: {}`", self.id))
-            }),
-        );
+        root.facts.extend(self.ends.filter(|_| !self.is_in_place && !self.is_watched).map(|_| {
+            Fact::new(
+                "preview",
+                Note,
+                format!("preview: send the header `{PREVIEW_HEADER}: {}`", self.preview.as_ref().unwrap_or(&self.id)),
+            )
+        }));
         root.facts.extend(self.deadline.map(|deadline| {
             let lasts = self
                 .ends

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use konfidence_types::delivery::VectorActivation;
 use konfidence_types::policy::{PolicyTarget, StagePolicy};
 use konfidence_types::{Stage, VectorPromotionConfig, VectorTemplate};
 use kube::ResourceExt;
@@ -206,13 +207,16 @@ pub(super) async fn stage_view(read: &Read<'_>, name: &StageName) -> Result<Opti
         sources: BTreeMap::new(),
         others: BTreeMap::new(),
         activation: None,
+        host: None,
         evidence: Evidence::default(),
     };
     if view.mark().is_some() {
         promotions(read, &mut view).await?;
-        if view.is_changing() && view.stage.status.is_some() {
+        if (view.is_changing() || view.attempt().is_some()) && view.stage.status.is_some() {
             let key = Key::new(view.stage.namespace().unwrap_or_default(), view.id());
-            view.activation = read.optional().get(&key).await?.present().cloned();
+            let activation: Option<Arc<VectorActivation>> = read.optional().get(&key).await?.present().cloned();
+            view.host = activation.as_ref().and_then(|it| it.status.as_ref()?.host.clone());
+            view.activation = activation.filter(|_| view.is_changing());
         }
     }
     Ok(Some(view))

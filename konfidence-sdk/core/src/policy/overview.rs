@@ -1,6 +1,9 @@
 //! The gates and the rollout of a Stage as data, for a command line or a page. It is computed on request, so waiting writes nothing.
 
 use jiff::{SignedDuration, Timestamp};
+use konfidence_types::delivery::ActivationReason::{
+    GatewayRefusesRoute, RouteRejected, Verifying, WaitingForGateway, WarmingUp,
+};
 use konfidence_types::policy::{PolicyTarget, RolloutStep, StagePolicy};
 use konfidence_types::{Landscape, Stage};
 use kube::ResourceExt;
@@ -63,8 +66,11 @@ pub struct PromotionGates {
 pub struct RolloutState {
     /// The new vector.
     pub vector: String,
-    /// Its id, which is the value of the preview header.
+    /// Its id, which is also the value of the preview header unless the stage has host names.
     pub id: String,
+    /// The value of the preview header, if that is not the id. It is meant for testers, not for the public.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preview: Option<String>,
     /// Identifies what an approver would continue: this step of this attempt, or its pause.
     pub attempt: String,
     /// The vector that has the rest of the traffic.
@@ -74,7 +80,7 @@ pub struct RolloutState {
     pub steps: Vec<RolloutStep>,
     /// The current step, from 1. It is 0 during the deployment, and beyond `steps` during the final switch.
     pub step: i32,
-    /// The percentage that the Gateway has last programmed for the new vector.
+    /// The percentage that the Gateway has last programmed for the new vector, or 0 while an obstacle has taken its share.
     pub traffic: i32,
     /// When the Gateway had programmed the step.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -169,10 +175,17 @@ fn rollout(view: &StageView) -> Option<RolloutState> {
         .or_else(|| view.abort().map(|_| Progress::default()))?;
     let (run, pause, is_watched) = (view.run(), view.pause(), !view.is_changing());
     let (active, failure) = (view.active_vector().filter(|_| !is_watched), failure(view, &progress));
-    let traffic = view.routed().map_or(if is_watched { 100 } else { 0 }, |routed| routed.traffic);
+    // During any other wait, delivery has taken the step out of the route.
+    let keeps_share =
+        |reason| matches!(reason, Verifying | WaitingForGateway | WarmingUp | RouteRejected | GatewayRefusesRoute);
+    let is_withdrawn = !is_in_place(&view.stage)
+        && view.candidate().is_some_and(|(_, wait)| !wait.reason.parse().is_ok_and(keeps_share));
+    let traffic =
+        view.routed().filter(|_| !is_withdrawn).map_or(if is_watched { 100 } else { 0 }, |routed| routed.traffic);
     Some(RolloutState {
         vector: view.vector().into(),
         id: view.id(),
+        preview: view.routed().and_then(|routed| routed.preview.clone()),
         attempt: pause.as_ref().map_or_else(|| progress.attempt(), |pause| pause.name_any()),
         active: active.map(|active| active.vector.clone()),
         step: progress.step,

@@ -123,6 +123,11 @@ impl StageView {
         self.candidate()?.0.status.as_ref()?.routed.as_ref()
     }
 
+    /// Returns the value of the preview header.
+    pub(super) fn preview(&self) -> String {
+        self.routed().and_then(|routed| routed.preview.clone()).unwrap_or_else(|| self.id())
+    }
+
     /// Returns the Services of the active vector, by the names of their rules.
     pub(super) fn active_services(&self) -> BTreeMap<String, String> {
         let rules = self.active_vector().into_iter().flat_map(|active| &active.rules);
@@ -144,7 +149,8 @@ impl StageView {
         }
         let mut run =
             self.run_of(&progress, routed.at.parse().ok()?, &activation.plan()?.rules, &self.active_services());
-        (run.has_preview, run.owner.1) = (run.services.is_some(), controller_reference(activation));
+        run.preview = run.services.is_some().then(|| self.preview());
+        (run.destinations, run.owner.1) = (routed.destinations.clone(), controller_reference(activation));
         Some(run)
     }
 
@@ -167,7 +173,9 @@ impl StageView {
             stage: self.name.name.clone(),
             services: (!is_in_place(&self.stage)).then(|| rules.iter().map(|rule| rule.service.clone()).collect()),
             previous: rules.iter().map(|rule| previous.get(&rule.name).cloned().unwrap_or_default()).collect(),
-            has_preview: false,
+            preview: None,
+            host: self.host.clone(),
+            destinations: vec!["[0-9]+".into()],
             owner: (namespace.clone(), controller_reference(&*self.stage)),
             namespace,
         }

@@ -124,6 +124,8 @@ pub(super) struct StageView {
     pub(super) others: BTreeMap<StageName, Arc<Stage>>,
     /// That of the vector that it asks for, unless that is active.
     pub(super) activation: Option<Arc<VectorActivation>>,
+    /// The host name of the stage, while it changes or has a watch.
+    pub(super) host: Option<String>,
     pub(super) evidence: Evidence,
 }
 

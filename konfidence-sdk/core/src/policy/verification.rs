@@ -92,7 +92,9 @@ pub(super) async fn load(
         namespace: entry.target_namespace.clone(),
         services: None,
         previous: Vec::new(),
-        has_preview: false,
+        preview: None,
+        host: None,
+        destinations: Vec::new(),
         owner: (namespace.into(), controller_reference(&*serving)),
     };
     let records = Records::load(&read, namespace, stage_of(key.name())).await?;

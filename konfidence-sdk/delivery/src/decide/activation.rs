@@ -4,7 +4,8 @@ use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::delivery::ActivationPhase::{self, Failed, InProgress, Skipped, Succeeded};
 use konfidence_types::delivery::ActivationReason::{
     self, Activated, AlreadyActive, BackendNotFound, BackendNotReady, BackendOfAnotherVector, GatewayAPIMissing,
-    NotExposed, PreviousRouteTerminating, Programmed, RouteConflict, RouteRejected, StageNameCollision, Superseded,
+    HostTaken, NotExposed, PreviousRouteTerminating, Programmed, RouteConflict, RouteRejected, StageNameCollision,
+    Superseded,
 };
 use konfidence_types::delivery::{
     ActivationPlan, DeliveryEvent, RoutedStep, VectorActivation, WarmRoute, condition_type,
@@ -43,6 +44,7 @@ pub(super) fn is_unwatched(reason: ActivationReason) -> bool {
             | RouteConflict
             | PreviousRouteTerminating
             | StageNameCollision
+            | HostTaken
     )
 }
 
@@ -162,7 +164,7 @@ impl<'a> Rules<'a> {
 
     /// R49: one write makes the vector active and reports it.
     fn commit(&mut self, activation: &VectorActivation, plan: &ActivationPlan) -> bool {
-        let mut record = self.new_record(activation, plan, self.parent());
+        let mut record = self.new_record(activation, plan, self.parent(), self.hosts());
         let same = self.record.filter(|before| before.vector_deployment == record.vector_deployment);
         record.previous = same.map_or_else(|| self.record.map(|it| it.stage_version.clone()), |it| it.previous.clone());
 

@@ -3,14 +3,14 @@
 use konfidence_sdk_core::internal::marks::{ALLOWANCE, Abort, Allowance, MARK, Marked};
 use konfidence_sdk_core::store::{Key, Version};
 use konfidence_types::delivery::ActivationReason::{
-    Aborted, CannotSplit, GatewayRefusesRoute, RouteRejected, Verifying, WaitingForPolicy,
+    Aborted, GatewayRefusesRoute, RouteRejected, Verifying, WaitingForPolicy,
 };
-use konfidence_types::delivery::{ActivationPhase, ActivationPlan, RoutedStep, VectorActivation};
+use konfidence_types::delivery::{ActivationPhase, ActivationPlan, RoutedStep, SplitKind, VectorActivation};
 use kube::ResourceExt;
 
 use super::course::{Goal, Progress};
 use super::{Checked, Rules, Wait};
-use crate::route::{Side, Split, Verdict, Wanted, has_users, names};
+use crate::route::{Verdict, has_users, names};
 use crate::steps::{self, Action, RouteWrite, Write, confirm_stage, stamp};
 
 /// What an activation may do.
@@ -72,7 +72,7 @@ impl<'a> Rules<'a> {
             None => self.backend_obstacle(&plan.rules)?,
             obstacle => obstacle,
         };
-        let obstacle = obstacle.or_else(|| self.split_obstacle(plan, &step.as_ref()?.1));
+        let obstacle = obstacle.or_else(|| self.split_obstacle(activation, plan, &step.as_ref()?.1));
         let (None, Some((step, allowance))) = (&obstacle, step) else {
             let message =
                 "the vector is ready, and waits for the policies of the Stage; `konfidence status` shows their gates";
@@ -87,21 +87,26 @@ impl<'a> Rules<'a> {
             it.traffic > 0 || self.draft.has_come(self.draft.end_of(&it.at, self.view.settings.warm_up))
         });
         let traffic = if is_warm { allowance.traffic.clamp(0, 100) } else { 0 };
+        let split = self.split(activation, plan, traffic);
         let verifying = |rules: &Self, generation| {
             let wait = Wait::new(Verifying, format!("step {step} of the rollout, with {traffic}% of the traffic"));
-            match stored.filter(|it| (it.step, it.traffic, it.generation) == (step, traffic, generation)) {
-                Some(_) => Progress::Waits(wait),
-                None => Progress::Routed(wait, RoutedStep::new(step, traffic, generation, stamp(rules.draft.now()))),
+            if stored.is_some_and(|it| (it.step, it.traffic, it.generation) == (step, traffic, generation)) {
+                return Progress::Waits(wait);
             }
+            let mut routed = RoutedStep::new(step, traffic, generation, stamp(rules.draft.now()));
+            routed.split = Some(split.kind).filter(|kind| *kind != SplitKind::Full);
+            routed.preview = Some(split.preview.clone()).filter(|value| value != split.candidate.id);
+            routed.destinations = split.destinations();
+            Progress::Routed(wait, routed)
         };
         if plan.rules.is_empty() {
             return Ok((self.goal_of_record(), verifying(self, 0)));
         }
         let mut wanted = match self.serving.filter(|record| !record.rules.is_empty()) {
-            Some(record) => Wanted::of_record(&self.view.stage, record),
-            None => Wanted::of_plan(&self.view.stage, plan),
+            Some(record) => self.route_of_record(record),
+            None => self.route_of_plan(plan),
         };
-        wanted.split = Some(self.split(plan, traffic));
+        wanted.split = Some(Box::new(split.clone()));
         let written = self.view.own_route().filter(|route| wanted.difference(route, self.parent().as_ref()).is_none());
         let progress = match (written, self.verdict()) {
             (None, _) | (_, Verdict::Silent) => Progress::Waits(self.waiting_for_gateway()),
@@ -112,38 +117,6 @@ impl<'a> Rules<'a> {
             }
         };
         Ok((Goal::Route(wanted, Some(RouteWrite::Split)), progress))
-    }
-
-    fn split<'p>(&self, plan: &'p ActivationPlan, traffic: i32) -> Split<'p>
-    where
-        'a: 'p,
-    {
-        let active = self.serving.map(|record| Side { id: &record.vector_deployment, rules: &record.rules });
-        let candidate = Side { id: &plan.vector_deployment, rules: &plan.rules };
-        Split {
-            stage: self.view.name(),
-            namespace: self.view.namespace_name(),
-            active: active.unwrap_or_default(),
-            candidate,
-            traffic,
-        }
-    }
-
-    /// Judges the most demanding step, so that a refusal comes before any traffic moves (G42).
-    fn split_obstacle(&self, plan: &ActivationPlan, allowance: &Allowance) -> Option<Wait> {
-        let split = self.split(plan, if allowance.splits { 50 } else { 100 });
-        let lacking = || {
-            let gateway = self.parent().filter(|_| !plan.rules.is_empty())?;
-            let features = Some(&self.view.gateways.get(&gateway)?.features).filter(|features| !features.is_empty())?;
-            let for_weights = split
-                .has_weights()
-                .then_some(("HTTPRouteBackendRequestHeaderModification", "use steps at 0 and 100 only"));
-            let mut needed =
-                [("HTTPRouteResponseHeaderModification", "remove the steps")].into_iter().chain(for_weights);
-            let (feature, remedy) = needed.find(|(feature, _)| !features.iter().any(|it| it == feature))?;
-            Some(format!("the class of gateway {gateway} does not support {feature}; {remedy}, or use another Gateway"))
-        };
-        split.obstacle().or_else(lacking).map(|why| Wait::new(CannotSplit, why))
     }
 
     /// Returns whether the route is that of a first vector which has not passed its steps (G43).

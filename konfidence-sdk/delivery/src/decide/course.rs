@@ -9,7 +9,7 @@ use kube::core::ResourceExt;
 
 use super::allowance::{Allowed, routed_step};
 use super::{Checked, Rules, Wait};
-use crate::route::{Verdict, Wanted, names, standby};
+use crate::route::{Frame, Verdict, Wanted, names, positions, standby};
 use crate::snapshot::Standing;
 use crate::steps::stamp;
 use crate::{Check, RouteWrite};
@@ -42,6 +42,26 @@ pub(super) enum Progress {
 }
 
 impl<'a> Rules<'a> {
+    pub(super) fn frame(&self) -> Frame<'a> {
+        let (view, hosts) = (self.view, self.hosts());
+        let positions = view.own_route().map(positions).unwrap_or_default();
+        Frame { stage: view.name(), namespace: view.namespace_name(), hosts, positions }
+    }
+
+    pub(super) fn route_of_record<'r>(&self, record: &'r ActiveVector) -> Wanted<'r>
+    where
+        'a: 'r,
+    {
+        Wanted::of_record(&self.view.stage, self.frame(), record)
+    }
+
+    pub(crate) fn route_of_plan<'p>(&self, plan: &'p ActivationPlan) -> Wanted<'p>
+    where
+        'a: 'p,
+    {
+        Wanted::of_plan(&self.view.stage, self.frame(), plan)
+    }
+
     /// Returns the route of the active record. It keeps the previous backends until the clean write is due.
     pub(super) fn goal_of_record(&mut self) -> Goal<'a> {
         let Some(record) = self.serving else {
@@ -50,7 +70,7 @@ impl<'a> Rules<'a> {
         if record.rules.is_empty() {
             return Goal::Absent;
         }
-        let mut wanted = Wanted::of_record(&self.view.stage, record);
+        let mut wanted = self.route_of_record(record);
         if let Some(route) = self.view.own_route().filter(|route| self.awaits_clean_write(record, route)) {
             wanted.standby = standby(route);
         }
@@ -59,7 +79,7 @@ impl<'a> Rules<'a> {
 
     fn awaits_clean_write(&mut self, record: &ActiveVector, route: &HttpRoute) -> bool {
         !standby(route).is_empty()
-            && Wanted::of_record(&self.view.stage, record).is_carried_by(route)
+            && self.route_of_record(record).is_carried_by(route)
             && !self.draft.has_come(self.draft.end_of(&record.activated_at, self.view.settings.warm_up))
     }
 
@@ -79,7 +99,7 @@ impl<'a> Rules<'a> {
         if plan.rules.is_empty() {
             return Ok(self.without_route(plan));
         }
-        let wanted = Wanted::of_plan(&self.view.stage, plan);
+        let wanted = self.route_of_plan(plan);
         if let Some(route) = self.view.own_route().filter(|route| wanted.is_carried_by(route)) {
             return self.flipped(activation, plan, route);
         }
@@ -113,8 +133,7 @@ impl<'a> Rules<'a> {
         'a: 'p,
     {
         let (verdict, stored) = (self.verdict(), standby(route));
-        let mut wanted =
-            Wanted::of_plan(&self.view.stage, plan).beside(self.serving.map_or(&[], |record| &record.rules));
+        let mut wanted = self.route_of_plan(plan).beside(self.serving.map_or(&[], |record| &record.rules));
         wanted.standby.retain(|rule, backend| stored.get(rule).is_some_and(|stored| *stored == *backend));
         if verdict.is_rejection() {
             // R52: the Gateway may only be missing a Service of the previous vector.
@@ -141,7 +160,7 @@ impl<'a> Rules<'a> {
     where
         'a: 'p,
     {
-        let (stage, verdict) = (&*self.view.stage, self.verdict());
+        let verdict = self.verdict();
         let warming = Wait::new(
             WarmingUp,
             "the Gateway must first know the new backends, which have weight 0 in the route; if that lasts, check that \
@@ -179,7 +198,7 @@ impl<'a> Rules<'a> {
         let flip = |rules: &Self, wanted| {
             (Goal::Route(wanted, Some(RouteWrite::Flip)), Progress::Waits(rules.waiting_for_gateway()))
         };
-        let planned = Wanted::of_plan(stage, plan);
+        let planned = self.route_of_plan(plan);
         // The steps have warmed the route, and a warm write would take their traffic back.
         if routed_step(activation).is_some() && self.view.own_route().is_some_and(|route| names(route, planned.id)) {
             return Ok(flip(self, planned.beside(self.serving.map_or(&[], |record| &record.rules))));
@@ -208,7 +227,7 @@ impl<'a> Rules<'a> {
         'a: 'p,
     {
         let (record, route) = self.serving.zip(self.view.own_route())?;
-        let warm = Wanted::of_record(&self.view.stage, record).beside(&plan.rules);
+        let warm = self.route_of_record(record).beside(&plan.rules);
         let serves_record = route.annotations().get(annotation::ACTIVE_DEPLOYMENT) == Some(&record.vector_deployment)
             && !route.spec.parent_refs.is_empty();
         // The refused activation is gone only if a user has deleted it to try again.

@@ -6,16 +6,23 @@ use std::sync::Arc;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::list;
 use konfidence_sdk_core::store::{Key, Listed, ObjectRef};
-use konfidence_types::delivery::ActivationReason::{GatewayNotFound, GatewayRefusesRoute, StageNameCollision};
+use konfidence_types::delivery::ActivationReason::{
+    ChangeDeferred, GatewayNotFound, GatewayRefusesRoute, HostOutsideListener, StageNameCollision,
+};
 use konfidence_types::delivery::{DEFAULT_GATEWAY, DeploymentTarget, GatewayRef, label};
 use konfidence_types::gateway::{self, Gateway, HttpRoute, Listener};
 use kube::core::{ResourceExt, Selector, SelectorExt};
 
+use super::split::USE_CORE;
 use super::{Rules, Wait};
 use crate::Action;
+use crate::hosts::is_among;
 use crate::route::{Verdict, was_accepted};
 use crate::snapshot::{StageView, is_route_of_a_stage};
 use crate::steps::{self, Write};
+
+pub(super) const AFTER_THE_ROLLOUT: &str =
+    "it takes effect when the rollout has ended; to have it sooner, abort and retry the rollout";
 
 /// The Gateway that the targets of a namespace name (R20).
 pub(crate) enum Reference {
@@ -76,18 +83,29 @@ impl Rules<'_> {
 
     /// Returns the Gateway that the route is to be attached to now: always the record's, if it has one (R21).
     pub(super) fn parent(&self) -> Option<GatewayRef> {
-        self.record.and_then(|record| record.gateway.clone()).or_else(|| match self.pending_move() {
-            Some((_, Some(_))) => present_gateway(self.view),
-            _ => self.wanted_gateway(),
-        })
+        self.record
+            .and_then(|record| record.gateway.clone())
+            .or_else(|| if self.stays() { present_gateway(self.view) } else { self.wanted_gateway() })
     }
 
-    /// Returns the Gateway that the stage has to move to, and what prevents that.
+    /// Returns whether something keeps the route from its wanted Gateway or host names. It gets both or neither.
+    pub(super) fn stays(&self) -> bool {
+        self.wanted_hosts.is_err() || matches!(self.pending_move(), Some((_, Some(_))))
+    }
+
+    /// Returns the Gateway that the stage has to move to, or on which it has to get other host names, and what prevents that.
     pub(super) fn pending_move(&self) -> Option<(GatewayRef, Option<Wait>)> {
-        let wanted =
-            self.wanted_gateway().filter(|wanted| present_gateway(self.view).is_some_and(|it| it != *wanted))?;
-        let obstacle = self.obstacle_on(&wanted);
+        let present = present_gateway(self.view)?;
+        let wanted = self.wanted_gateway().filter(|wanted| *wanted != present || self.has_other_hosts())?;
+        let deferred =
+            || (self.has_other_hosts() && self.is_in_a_rollout()).then(|| Wait::new(ChangeDeferred, AFTER_THE_ROLLOUT));
+        let obstacle = self.obstacle_to(&wanted).or_else(deferred);
         Some((wanted, obstacle))
+    }
+
+    /// Returns why the route cannot be on `gateway` with the host names that the Stage asks for.
+    pub(super) fn obstacle_to(&self, gateway: &GatewayRef) -> Option<Wait> {
+        self.wanted_hosts.as_ref().map_or_else(|wait| Some(wait.clone()), |hosts| self.obstacle_on(gateway, hosts))
     }
 
     /// R21: the record moves first, and the route follows it.
@@ -95,7 +113,7 @@ impl Rules<'_> {
         let Some(record) = self.record.filter(|record| !record.rules.is_empty()) else { return false };
         let Some((gateway, None)) = self.pending_move() else { return false };
         let mut record = record.clone();
-        record.gateway = Some(gateway);
+        (record.gateway, record.hosts) = (Some(gateway), self.wanted_hosts.clone().unwrap_or_default());
         let write = Write::edit_status(&*self.view.stage, |stage| {
             stage.status.get_or_insert_default().active = Some(record.into());
         });
@@ -103,7 +121,7 @@ impl Rules<'_> {
     }
 
     /// Returns why the route cannot be on `gateway`. Where it is already, the Gateway's own verdict tells if it is admitted.
-    pub(super) fn obstacle_on(&self, gateway: &GatewayRef) -> Option<Wait> {
+    pub(super) fn obstacle_on(&self, gateway: &GatewayRef, hosts: &[String]) -> Option<Wait> {
         let Some(found) = self.gateway(gateway) else { return Some(not_found(gateway)) };
         let is_there = self.attached_gateway().as_ref() == Some(gateway);
         if let Some(wait) = self.fault_of(gateway) {
@@ -116,14 +134,30 @@ impl Rules<'_> {
             return Some(Wait::new(GatewayRefusesRoute, message).on(ObjectRef::of(found)));
         }
         if !is_there && !found.spec.listeners.iter().any(|listener| self.admits(listener, gateway)) {
-            let message = format!(
-                "gateway {gateway} has no HTTP listener that admits HTTPRoutes of namespace {}; correct its listeners \
-                 or the gatewayRef of the DeploymentTarget",
-                self.view.namespace_name()
-            );
+            let has_name = |name: &String| found.spec.listeners.iter().any(|listener| listener.name == *name);
+            let lack = if gateway.section_name.as_ref().is_none_or(has_name) {
+                format!("has no HTTP listener that admits HTTPRoutes of namespace {}", self.view.namespace_name())
+            } else {
+                "has no listener of that name".into()
+            };
+            let message =
+                format!("gateway {gateway} {lack}; correct its listeners or the gatewayRef of the DeploymentTarget");
             return Some(Wait::new(GatewayRefusesRoute, message).on(ObjectRef::of(found)));
         }
-        self.collision(gateway)
+        let takes = |host: &str| {
+            let mut admitting = found.spec.listeners.iter().filter(|listener| self.admits(listener, gateway));
+            admitting.any(|listener| listener.hostname.as_ref().is_none_or(|pattern| is_among(host, pattern)))
+        };
+        // A Gateway accepts a route if it takes one of its host names, and says nothing of the others.
+        if let Some(host) = hosts.iter().find(|host| !takes(host)) {
+            let message = format!(
+                "gateway {gateway} has no listener for the host {host} that admits HTTPRoutes of namespace {}; choose \
+                 another host, or have the Gateway's admin add one",
+                self.view.namespace_name()
+            );
+            return Some(Wait::new(HostOutsideListener, message).on(ObjectRef::of(found)));
+        }
+        self.namesake(gateway).filter(|_| hosts.is_empty())
     }
 
     /// Returns why a Gateway that exists can carry no route (R46).
@@ -160,7 +194,13 @@ impl Rules<'_> {
     pub(super) fn verdict_of(&self, route: &HttpRoute, gateway: &GatewayRef) -> Verdict {
         match self.fault_of(gateway) {
             Some(wait) => Verdict::Refused(wait.message),
-            None => Verdict::of(route, gateway, self.controller(gateway)),
+            None => match Verdict::of(route, gateway, self.controller(gateway)) {
+                Verdict::Rejected { message, is_final } if has_backend_filters(route) => Verdict::Rejected {
+                    message: format!("{message}; if it cannot filter on backends, {USE_CORE}"),
+                    is_final,
+                },
+                verdict => verdict,
+            },
         }
     }
 
@@ -182,12 +222,21 @@ impl Rules<'_> {
             && (allowed.kinds.is_empty() || kinds.any(|it| it.kind == "HTTPRoute"))
     }
 
-    /// Returns the wait for a stage of the same name in another namespace that holds the name on `gateway` (R44).
+    /// Returns the wait for a namesake on `gateway`, unless host names keep the two apart.
     pub(super) fn collision(&self, gateway: &GatewayRef) -> Option<Wait> {
+        self.namesake(gateway).filter(|_| self.hosts().is_empty())
+    }
+
+    /// Returns the wait for a stage of the same name in another namespace that holds the name on `gateway` (R44).
+    fn namesake(&self, gateway: &GatewayRef) -> Option<Wait> {
         let age = |route: &HttpRoute| (route.creation_timestamp(), route.namespace());
-        let attached = self.view.own_route().filter(|route| route.gateways().any(|it| it == *gateway));
+        let attached = self
+            .view
+            .own_route()
+            .filter(|route| route.spec.hostnames.is_empty() && route.gateways().any(|it| it == *gateway));
         let holds = |rival: &HttpRoute| {
             is_route_of_a_stage(rival, self.view.name())
+                && rival.spec.hostnames.is_empty()
                 && rival.labels().get(label::STAGE_NAME).is_some_and(|stage| stage == self.view.name())
                 && rival
                     .gateways()
@@ -196,10 +245,14 @@ impl Rules<'_> {
         let mut namesakes = self.view.gateways.get(gateway)?.namesakes.iter();
         let holder = namesakes.find(|rival| holds(rival) && attached.is_none_or(|own| age(rival) < age(own)))?;
         let holder = ObjectRef::of(&**holder);
-        let remedy = "rename one Stage, or give each landscape its own Gateway or listener";
+        let remedy = "rename one Stage, give them host names, or give each landscape its own Gateway or listener";
         let message = format!("{holder} already serves a stage of this name on gateway {gateway}; {remedy}");
         Some(Wait::new(StageNameCollision, message).on(holder))
     }
+}
+
+fn has_backend_filters(route: &HttpRoute) -> bool {
+    route.spec.rules.iter().flat_map(|rule| &rule.backend_refs).any(|backend| !backend.filters.is_empty())
 }
 
 /// Returns whether two references can mean the same listener.

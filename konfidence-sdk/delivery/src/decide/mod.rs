@@ -7,9 +7,9 @@
 //! | `health` | whether the active vector can take requests (R97); it writes nothing itself |
 //! | `activation` | the end of activations that are committed, refused or superseded (R47, R49, R50) |
 //! | `children`, `migration` | the creation of StageVersion, VectorDeployment and VectorActivation (R1, R5, R13, R15) |
-//! | `gateway` | the Gateway of the stage, and the move to another (R20, R21, R44) |
+//! | `gateway`, `hosts` | the Gateway and the host names of the stage, and the move to others (R20, R21, R44, R100 to R104) |
 //! | `course`, `preflight` | the wanted route, and how far the candidate is (R14, R42, R68) |
-//! | `allowance`, `kept` | the same on a Stage with policies: steps, aborts and the kept vector (G40 to G48) |
+//! | `allowance`, `split`, `kept` | the same on a Stage with policies: steps, aborts and the kept vector (G40 to G48) |
 //! | `route` | the write that makes the stored route the wanted one (R17, R52, R75, R77) |
 //! | `activation` | the commit or the refusal (R47, R49) |
 //! | `retire` | the deletion of StageVersions (R56 to R58) |
@@ -25,6 +25,7 @@ mod course;
 mod draft;
 mod gateway;
 mod health;
+mod hosts;
 mod in_place;
 mod kept;
 mod migration;
@@ -34,6 +35,7 @@ mod report;
 mod results;
 mod retire;
 mod route;
+mod split;
 mod targets;
 mod versions;
 
@@ -100,6 +102,8 @@ pub(super) struct Rules<'a> {
     /// The field of the route that a repair will restore when its time has come (R77).
     contested: Option<&'static str>,
     outage: Option<Outage>,
+    /// The host names that the stage should have, or why it cannot have those that it asks for.
+    wanted_hosts: Result<Vec<String>, Wait>,
 }
 
 impl<'a> Rules<'a> {
@@ -116,6 +120,7 @@ impl<'a> Rules<'a> {
             wait: None,
             contested: None,
             outage: None,
+            wanted_hosts: hosts::wanted(view),
         };
         if view.namespace.found().is_some_and(|namespace| namespace.metadata.deletion_timestamp.is_some()) {
             // R59
@@ -141,6 +146,7 @@ impl<'a> Rules<'a> {
             || self.create_children()?
             || self.update_record()
             || self.move_record()
+            || self.report_host()
             || self.activate()?
             || self.report_superseded()
             || self.report_version())

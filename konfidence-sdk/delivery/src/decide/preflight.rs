@@ -111,7 +111,12 @@ impl Rules<'_> {
         if let Reference::Conflict(message) = Reference::of(self.view) {
             return Some(Wait::new(GatewayRefConflict, message));
         }
-        self.wanted_gateway().and_then(|gateway| self.obstacle_on(&gateway)).or_else(|| self.name_obstacle())
+        let obstacle = if self.is_in_a_rollout() && self.stays() {
+            self.parent().and_then(|gateway| self.obstacle_on(&gateway, &self.hosts()))
+        } else {
+            self.wanted_gateway().and_then(|gateway| self.obstacle_to(&gateway))
+        };
+        obstacle.or_else(|| self.name_obstacle())
     }
 
     /// Returns the wait for another route that has the name of ours (R43).

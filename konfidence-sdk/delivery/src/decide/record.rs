@@ -78,8 +78,13 @@ impl Rules<'_> {
         // A cache that lacks the newest success would send the traffic back to an older vector.
         self.draft.read([Check::Activations])?;
         let Some((activation, plan)) = last_success(self.view) else { return Ok(false) };
-        let gateway = self.attached_gateway().or_else(|| self.wanted_gateway());
-        let record = self.new_record(activation, plan, gateway);
+        let (gateway, hosts) = match (self.attached_gateway(), &self.wanted_hosts) {
+            (Some(attached), _) => (Some(attached), self.view.present_hosts().to_vec()),
+            (None, Ok(hosts)) => (self.wanted_gateway(), hosts.clone()),
+            // It gets its place when it may have its host names.
+            (None, Err(_)) => (None, Vec::new()),
+        };
+        let record = self.new_record(activation, plan, gateway, hosts);
         let write = Write::edit_status(&*self.view.stage, |stage| {
             stage.status.get_or_insert_default().active = Some(record.into());
         });
@@ -92,6 +97,7 @@ impl Rules<'_> {
         activation: &VectorActivation,
         plan: &ActivationPlan,
         gateway: Option<GatewayRef>,
+        hosts: Vec<String>,
     ) -> ActiveVector {
         let mut record = ActiveVector::default();
         record.stage_version.clone_from(&plan.vector_deployment);
@@ -101,6 +107,7 @@ impl Rules<'_> {
         record.stage_generation = plan.stage_generation;
         record.rules.clone_from(&plan.rules);
         record.gateway = gateway.filter(|_| !plan.rules.is_empty());
+        record.hosts = if record.gateway.is_some() { hosts } else { Vec::new() };
         record.activated_at = stamp(self.draft.now());
         record.guarded = self.view.stage.has(&MARK);
         record

@@ -6,7 +6,7 @@ use konfidence_types::condition_type::{READY, SERVING, STALLED};
 use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
 use konfidence_types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, DEPLOYMENT_FAILING, GATEWAY_PENDING, OVERDUE};
 use konfidence_types::delivery::{
-    ActivationPhase, ActivationReason, ActiveVector, DeliveryEvent, DeploymentReason, VectorDeployment,
+    ActivationPhase, ActivationReason, ActiveVector, DeliveryEvent, DeploymentReason, SplitKind, VectorDeployment,
 };
 use konfidence_types::gateway::HttpRoute;
 use konfidence_types::{Condition, Conditions, GROUP, ServingReason, StageReason, VectorDeploymentRef};
@@ -15,13 +15,14 @@ use kube::core::Resource;
 
 use super::activation::is_unwatched;
 use super::allowance::routed_step;
-use super::gateway::not_found;
+use super::gateway::{AFTER_THE_ROLLOUT, not_found};
 use super::preflight::unexposed;
+use super::split::USE_CORE;
 use super::{Reference, Rules, Wait};
-use crate::Action;
 use crate::route::{self, Verdict};
 use crate::snapshot::{Generation, Standing, reported};
 use crate::steps::{self, STYLE, Write};
+use crate::{Action, RouteWrite};
 
 /// The reason and the message of `Serving`.
 type Serving = (ServingReason, String);
@@ -84,7 +85,12 @@ impl Rules<'_> {
         }
         self.draft.plan.retry |= matches!(self.view.standing(), Standing::NotServed);
         let collision = self.parent().and_then(|parent| self.collision(&parent));
-        let obstacles = [self.name_obstacle(), collision, self.pending_move().and_then(|(_, obstacle)| obstacle)];
+        let obstacles = [
+            self.name_obstacle(),
+            collision,
+            self.wanted_hosts.clone().err(),
+            self.pending_move().and_then(|(_, obstacle)| obstacle),
+        ];
         if obstacles.iter().flatten().any(|wait| is_unwatched(wait.reason)) {
             let stored = self.view.condition(SERVING);
             self.draft.look_again(stored, stored.map_or("", |stored| &stored.reason));
@@ -244,6 +250,9 @@ impl Rules<'_> {
     /// Returns why the route cannot follow a change of its Gateway.
     fn gateway_pending(&self) -> Option<(ActivationReason, String)> {
         match (self.pending_move(), Reference::of(self.view)) {
+            (Some((gateway, Some(Wait { reason, message, .. }))), _) if self.parent().as_ref() == Some(&gateway) => {
+                Some((reason, format!("the host names stay as they are: {reason}: {message}")))
+            }
             (Some((gateway, Some(Wait { reason, message, .. }))), _) => {
                 Some((reason, format!("the move to gateway {gateway} waits: {reason}: {message}")))
             }
@@ -252,7 +261,10 @@ impl Rules<'_> {
                 let reason = ActivationReason::GatewayRefConflict;
                 Some((reason, format!("activations wait with {reason}: {conflict}")))
             }
-            _ => None,
+            _ => self.deferred_split().map(|split| {
+                let reason = ActivationReason::ChangeDeferred;
+                (reason, format!("the change to the split {split:?} waits: {reason}: {AFTER_THE_ROLLOUT}"))
+            }),
         }
     }
 
@@ -260,8 +272,14 @@ impl Rules<'_> {
     fn held_up(&self, route: Option<&HttpRoute>) -> Option<Serving> {
         let is_of_route =
             |action: &Action| matches!(action, Action::Route(_) | Action::DeleteRoute | Action::DeletePredecessor);
-        if let Some((_, message)) = self.draft.refused.iter().find(|(action, _)| is_of_route(action)) {
-            return Some((ServingReason::WriteRefused, (*message).to_owned()));
+        if let Some((action, message)) = self.draft.refused.iter().find(|(action, _)| is_of_route(action)) {
+            let is_full_split = *action == Action::Route(RouteWrite::Split) && self.split_kind() == SplitKind::Full;
+            let remedy = if is_full_split {
+                format!("; if the Gateway's webhook refuses the step, {USE_CORE}")
+            } else {
+                String::new()
+            };
+            return Some((ServingReason::WriteRefused, format!("{message}{remedy}")));
         }
         let field = self.contested?;
         Some(if let Some((field, _)) = self.draft.facts.memory.altered {
@@ -302,7 +320,12 @@ impl Rules<'_> {
             }
             _ => id.to_owned(),
         };
-        let serving = format!("serving vector {vectors} through gateway {namespace}/{name}: {paths}");
+        let hosts = if route.spec.hostnames.is_empty() {
+            String::new()
+        } else {
+            format!(" on {}", route.spec.hostnames.join(", "))
+        };
+        let serving = format!("serving vector {vectors}{hosts} through gateway {namespace}/{name}: {paths}");
         // A warm or a clean write changes nothing that users get, so the Gateway's silence about it is no news.
         let was_serving = self.view.condition(SERVING).is_some_and(|it| it.status == "True")
             && self.is_recorded(id)
@@ -331,6 +354,11 @@ fn because_of(wait: Wait) -> Serving {
         ActivationReason::GatewayRefusesRoute => ServingReason::GatewayRefusesRoute,
         ActivationReason::StageNameCollision => ServingReason::StageNameCollision,
         ActivationReason::PreviousRouteTerminating => ServingReason::PreviousRouteTerminating,
+        ActivationReason::InvalidHost
+        | ActivationReason::HostNotAllowed
+        | ActivationReason::HostTaken
+        | ActivationReason::HostOutsideListener
+        | ActivationReason::HostMissing => ServingReason::HostRefused,
         _ => ServingReason::RouteConflict,
     };
     (reason, wait.message)

@@ -2,7 +2,7 @@
 
 use konfidence_sdk_core::event::Severity;
 use konfidence_sdk_core::store::{Key, ObjectRef, Version};
-use konfidence_types::delivery::{DeliveryEvent, GatewayRef, annotation};
+use konfidence_types::delivery::{DeliveryEvent, GatewayRef, STAGE_HEADER, annotation};
 use konfidence_types::gateway::HttpRoute;
 use kube::core::ResourceExt;
 use serde_json::json;
@@ -94,9 +94,10 @@ impl Rules<'_> {
         let purpose = self.paced(purpose, &new, field)?;
 
         let parents = Some(&new.spec.parent_refs).filter(|parents| !parents.is_empty());
+        let hosts = Some(&new.spec.hostnames).filter(|hosts| !hosts.is_empty());
         let merge = json!({
             "metadata": {"labels": new.labels(), "annotations": new.annotations()},
-            "spec": {"parentRefs": parents, "hostnames": null, "rules": new.spec.rules},
+            "spec": {"parentRefs": parents, "hostnames": hosts, "rules": new.spec.rules},
         });
         let step = steps::write(Action::Route(purpose), Write::patch(&Key::of(route), Version::of(route), merge));
         let id = wanted.id;
@@ -128,14 +129,27 @@ impl Rules<'_> {
             RouteWrite::Return
         } else if field == "spec.rules.backendRefs" && wanted.is_carried_by(route) {
             RouteWrite::Clean
-        } else if field == "spec.parentRefs"
-            && is_referred
-            && self.attached_gateway().is_some_and(|it| Some(it) != self.parent())
+        } else if self.is_changing_hosts(route)
+            || (field == "spec.parentRefs"
+                && is_referred
+                && self.attached_gateway().is_some_and(|it| Some(it) != self.parent()))
         {
             RouteWrite::Move
         } else {
             RouteWrite::Repair
         }
+    }
+
+    /// Returns whether `route` has other host names than it should, and is as we wrote it for those.
+    fn is_changing_hosts(&self, route: &HttpRoute) -> bool {
+        let by_header = route
+            .spec
+            .rules
+            .iter()
+            .flat_map(|rule| &rule.matches)
+            .flat_map(|it| &it.headers)
+            .any(|it| it.name == STAGE_HEADER);
+        route.spec.hostnames != self.hosts() && by_header == route.spec.hostnames.is_empty()
     }
 
     /// Returns the purpose of writing `new` now, or `None` if it is a repair that has to wait (R77).

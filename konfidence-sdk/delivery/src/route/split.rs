@@ -1,44 +1,40 @@
-//! The rules of a route during a step of a rollout (G40 to G42). A path that both vectors have gets these:
+//! The rules of a route during a step of a rollout (G40 to G42, R105, R106). A path that both vectors have gets these:
 //!
 //! | rule | requests | at 0 | in between | at 100 |
 //! |---|---|---|---|---|
+//! | default | all others | active | by weight, and the response sets a cookie | candidate |
 //! | preview | with the preview header, or the candidate's cookie | candidate | candidate | candidate |
 //! | pin | with the active vector's cookie | | active | |
-//! | default | all others | active | by weight, and the response sets a cookie | candidate |
 //!
-//! They are all in the Stage's one route, so a single write moves every Service and ends every pin.
+//! The core split has no cookies, and so no pins. The default rules of all paths come first, where they were before the
+//! rollout, and the rules that come and go are last. They are all in the Stage's one route, so a single write moves every
+//! Service and ends every pin.
 
-use konfidence_types::delivery::{MAX_RULES, STAGE_HEADER, VECTOR_HEADER};
-use konfidence_types::gateway::{BackendRef, Filter, HeaderMatch, HttpRoute, Match, Rule};
+use konfidence_types::delivery::{MAX_RULES, SplitKind, VECTOR_HEADER};
+use konfidence_types::gateway::{BackendRef, Filter, HeaderMatch, Match, Rule};
 use konfidence_types::policy::PREVIEW_HEADER;
 use konfidence_types::{PathRewrite, RouteRule};
 
-use super::stored::ids_of;
+use super::frame::{Frame, Side};
+use super::stored::{ids, ids_of, is_default, name_of};
 
 const COOKIE: &str = "konfidence-vector";
 
-/// One vector of a split.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Side<'a> {
-    pub(crate) id: &'a str,
-    pub(crate) rules: &'a [RouteRule],
-}
-
-impl Side<'_> {
-    fn same_path(&self, rule: &RouteRule) -> Option<&RouteRule> {
-        self.rules.iter().find(|own| own.name == rule.name)
-    }
-}
-
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(crate) struct Split<'a> {
-    pub(crate) stage: &'a str,
-    pub(crate) namespace: &'a str,
+    pub(crate) frame: Frame<'a>,
     /// Without rules before a first vector.
     pub(crate) active: Side<'a>,
     pub(crate) candidate: Side<'a>,
     /// The candidate's percentage.
     pub(crate) traffic: i32,
+    pub(crate) kind: SplitKind,
+    /// The value of the preview header.
+    pub(crate) preview: String,
+    /// Whether a response to a preview gets a header that says so.
+    pub(crate) marks_previews: bool,
+    /// Whether the rules of each path stand together, as in a rollout that 65e7578 has begun. An upgrade must not move them.
+    pub(crate) is_by_path: bool,
 }
 
 impl Split<'_> {
@@ -50,6 +46,10 @@ impl Split<'_> {
 
     pub(crate) fn has_weights(&self) -> bool {
         self.weighted().next().is_some()
+    }
+
+    pub(crate) fn has_cookies(&self) -> bool {
+        self.kind == SplitKind::Full && self.has_weights()
     }
 
     /// Returns why no route can do this.
@@ -66,67 +66,116 @@ impl Split<'_> {
         }
         let needed = self.rules().len();
         (needed > MAX_RULES).then(|| {
-            format!("the steps need {needed} rules, and a route holds {MAX_RULES}; expose at most 5 paths, 4 if they are rewritten, or 8 with steps at 0 and 100 only")
+            format!("the steps need {needed} rules, and a route holds {MAX_RULES}; expose at most 5 paths, 4 if they are rewritten, or 8 with steps at 0 and 100 only or with `ingress.split: Core`")
         })
     }
 
     pub(super) fn rules(&self) -> Vec<Rule> {
-        let (active, candidate, mut rules) = (self.active, self.candidate, Vec::new());
-        for new in candidate.rules {
-            // It comes first, so that it wins over a pin to the active vector.
-            let mut preview = self.rule(candidate, new);
-            preview.matches = vec![self.matching(new, Some(HeaderMatch::exact(PREVIEW_HEADER, candidate.id)))];
-            preview.filters.push(Filter::add_response_header(PREVIEW_HEADER, candidate.id));
-            match (active.same_path(new), self.traffic) {
-                (None, 0) => rules.push(preview),
-                (None, _) => rules.extend([preview, self.rule(candidate, new)]),
-                (Some(old), 0) => rules.extend([preview, self.beside(self.rule(active, old), new)]),
-                (Some(old), 100..) => rules.extend([preview, self.beside(self.rule(candidate, new), old)]),
-                (Some(old), traffic) => {
-                    // The Gateway API allows a rule that rewrites the path only one match.
-                    if new.rewrite == PathRewrite::Strip {
-                        rules.push(preview.clone());
-                        preview.matches.clear();
-                    }
-                    preview.matches.push(self.pinned(candidate, new));
-                    let (mut pin, mut drawn) = (self.rule(active, old), self.rule(active, old));
-                    pin.matches = vec![self.pinned(active, old)];
-                    drawn.filters.retain(|filter| filter.request_header_modifier.is_none());
-                    drawn.backend_refs =
-                        vec![self.backend(active, old, 100 - traffic), self.backend(candidate, new, traffic)];
-                    rules.extend([preview, pin, drawn]);
+        let (active, candidate) = (self.active, self.candidate);
+        let [mut defaults, mut previews, mut previews_of_new, mut pins] = [const { Vec::new() }; 4];
+        let added = candidate.rules.iter().filter(|new| active.same_path(new).is_none());
+        for path in self.frame.arrange(active.rules.iter().chain(added)) {
+            let (default, old, new) = match (active.same_path(path), candidate.same_path(path), self.traffic) {
+                (Some(old), Some(new), 0) => (self.beside(self.rule(active, old), new), old, new),
+                (Some(old), Some(new), 100..) => (self.beside(self.rule(candidate, new), old), old, new),
+                (Some(old), Some(new), _) => (self.drawn(old, new), old, new),
+                // The preview holds the place of a new path until that has users.
+                (None, _, 0) => {
+                    defaults.push(self.preview(path));
+                    continue;
                 }
+                (None, ..) => {
+                    defaults.push(self.rule(candidate, path));
+                    previews_of_new.push(self.preview(path));
+                    continue;
+                }
+                (Some(old), None, _) => {
+                    defaults.push(self.rule(active, old));
+                    continue;
+                }
+            };
+            let mut preview = self.preview(new);
+            if self.has_cookies() {
+                let pin = |mut rule: Rule, side, of| {
+                    rule.matches = vec![self.pinned(side, of)];
+                    rule
+                };
+                // The Gateway API allows a rule that rewrites the path only one match.
+                if new.rewrite == PathRewrite::Strip {
+                    pins.push(pin(preview.clone(), candidate, new));
+                } else {
+                    preview.matches.push(self.pinned(candidate, new));
+                }
+                pins.push(pin(self.rule(active, old), active, old));
             }
+            defaults.push(default);
+            previews.push(preview);
         }
-        rules.extend(
-            active.rules.iter().filter(|old| candidate.same_path(old).is_none()).map(|old| self.rule(active, old)),
-        );
+        // More headers win, wherever a rule stands. A preview comes before the pins, so that it wins over those too.
+        let mut rules = [defaults, previews, previews_of_new, pins].concat();
+        if self.is_by_path {
+            rules.sort_by_cached_key(|rule| {
+                let name = name_of(rule);
+                (candidate.rules.iter().all(|new| new.name != name), name.to_owned(), is_default(rule))
+            });
+        }
         rules
     }
 
-    /// Returns the rule that sends all requests of a path to one vector.
-    pub(super) fn rule(&self, side: Side<'_>, rule: &RouteRule) -> Rule {
-        let mut filters = vec![Filter::set_header(VECTOR_HEADER, side.id)];
-        filters.extend((rule.rewrite == PathRewrite::Strip).then(Filter::strip_prefix));
-        Rule::new(self.matching(rule, None), filters, vec![self.backend(side, rule, 1)])
+    /// Returns the positions at which a proxy that counts by rules counts the candidate, or none if it cannot (G65).
+    pub(crate) fn destinations(&self) -> Vec<String> {
+        let mut destinations = Vec::new();
+        for (at, rule) in self.rules().iter().enumerate() {
+            let own = rule.backend_refs.iter().position(|it| ids_of(&it.filters).eq([self.candidate.id]));
+            match (ids(rule).next(), own) {
+                (Some(id), _) => destinations.extend((id == self.candidate.id).then(|| at.to_string())),
+                (None, Some(backend)) => destinations.push(format!("{at}/backend/{backend}")),
+                (None, None) => return Vec::new(),
+            }
+        }
+        destinations
+    }
+
+    fn rule(&self, side: Side<'_>, rule: &RouteRule) -> Rule {
+        let mut written = self.frame.rule(side, rule);
+        written.backend_refs = vec![self.backend(side, rule, 1)];
+        written
+    }
+
+    fn preview(&self, new: &RouteRule) -> Rule {
+        let mut preview = self.rule(self.candidate, new);
+        preview.matches = vec![self.frame.matching(new, Some(HeaderMatch::exact(PREVIEW_HEADER, &self.preview)))];
+        preview
+            .filters
+            .extend(self.marks_previews.then(|| Filter::add_response_header(PREVIEW_HEADER, self.candidate.id)));
+        preview
+    }
+
+    /// Returns the rule that draws each request. It cannot know the vector, so its backends set the id, or it removes a client's.
+    fn drawn(&self, old: &RouteRule, new: &RouteRule) -> Rule {
+        let (mut drawn, mut headers) = (self.rule(self.active, old), self.frame.stage_header());
+        let own = drawn.filters.remove(0);
+        if self.kind != SplitKind::Full {
+            let modifier = headers.get_or_insert(own).request_header_modifier.get_or_insert_default();
+            modifier.set.retain(|header| header.name != VECTOR_HEADER);
+            modifier.remove.push(VECTOR_HEADER.into());
+        }
+        drawn.filters.splice(..0, headers);
+        drawn.backend_refs =
+            vec![self.backend(self.active, old, 100 - self.traffic), self.backend(self.candidate, new, self.traffic)];
+        drawn
     }
 
     /// Keeps the other vector's backend known to the Gateway (R68).
     fn beside(&self, mut rule: Rule, other: &RouteRule) -> Rule {
         if rule.backend_refs.iter().all(|backend| backend.name != other.service) {
-            rule.backend_refs.push(BackendRef::service(self.namespace, &other.service, other.port, 0));
+            rule.backend_refs.push(self.frame.backend(other, 0));
         }
         rule
     }
 
-    fn matching(&self, rule: &RouteRule, header: Option<HeaderMatch>) -> Match {
-        let mut matching = Match::header_and_prefix(STAGE_HEADER, self.stage, rule.path());
-        matching.headers.extend(header);
-        matching
-    }
-
     fn pinned(&self, side: Side<'_>, rule: &RouteRule) -> Match {
-        self.matching(rule, Some(HeaderMatch::regex("Cookie", &format!("^(.*; *)?{}(;.*)?$", self.cookie(side)))))
+        self.frame.matching(rule, Some(HeaderMatch::regex("Cookie", &format!("^(.*; *)?{}(;.*)?$", self.cookie(side)))))
     }
 
     /// The cookie names the share, so every browser is drawn again when that changes. If those on the candidate stayed,
@@ -138,21 +187,14 @@ impl Split<'_> {
 
     /// Traefik keeps one set of filters for each Service, so all references to a Service must have the same.
     fn backend(&self, side: Side<'_>, rule: &RouteRule, weight: i32) -> BackendRef {
-        let mut backend = BackendRef::service(self.namespace, &rule.service, rule.port, weight);
-        if self.weighted().any(|(old, new)| [old, new].iter().any(|it| it.service == rule.service)) {
+        let mut backend = self.frame.backend(rule, weight);
+        if self.has_cookies()
+            && self.weighted().any(|(old, new)| [old, new].iter().any(|it| it.service == rule.service))
+        {
             let cookie = format!("{}; Path=/; HttpOnly; SameSite=Lax", self.cookie(side));
             backend.filters =
                 vec![Filter::set_header(VECTOR_HEADER, side.id), Filter::add_response_header("Set-Cookie", &cookie)];
         }
         backend
     }
-}
-
-/// Returns whether `route` sends requests without a preview header or a cookie to the vector `id`.
-pub(crate) fn has_users(route: &HttpRoute, id: &str) -> bool {
-    let mut defaults = route.spec.rules.iter().filter(|rule| rule.matches.iter().any(|it| it.headers.len() <= 1));
-    defaults.any(|rule| {
-        let of_backends = rule.backend_refs.iter().flat_map(|backend| ids_of(&backend.filters));
-        ids_of(&rule.filters).chain(of_backends).any(|named| named == id)
-    })
 }

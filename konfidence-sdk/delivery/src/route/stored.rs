@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use konfidence_types::delivery::{VECTOR_HEADER, annotation};
+use konfidence_types::delivery::{STAGE_HEADER, VECTOR_HEADER, annotation};
 use konfidence_types::gateway::{Filter, HttpRoute, HttpRouteSpec, Rule};
 use kube::core::ResourceExt;
 
@@ -32,7 +32,47 @@ pub(super) fn ids_of(filters: &[Filter]) -> impl Iterator<Item = &str> {
 /// Returns the vector id that the rules of `route` give to requests; during a rollout, that of the active vector.
 pub(crate) fn served_id(route: &HttpRoute) -> Option<&str> {
     let annotated = route.annotations().get(annotation::ACTIVE_DEPLOYMENT).map(String::as_str);
-    route.spec.rules.iter().flat_map(ids).min_by_key(|id| Some(*id) != annotated)
+    // In the core split, the active vector may have no rule of its own.
+    let drawn = annotated.filter(|_| route.spec.rules.iter().any(is_drawn));
+    drawn.or_else(|| route.spec.rules.iter().flat_map(ids).min_by_key(|id| Some(*id) != annotated))
+}
+
+/// Returns whether `rule` takes requests that have neither a preview header nor a cookie.
+pub(super) fn is_default(rule: &Rule) -> bool {
+    rule.matches.iter().any(|it| it.headers.iter().all(|header| header.name == STAGE_HEADER))
+}
+
+fn is_drawn(rule: &Rule) -> bool {
+    ids(rule).next().is_none() && rule.backend_refs.iter().filter(|backend| backend.weight > 0).count() > 1
+}
+
+/// Returns whether `route` sends requests without a preview header or a cookie to the vector `id`.
+pub(crate) fn has_users(route: &HttpRoute, id: &str) -> bool {
+    let mut defaults = route.spec.rules.iter().filter(|rule| is_default(rule));
+    defaults.any(|rule| ids(rule).any(|named| named == id) || (is_drawn(rule) && names(route, id)))
+}
+
+/// Returns the name of the path of `rule`.
+pub(super) fn name_of(rule: &Rule) -> &str {
+    rule.matches.first().map_or("", |it| rule_name(&it.path.value))
+}
+
+/// Returns the names of the paths of the first rules, up to one that repeats a path (R105).
+pub(crate) fn positions(route: &HttpRoute) -> Vec<&str> {
+    let mut seen = Vec::new();
+    for name in route.spec.rules.iter().map(name_of) {
+        if seen.contains(&name) {
+            break;
+        }
+        seen.push(name);
+    }
+    seen
+}
+
+/// Returns whether `route` has a step of the vector `id` in which the rules of each path stand together.
+pub(crate) fn is_by_path(route: &HttpRoute, id: &str) -> bool {
+    matches!(&route.spec.rules[..], [first, second, ..]
+        if !is_default(first) && ids(first).eq([id]) && name_of(first) == name_of(second))
 }
 
 /// Returns whether the annotation or a rule of `route` has the vector id `id`.
@@ -44,6 +84,7 @@ pub(crate) fn names(route: &HttpRoute, id: &str) -> bool {
 /// Returns the paths that `route` answers for.
 pub(crate) fn paths(route: &HttpRoute) -> Vec<&str> {
     let mut paths: Vec<_> = route.spec.rules.iter().flat_map(|rule| &rule.matches).map(|it| &*it.path.value).collect();
+    paths.sort_unstable();
     paths.dedup();
     paths
 }
@@ -52,8 +93,7 @@ pub(crate) fn paths(route: &HttpRoute) -> Vec<&str> {
 pub(crate) fn standby(route: &HttpRoute) -> BTreeMap<&str, Backend<'_>> {
     let rules = route.spec.rules.iter().filter_map(|rule| {
         let backend = rule.backend_refs.iter().find(|backend| backend.weight == 0)?;
-        let path = rule.matches.first().map_or("", |it| rule_name(&it.path.value));
-        Some((path, (&*backend.name, backend.port.unwrap_or_default())))
+        Some((name_of(rule), (&*backend.name, backend.port.unwrap_or_default())))
     });
     rules.collect()
 }
@@ -63,6 +103,8 @@ pub(crate) fn lost_field(sent: &HttpRouteSpec, stored: &HttpRouteSpec) -> Option
     let listener = |spec: &HttpRouteSpec| spec.parent_refs.first().map(|parent| parent.section_name.clone());
     if sent.rules.iter().map(|rule| &rule.matches).ne(stored.rules.iter().map(|rule| &rule.matches)) {
         Some("spec.rules.matches")
+    } else if !sent.hostnames.is_empty() && sent.hostnames != stored.hostnames {
+        Some("spec.hostnames")
     } else if listener(sent).flatten().is_some() && listener(stored) != listener(sent) {
         Some("spec.parentRefs.sectionName")
     } else {

@@ -8,8 +8,9 @@ use konfidence_types::delivery::{ActivationPlan, ActiveVector, DeliveredStage, G
 use konfidence_types::gateway::{BackendRef, HttpRoute, HttpRouteSpec, ParentRef, Rule};
 use kube::core::ResourceExt;
 
+use super::frame::{Frame, Side};
 use super::route_name;
-use super::split::{Side, Split};
+use super::split::Split;
 use super::stored::{ids, rules_with_defaults};
 use crate::MANAGER;
 
@@ -20,6 +21,7 @@ pub(crate) type Backend<'a> = (&'a str, i32);
 #[derive(Clone)]
 pub(crate) struct Wanted<'a> {
     stage: &'a DeliveredStage,
+    frame: Frame<'a>,
     pub(crate) id: &'a str,
     vector: &'a str,
     generation: i64,
@@ -27,19 +29,19 @@ pub(crate) struct Wanted<'a> {
     /// The backends of weight 0, by the name of their rule (R68).
     pub(crate) standby: BTreeMap<&'a str, Backend<'a>>,
     /// During a step of a rollout, the rules are those of this split instead.
-    pub(crate) split: Option<Split<'a>>,
+    pub(crate) split: Option<Box<Split<'a>>>,
 }
 
 impl<'a> Wanted<'a> {
-    pub(crate) fn of_record(stage: &'a DeliveredStage, record: &'a ActiveVector) -> Self {
+    pub(crate) fn of_record(stage: &'a DeliveredStage, frame: Frame<'a>, record: &'a ActiveVector) -> Self {
         let (id, vector, generation) = (&record.vector_deployment, &record.vector, record.stage_generation);
-        Self { stage, id, vector, generation, rules: &record.rules, standby: BTreeMap::new(), split: None }
+        Self { stage, frame, id, vector, generation, rules: &record.rules, standby: BTreeMap::new(), split: None }
     }
 
     /// Returns the route of a plan for the Stage's current vector.
-    pub(crate) fn of_plan(stage: &'a DeliveredStage, plan: &'a ActivationPlan) -> Self {
+    pub(crate) fn of_plan(stage: &'a DeliveredStage, frame: Frame<'a>, plan: &'a ActivationPlan) -> Self {
         let (id, vector, generation) = (&plan.vector_deployment, &stage.spec.vector, plan.stage_generation);
-        Self { stage, id, vector, generation, rules: &plan.rules, standby: BTreeMap::new(), split: None }
+        Self { stage, frame, id, vector, generation, rules: &plan.rules, standby: BTreeMap::new(), split: None }
     }
 
     /// Adds the backends of `other` with weight 0, for each rule of the same name that has another backend (R68).
@@ -58,6 +60,7 @@ impl<'a> Wanted<'a> {
         route.labels_mut().extend(self.labels().map(|(name, value)| (name.into(), value)));
         route.annotations_mut().extend(self.annotations().map(|(name, value)| (name.into(), value)));
         route.spec.parent_refs = gateway.map(ParentRef::from).into_iter().collect();
+        route.spec.hostnames.clone_from(&self.frame.hosts);
         route.spec.rules = self.http_rules();
         route
     }
@@ -79,17 +82,15 @@ impl<'a> Wanted<'a> {
         if let Some(split) = &self.split {
             return split.rules();
         }
-        let (stage, namespace) = (&*self.stage.name_any(), &*self.stage.namespace().unwrap_or_default());
-        let active = Side { id: self.id, rules: self.rules };
-        let alone = Split { stage, namespace, active, candidate: Side::default(), traffic: 0 };
+        let (namespace, active) = (self.frame.namespace, Side { id: self.id, rules: self.rules });
         let rule = |rule: &RouteRule| {
-            let (mut written, standby) = (alone.rule(active, rule), self.standby.get(&*rule.name));
+            let (mut written, standby) = (self.frame.rule(active, rule), self.standby.get(&*rule.name));
             written
                 .backend_refs
                 .extend(standby.map(|(service, port)| BackendRef::service(namespace, service, *port, 0)));
             written
         };
-        self.rules.iter().map(rule).collect()
+        self.frame.arrange(self.rules.iter()).into_iter().map(rule).collect()
     }
 
     /// Returns whether `route` sends its traffic as this one does: its annotations, header values and backends with a
@@ -104,7 +105,8 @@ impl<'a> Wanted<'a> {
 
     /// Returns whether `route` selects the same requests as this one (R75).
     pub(crate) fn has_matches_of(&self, route: &HttpRoute) -> bool {
-        route.spec.rules.iter().map(|rule| &rule.matches).eq(self.http_rules().iter().map(|rule| &rule.matches))
+        route.spec.hostnames == self.frame.hosts
+            && route.spec.rules.iter().map(|rule| &rule.matches).eq(self.http_rules().iter().map(|rule| &rule.matches))
     }
 
     /// Returns the first field in which `route` differs from this one on `gateway`.
@@ -121,7 +123,7 @@ impl<'a> Wanted<'a> {
             ("spec.rules.filters", differs(|it, own| it.filters == own.filters)),
             ("spec.rules.backendRefs", differs(|it, own| it.backend_refs == own.backend_refs)),
             ("spec.rules.timeouts", differs(|it, own| it.timeouts == own.timeouts)),
-            ("spec.hostnames", !route.spec.hostnames.is_empty()),
+            ("spec.hostnames", route.spec.hostnames != self.frame.hosts),
             ("spec.parentRefs", !has_parent),
             ("metadata.labels", !has_all(route.labels(), &self.labels())),
             ("metadata.annotations", !has_all(route.annotations(), &self.annotations())),

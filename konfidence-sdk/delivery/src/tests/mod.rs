@@ -7,6 +7,7 @@ mod content;
 mod crashes;
 mod gateways;
 mod health;
+mod hosts;
 mod repair;
 mod results;
 mod retirement;

@@ -15,8 +15,11 @@ pub(super) async fn measure(outgoing: &dyn Outgoing, run: &Run, check: &HttpChec
         Some(host) => Destination::Service(host.clone(), path.clone()),
         None => Destination::Server(check.server.clone(), path.clone()),
     });
-    request.headers.extend(run.services.is_some().then(|| (STAGE_HEADER, run.stage.clone())));
-    request.headers.extend(run.has_preview.then(|| (PREVIEW_HEADER, run.id.clone())));
+    request.headers.extend(match run.host.clone().filter(|_| host.is_none()) {
+        Some(name) => Some(("host", name)),
+        None => run.services.is_some().then(|| (STAGE_HEADER, run.stage.clone())),
+    });
+    request.headers.extend(run.preview.clone().map(|value| (PREVIEW_HEADER, value)));
     let failed = |why: String| Ok(Reading::new(Outcome::Failed, format!("{path} {why}")));
     for _ in 0..count {
         let response = match outgoing.probe(&request).await {
@@ -27,7 +30,7 @@ pub(super) async fn measure(outgoing: &dyn Outgoing, run: &Run, check: &HttpChec
             }
         };
         // A Gateway may report a route before it applies it, and the active vector must not answer for the new one.
-        if run.has_preview && !response.headers.get(PREVIEW_HEADER).is_some_and(|id| id.contains(&run.id)) {
+        if run.preview.is_some() && !response.headers.get(PREVIEW_HEADER).is_some_and(|id| id.contains(&run.id)) {
             return Err(format!(
                 "the response to {path}, with the status {}, is not from the preview; check the path, and that server {} is the Gateway of the Stage",
                 response.status, check.server

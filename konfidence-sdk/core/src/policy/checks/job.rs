@@ -70,10 +70,12 @@ fn from_template(template: Option<&ConfigMap>, run: &Run, name: &str) -> Result<
     if job["kind"] != "Job" || !job["spec"]["template"]["spec"]["containers"].is_array() {
         return Err("is not a Job with containers".into());
     }
-    let preview = format!("{PREVIEW_HEADER}: {}", run.id);
+    let preview = format!("{PREVIEW_HEADER}: {}", run.preview.as_ref().unwrap_or(&run.id));
     let variables =
         [("VECTOR_ID", &run.id), ("STAGE", &run.stage), ("NAMESPACE", &run.namespace), ("PREVIEW_HEADER", &preview)];
-    let variables = variables.map(|(name, value)| json!({"name": format!("KONFIDENCE_{name}"), "value": value}));
+    let variables = variables.into_iter().chain(run.host.as_ref().map(|host| ("HOST", host)));
+    let variables: Vec<_> =
+        variables.map(|(name, value)| json!({"name": format!("KONFIDENCE_{name}"), "value": value})).collect();
     for list in ["initContainers", "containers"] {
         let containers = job["spec"]["template"]["spec"].get_mut(list).and_then(Value::as_array_mut);
         for container in containers.into_iter().flatten().filter(|it| it.is_object()) {

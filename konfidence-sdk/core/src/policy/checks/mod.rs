@@ -136,8 +136,12 @@ pub(super) struct Run {
     pub(super) services: Option<Vec<String>>,
     /// For each of those, the Service of the previous vector on the same path, or an empty name.
     pub(super) previous: Vec<String>,
-    /// Whether the route has a rule for the preview header, which it loses when the vector becomes active.
-    pub(super) has_preview: bool,
+    /// The value of the preview header. The route loses that rule when the vector becomes active.
+    pub(super) preview: Option<String>,
+    /// The host name that selects the stage, in place of the stage header.
+    pub(super) host: Option<String>,
+    /// Patterns of the positions in the route that lead to the vector alone. Empty: a rule leads to both.
+    pub(super) destinations: Vec<String>,
     /// The namespace and the owner of its Jobs.
     pub(super) owner: (String, OwnerReference),
 }

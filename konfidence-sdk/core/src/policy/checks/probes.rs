@@ -128,7 +128,7 @@ impl Run {
         let phase = SignedDuration::from_nanos(self.since.subsec_nanosecond().into());
         let first = match &check.prometheus {
             Some(query) => after(prometheus::start(self, query), phase),
-            None if self.services.is_some() && !self.has_preview => after(self.since, ROUTE_LAG),
+            None if self.services.is_some() && self.preview.is_none() => after(self.since, ROUTE_LAG),
             None => self.since,
         };
         let due = last.map_or(first, |(at, _)| {

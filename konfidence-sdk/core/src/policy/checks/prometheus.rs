@@ -78,18 +78,16 @@ pub(super) async fn measure(
 ) -> Result<Reading, String> {
     let (start, step) = (start(run, check).as_second(), interval(run, check).as_secs());
     let (begin, end) = (start - step, now.as_second().min(start + step * MAX_VALUES));
-    let preset = check.preset.filter(|_| run.services.is_some()).map(|it| presets::query(it, run, begin));
-    let text = check.query.clone().or(preset).ok_or("a preset needs the route of a Stage; write a query")?;
+    let preset = check.preset.map(|it| presets::Queries::of(it, run, begin)).transpose()?;
+    let text = check.query.clone().or_else(|| preset.as_ref().map(presets::Queries::value)).unwrap_or_default();
     let reading = match query(outgoing, &check.server, run.fill(&text), [start, end, step]).await {
         Ok(values) => judge(run, check, values, [start, end, step])?,
         // Users are not left with an unwatched vector until the timeout.
         Err(Unmeasured::Invalid(why)) => return Ok(Reading::new(Outcome::Failed, why)),
         Err(Unmeasured::Unanswered(why)) => return Err(why),
     };
-    if reading.outcome != Outcome::Passed || check.preset.is_none() {
-        return Ok(reading);
-    }
-    let counted = query(outgoing, &check.server, run.fill(&presets::requests(begin)), [end, end, step]).await;
+    let Some(preset) = preset.filter(|_| reading.outcome == Outcome::Passed) else { return Ok(reading) };
+    let counted = query(outgoing, &check.server, run.fill(&preset.requests()), [end, end, step]).await;
     let counted = counted.map_err(|(Unmeasured::Invalid(why) | Unmeasured::Unanswered(why))| why)?;
     let requests = counted.series.iter().flatten().map(|(_, number)| *number).fold(0.0, f64::max);
     let needed = check.min_requests.unwrap_or(presets::MIN_REQUESTS);

@@ -1,0 +1,70 @@
+//! What all rules of a stage's route have in common: how they select the stage, and where each stands (R27, R105).
+
+use konfidence_types::delivery::{STAGE_HEADER, VECTOR_HEADER};
+use konfidence_types::gateway::{BackendRef, Filter, HeaderMatch, Match, Rule};
+use konfidence_types::{PathRewrite, RouteRule};
+
+/// One vector in a route.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Side<'a> {
+    pub(crate) id: &'a str,
+    pub(crate) rules: &'a [RouteRule],
+}
+
+impl<'a> Side<'a> {
+    pub(super) fn same_path(&self, rule: &RouteRule) -> Option<&'a RouteRule> {
+        self.rules.iter().find(|own| own.name == rule.name)
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct Frame<'a> {
+    pub(crate) stage: &'a str,
+    pub(crate) namespace: &'a str,
+    /// Empty: the stage header selects the stage.
+    pub(crate) hosts: Vec<String>,
+    /// The names of the paths, in the positions that they have in the stored route.
+    pub(crate) positions: Vec<&'a str>,
+}
+
+impl Frame<'_> {
+    /// Puts each path where it is now, and new ones behind those. Envoy Gateway names its clusters after positions, and sends
+    /// them apart from the routes, so the requests of a rule that moves reach another rule's backend for a moment.
+    pub(super) fn arrange<'r>(&self, rules: impl Iterator<Item = &'r RouteRule>) -> Vec<&'r RouteRule> {
+        let rules: Vec<_> = rules.collect();
+        let kept = self.positions.iter().map(|name| rules.iter().copied().find(|rule| rule.name == *name));
+        let new = rules.iter().copied().filter(|rule| !self.positions.contains(&&*rule.name));
+        let mut places: Vec<_> = kept.chain(new.map(Some)).collect();
+        // A route has no gaps. Filling one from the end moves a single rule.
+        while let Some(gap) = places.iter().position(Option::is_none) {
+            places.swap_remove(gap);
+        }
+        places.into_iter().flatten().collect()
+    }
+
+    /// Returns the rule that sends all requests of a path to one vector.
+    pub(super) fn rule(&self, side: Side<'_>, rule: &RouteRule) -> Rule {
+        let mut header = Filter::set_header(VECTOR_HEADER, side.id);
+        if let Some((own, stage)) = header.request_header_modifier.as_mut().zip(self.stage_header()) {
+            own.set.extend(stage.request_header_modifier.into_iter().flat_map(|it| it.set));
+        }
+        let strip = (rule.rewrite == PathRewrite::Strip).then(Filter::strip_prefix);
+        Rule::new(self.matching(rule, None), [header].into_iter().chain(strip).collect(), vec![self.backend(rule, 1)])
+    }
+
+    /// Returns the filter that does what an edge would do: an application may rely on the stage header.
+    pub(super) fn stage_header(&self) -> Option<Filter> {
+        (!self.hosts.is_empty()).then(|| Filter::set_header(STAGE_HEADER, self.stage))
+    }
+
+    pub(super) fn matching(&self, rule: &RouteRule, header: Option<HeaderMatch>) -> Match {
+        let mut matching = Match::header_and_prefix(STAGE_HEADER, self.stage, rule.path());
+        matching.headers.retain(|_| self.hosts.is_empty());
+        matching.headers.extend(header);
+        matching
+    }
+
+    pub(super) fn backend(&self, rule: &RouteRule, weight: i32) -> BackendRef {
+        BackendRef::service(self.namespace, &rule.service, rule.port, weight)
+    }
+}
