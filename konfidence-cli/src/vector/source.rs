@@ -108,6 +108,10 @@ impl ReadArgs {
 }
 
 impl RegistryArgs {
+    pub(crate) fn ca_files(&self) -> &[PathBuf] {
+        &self.ca_file
+    }
+
     pub(crate) fn reader(&self) -> Result<Reader, Failure> {
         let hosts = self.plain_http.clone().into_iter().fold(HostPolicy::default(), HostPolicy::with_plain_http);
         let (registry, logins) = (HttpRegistry::default(), UserLogins::trusting(&self.ca_file)?);

@@ -61,6 +61,13 @@ impl Installation {
         self.deployments.iter().flatten().find(|it| arguments(it).any(|argument| argument == "--domains=application"))
     }
 
+    /// Returns the image of the controllers.
+    pub(super) fn image(&self) -> Option<&str> {
+        let is_ours =
+            |it: &&Deployment| it.labels().get("app.kubernetes.io/name").is_some_and(|name| name == "konfidence");
+        self.deployments.iter().flatten().filter(is_ours).find_map(|it| pod(it)?.containers.first()?.image.as_deref())
+    }
+
     pub(super) async fn findings(&self, cluster: &Cluster) -> Vec<Finding> {
         if self.is_embedded {
             return vec![Finding::new(

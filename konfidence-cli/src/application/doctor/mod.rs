@@ -1,5 +1,6 @@
 //! `konfidence doctor`: whether a cluster can release an application, and the remedy for each lack (D18).
 
+mod gateway;
 mod installation;
 mod logins;
 
@@ -8,6 +9,7 @@ use konfidence_types::Stage;
 use konfidence_types::delivery::condition_type::IN_PLACE;
 use kube::api::ApiResource;
 
+use self::gateway::GatewayArgs;
 use self::installation::Installation;
 use super::config::{Config, FILE, FileArgs};
 use super::objects::items;
@@ -22,11 +24,17 @@ use crate::vector::RegistryArgs;
 ///
 /// It checks Flux, the definitions and the domains. With a konfidence.yaml it also checks each stage's namespace, account and
 /// running installation, and the logins for the registry. It changes nothing, and needs an admin's rights to see everything.
+///
+/// With --gateway it instead sends requests through that Gateway, and reports which parts of a release work there. For that
+/// it runs a pod, two Services and a route in the namespace, which it removes afterwards.
 #[derive(Args)]
 pub(crate) struct Doctor {
     /// Print the findings as data
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
+
+    #[command(flatten)]
+    gateway: GatewayArgs,
 
     #[command(flatten)]
     file: FileArgs,
@@ -41,6 +49,10 @@ pub(crate) struct Doctor {
 impl Doctor {
     /// Runs the command.
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        if self.gateway.is_named() {
+            let findings = self.gateway.examine(&self.cluster.connect().await?, self.registry.ca_files()).await?;
+            return self.report(&findings);
+        }
         let config = (!self.file.is_absent()).then(|| self.file.load()).transpose()?;
         self.cluster.namespace = self.cluster.namespace.take().or(config.as_ref().map(|it| it.project.clone()));
         let cluster = self.cluster.connect().await?;
@@ -51,6 +63,10 @@ impl Doctor {
             None => findings
                 .push(Finding::new(State::Note, format!("there is no {FILE} here, so no application was checked"))),
         }
+        self.report(&findings)
+    }
+
+    fn report(&self, findings: &[Finding]) -> Result<(), Failure> {
         match self.output {
             Some(format) => format.print(&serde_json::json!({"findings": findings}))?,
             None => findings

@@ -1,5 +1,7 @@
 //! All controllers in one process: `konfidence-controllers --help`.
 
+mod echo;
+
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -21,6 +23,10 @@ struct Cli {
     #[arg(long, env = "KONFIDENCE_DOMAINS", value_parser = domains::parser(), value_delimiter = ',', default_values_t = domains::defaults().collect::<Vec<_>>())]
     domains: Vec<Entry>,
 
+    /// Runs no domain, and answers the requests with which `konfidence doctor` tries a Gateway.
+    #[arg(long, hide = true)]
+    answer_doctor: bool,
+
     #[command(flatten)]
     arguments: Arguments,
 
@@ -31,5 +37,8 @@ struct Cli {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let cli = usage::parse::<Cli>();
+    if cli.answer_doctor {
+        return echo::serve().await;
+    }
     cli.arguments.run_domains(cli.domains, cli.flags, Arc::new(SystemClock)).await
 }
