@@ -9,6 +9,7 @@ mod crash;
 mod data_dir;
 mod demo;
 mod dev;
+mod envoy;
 mod kinds;
 mod pipeline;
 mod released;

@@ -17,6 +17,7 @@
 pub mod argocd;
 mod build;
 pub mod definitions;
+pub mod envoy;
 pub mod etcd;
 pub mod flux;
 pub mod network;

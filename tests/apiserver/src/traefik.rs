@@ -1,4 +1,4 @@
-//! Traefik as both Gateways of `docs/routing/gateway.md`, in a [network namespace](crate::network).
+//! Traefik as both Gateways of `docs/routing/two-hops.md`, in a [network namespace](crate::network).
 
 use std::fs;
 use std::path::Path;
@@ -68,7 +68,7 @@ impl Traefik {
 /// by the template `flux` and served as `dev.bakery.example`.
 pub fn manifests() -> Result<String, Error> {
     let mut manifests = vec![CLUSTER.replace("ADDRESS", ADDRESS)];
-    for page in ["gateway.md", "deployer.md"] {
+    for page in ["two-hops.md", "gateway.md", "deployer.md"] {
         let path = format!("{}/../../docs/routing/{page}", env!("CARGO_MANIFEST_DIR"));
         let page = fs::read_to_string(&path).map_err(Error::file(format!("read {path}")))?;
         let blocks = page.split("```").filter_map(|block| block.strip_prefix("yaml\n"));

@@ -30,6 +30,8 @@ pub(crate) enum Part {
     Faults,
     /// The rollouts of `cluster` again, with a kill of the controllers between any two writes
     Kills,
+    /// Host names and both splits: with Traefik on a real node, and with the real Envoy Gateway
+    Gateways,
     /// Pipelines with the real Argo CD, without pods
     Argocd,
     /// The real image on a real node: an upgrade under traffic, the console, and Argo CD with pods
@@ -46,6 +48,7 @@ impl Part {
             Self::Simulations => surveys(root),
             Self::Faults => faults(root),
             Self::Kills => succeed(&mut on_a_node(root, "rollouts_survive_kills_on_real_pods")?),
+            Self::Gateways => gateways(root),
             Self::Argocd => argocd(root),
             Self::Image => image(root),
             Self::Packages => packages::install(root),
@@ -129,6 +132,14 @@ pub(crate) fn faults(root: &Path) -> TaskResult {
     let mut chain =
         program::cargo(root, &["test", "--workspace", "--all-features", "--test=cli", "--test=controllers"]);
     succeed(chain.args(["--", "crash::", "whole_chain"]).env("KONFIDENCE_FAULTS", "full"))
+}
+
+fn gateways(root: &Path) -> TaskResult {
+    succeed(&mut on_a_node(root, "stages_share_a_gateway_on_real_pods")?)?;
+    succeed(&mut program::cargo(
+        root,
+        &["test", "--workspace", "--all-features", "--test=cli", "--", "--ignored", "--nocapture", "envoy::"],
+    ))
 }
 
 /// Runs the test of pipelines that builds and starts Argo CD.

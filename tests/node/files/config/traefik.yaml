@@ -43,5 +43,9 @@ spec:
         - --entrypoints.h.address=:8007
         - --entrypoints.i.address=:8008
         - --entrypoints.j.address=:8009
+        - --entrypoints.k.address=:8010
+        - --entrypoints.l.address=:8011
+        - --entrypoints.m.address=:8012
+        - --entrypoints.tls.address=:8443
         - --entrypoints.metrics.address=:8082
         - --metrics.prometheus.entrypoint=metrics

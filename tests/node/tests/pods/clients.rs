@@ -17,13 +17,28 @@ const ATTEMPTS: usize = 1800;
 /// The version that answers with the status 500.
 pub(crate) const BROKEN: &str = "5.0.0";
 
+/// Where requests go: to a port of the node, and there to the stage of a host name or else to `dev`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Door {
+    pub(crate) port: u16,
+    pub(crate) host: &'static str,
+    /// Whether the core split may leave a request without a vector id.
+    pub(crate) may_lack_id: bool,
+}
+
+impl From<u16> for Door {
+    fn from(port: u16) -> Self {
+        Self { port, host: "node", may_lack_id: false }
+    }
+}
+
 /// Sends a request with a forged id. Returns the version that answers, if both services and the header name one vector.
-fn request(port: u16, cookie: &mut String) -> Result<String, String> {
+fn request(Door { port, host, may_lack_id }: Door, cookie: &mut String) -> Result<String, String> {
     let mut response = String::new();
     let exchange = TcpStream::connect(("node", port)).and_then(|mut stream| {
         stream.set_read_timeout(Some(Duration::from_secs(30)))?;
         stream
-            .write_all(format!("GET /web HTTP/1.0\r\nHost: node\r\nx-konfidence-stage: dev\r\nx-vector-id: forged\r\nCookie: a=b; {cookie}\r\n\r\n").as_bytes())?;
+            .write_all(format!("GET /web HTTP/1.0\r\nHost: {host}\r\nx-konfidence-stage: dev\r\nx-vector-id: forged\r\nCookie: a=b; {cookie}\r\n\r\n").as_bytes())?;
         stream.read_to_string(&mut response)
     });
     exchange.map_err(|error| error.to_string())?;
@@ -36,7 +51,7 @@ fn request(port: u16, cookie: &mut String) -> Result<String, String> {
         Some((version, id))
             if head.contains(if version == BROKEN { " 500 " } else { " 200 " })
                 && line("cart") == line("web")
-                && line("x-vector-id") == Some(id) =>
+                && line("x-vector-id").is_some_and(|got| got == id || (may_lack_id && got.is_empty())) =>
         {
             Ok(version.to_owned())
         }
@@ -55,23 +70,22 @@ fn wait(what: &str, holds: impl Fn() -> bool) {
     panic!("never: {what}\n{}", overview());
 }
 
-/// Waits until `version` answers on the Gateway of `port`.
+/// Waits until `version` answers at `door`.
 #[track_caller]
-pub(crate) fn until_served(port: u16, version: &str) {
-    wait(&format!("{version} answers on port {port}"), || {
-        request(port, &mut String::new()).is_ok_and(|it| it == version)
-    });
+pub(crate) fn until_served(door: impl Into<Door>, version: &str) {
+    let door = door.into();
+    wait(&format!("{version} answers at {door:?}"), || request(door, &mut String::new()).is_ok_and(|it| it == version));
 }
 
 /// Returns a client that keeps its cookie, and has been drawn for `version`.
-pub(crate) fn browser_on(port: u16, version: &str) -> impl FnMut() -> String + use<> {
+pub(crate) fn browser_on(door: Door, version: &str) -> impl FnMut() -> String + use<> {
     let drawn = (0..ATTEMPTS).find_map(|_| {
         let mut cookie = String::new();
         thread::sleep(PAUSE);
-        (request(port, &mut cookie).unwrap() == version && !cookie.is_empty()).then_some(cookie)
+        (request(door, &mut cookie).unwrap() == version && !cookie.is_empty()).then_some(cookie)
     });
     let mut cookie = drawn.unwrap_or_else(|| panic!("no request is drawn for {version}\n{}", overview()));
-    move || request(port, &mut cookie).unwrap()
+    move || request(door, &mut cookie).unwrap()
 }
 
 /// The versions that have answered one client, in their order.
@@ -88,14 +102,15 @@ impl Clients {
     }
 
     /// Each request starts processes, so a long test leaves the others no processor unless it pauses longer.
-    pub(crate) fn pausing(port: u16, pause: Duration) -> Self {
+    pub(crate) fn pausing(door: impl Into<Door>, pause: Duration) -> Self {
+        let door = door.into();
         let stop = Arc::<AtomicBool>::default();
         let client = |_| {
             let (stop, versions) = (stop.clone(), Versions::default());
             let seen = versions.clone();
             let requests = move || {
                 while !stop.load(Ordering::Relaxed) {
-                    let version = request(port, &mut String::new())
+                    let version = request(door, &mut String::new())
                         .unwrap_or_else(|response| panic!("a request failed: {response}"));
                     seen.lock().unwrap().push(version);
                     thread::sleep(pause);

@@ -8,6 +8,7 @@ mod applications;
 mod clients;
 mod flux;
 mod guide;
+mod hosts;
 mod image;
 mod killer;
 mod project;
@@ -30,6 +31,12 @@ fn the_chain_runs_on_real_pods() {
         "flux:: rollouts::a_",
         "guide::the_last_commands_remove_everything",
     ]);
+}
+
+#[test]
+#[ignore = "needs root; `cargo xtask test --only gateways` runs it"]
+fn stages_share_a_gateway_on_real_pods() {
+    on_a_node(&["hosts::"]);
 }
 
 #[test]

@@ -11,6 +11,7 @@ use crate::{guide, killer};
 
 pub(crate) const VALUES: &str = "domains.policy.enabled=true,domains.history.enabled=true,\
     domains.application.enabled=true,domains.application.registry=registry.test/own,\
+    domains.policy.servers.public=http://10.99.0.1:8010,\
     domains.policy.servers.main=http://10.99.0.1:9090,domains.policy.servers.gateway=http://10.99.0.1:8009";
 
 fn serving_project() -> Project {
@@ -65,7 +66,7 @@ fn release_good_and_bad(it: &Project) {
     let good = it.release("1.1.0", "");
     it.until_status_says("step 2 of 3: it has 10%");
     for version in ["1.1.0", "1.0.0"] {
-        let mut browser = browser_on(it.port, version);
+        let mut browser = browser_on(it.port.into(), version);
         (0..30).for_each(|_| assert_eq!(browser(), version));
     }
     clients.take();
@@ -94,7 +95,7 @@ kubectl -n canary-lab apply -f - <<<'---
     let next = it.kubectl("get stage next -o jsonpath={.spec.vector}");
     until(&next, ":1.1.0");
     let bad = it.release(BROKEN, r"sed -i 's/Content-Type/Status: 500 Burnt\\r\\n&/' web.yaml");
-    let mut browser = browser_on(it.port, BROKEN);
+    let mut browser = browser_on(it.port.into(), BROKEN);
     it.until_status_says("check errors failed at 10% of the traffic");
     until(
         &format!("curl -s -H 'x-konfidence-stage: dev' -H 'x-konfidence-preview: {bad}' http://node:8009/web"),
