@@ -215,6 +215,11 @@ spec:
                   preview:
                     description: "The value of the preview header. Absent: the vector id."
                     type: string
+                  services:
+                    additionalProperties:
+                      type: string
+                    description: "For an application that runs side by side: the vector's own Services, by the names of the application's."
+                    type: object
                   split:
                     description: "The split that this attempt keeps to its end. Absent: `Full`."
                     enum:

@@ -59,6 +59,10 @@ spec:
               preserved.
             nullable: true
             properties:
+              capacity:
+                description: "The percentage of the stage's traffic that its ready replicas can take. It gets no larger share. Absent: all."
+                format: int32
+                type: integer
               conditions:
                 description: "`VectorDeployed` (the workloads run) and `Ready` (the results are complete as well)."
                 items:

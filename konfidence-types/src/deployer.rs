@@ -4,7 +4,9 @@
 
 use std::borrow::Cow;
 
-use kube::core::{NamespaceResourceScope, ObjectMeta, Resource};
+use k8s_openapi::api::apps;
+use kube::Resource;
+use kube::core::{NamespaceResourceScope, ObjectMeta};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -25,6 +27,8 @@ pub const APPLICATION_ACCOUNT: &str = "konfidence-deployer";
 pub const APPLICATION_OBJECT: &str = "konfidence";
 /// Value of the label `konfidence.cloud/managed-by` on those objects.
 pub const APPLICATION_MANAGER: &str = "application-controller";
+/// Label of the pods and objects that an application has once for each vector. Its value is the suffix of their names (D51).
+pub const COPY_LABEL: &str = "konfidence.cloud/copy";
 
 /// Returns the entries of the [catalogue](crate::catalogue) that the deployer adds.
 pub(crate) fn kinds() -> Vec<Kind> {
@@ -33,6 +37,7 @@ pub(crate) fn kinds() -> Vec<Kind> {
         Kind::foreign::<Kustomization>(),
         Kind::foreign::<HelmRelease>(),
         Kind::foreign::<Application>(),
+        Kind::foreign::<Deployment>(),
     ]
 }
 
@@ -77,6 +82,10 @@ vocabulary! {
         Returning,
         /// `False`: the update to this vector was aborted.
         UpdateFailed,
+        /// `False`: what the pods of a vector need in order to run side by side is being created.
+        Preparing,
+        /// `False`: those pods are starting.
+        Starting,
     }
 }
 
@@ -106,6 +115,32 @@ vocabulary! {
         /// Warning, about the Stage: it was deleted, and its application keeps running.
         ApplicationLeftRunning,
     }
+}
+
+/// A Deployment of Kubernetes, as far as its capacity is concerned.
+#[doc(hidden)]
+#[derive(Resource, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[resource(inherit = apps::v1::Deployment)]
+#[serde(default)]
+pub struct Deployment {
+    pub metadata: ObjectMeta,
+    pub spec: DeploymentSpec,
+    pub status: DeploymentStatus,
+}
+
+#[doc(hidden)]
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(default)]
+pub struct DeploymentSpec {
+    pub replicas: i32,
+}
+
+#[doc(hidden)]
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+pub struct DeploymentStatus {
+    pub ready_replicas: i32,
+    pub conditions: Vec<Reported>,
 }
 
 /// An object of Flux or Argo CD that runs a vector, or fetches it.

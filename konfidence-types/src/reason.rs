@@ -164,6 +164,8 @@ vocabulary! {
         BackendNotReady,
         /// `False`: the stage cannot have the host names that it asks for, or needs some (R100 to R103).
         HostRefused,
+        /// `True`: the application's own Services lead to the pods of one vector, beside which others may run.
+        SideBySide,
     }
 }
 

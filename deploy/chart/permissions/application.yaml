@@ -10,6 +10,22 @@ rules:
   - list
   - watch
 - apiGroups:
+  - ""
+  resources:
+  - services
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
+  - apps
+  resources:
+  - deployments
+  verbs:
+  - get
+  - list
+  - watch
+- apiGroups:
   - helm.toolkit.fluxcd.io
   resources:
   - helmreleases
@@ -38,6 +54,13 @@ rules:
 - apiGroups:
   - konfidence.cloud
   resources:
+  - vectoractivations
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - konfidence.cloud
+  resources:
   - vectordeployments
   verbs:
   - get
@@ -59,6 +82,7 @@ rules:
   - watch
   - create
   - patch
+  - delete
 - apiGroups:
   - source.toolkit.fluxcd.io
   resources:

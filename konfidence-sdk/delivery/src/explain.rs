@@ -11,7 +11,7 @@ use kube::core::ResourceExt;
 use super::decide::{Kept, Rules, judge_target};
 use super::route;
 use super::snapshot::{Subject, reported};
-use super::{Delivery, vector_id};
+use super::{Delivery, release_steps, vector_id};
 
 /// The reasons that rest on the controller's memory, so that no other process arrives at them.
 const REMEMBERED: [ServingReason; 3] =
@@ -38,6 +38,7 @@ impl Explain for Delivery {
                             .split_in_use()
                             .map(|(kind, text)| Fact::new("split", Note, text).detail("split", format!("{kind:?}"))),
                     )
+                    .with(release_steps(view.stage.conditions()))
                     .with(wait)
                     .with(remembered.map(Fact::reported))
                     .with(next(plan))
@@ -49,6 +50,7 @@ impl Explain for Delivery {
                     .object(ObjectRef::of(&**stage))
                     .with([wanted(stage)])
                     .with(stored.map(Fact::reported))
+                    .with(release_steps(stage.conditions()))
                     .with([Fact::withheld(refusal)])
             }
             Subject::Results(deployment, _) => {
@@ -78,7 +80,7 @@ fn planned_route(rules: &Rules<'_>) -> Option<serde_json::Value> {
 fn serving(rules: &Rules<'_>) -> Fact {
     let (reason, message) = rules.serving(rules.record);
     let (state, text) = match reason {
-        ServingReason::RouteProgrammed | ServingReason::InPlace => (Done, message),
+        ServingReason::RouteProgrammed | ServingReason::InPlace | ServingReason::SideBySide => (Done, message),
         ServingReason::RouteUpdating | ServingReason::Updating => (Active, message),
         ServingReason::NeverActivated | ServingReason::NoExposedResults => (Note, format!("not serving: {message}")),
         // The fact about the wait has the message.
@@ -122,11 +124,12 @@ fn wait(rules: &Rules<'_>) -> Option<Fact> {
 
 fn state_of(reason: ActivationReason) -> FactState {
     use ActivationReason::{
-        BackendNotFound, BackendNotReady, DeploymentNotReady, PreviousRouteTerminating, WaitingForGateway, WarmingUp,
+        BackendNotFound, BackendNotReady, DeploymentNotReady, PreviousRouteTerminating, Settling, TooFewReplicas,
+        WaitingForGateway, WarmingUp,
     };
     match reason {
-        WarmingUp | WaitingForGateway => Active,
-        DeploymentNotReady | BackendNotFound | BackendNotReady | PreviousRouteTerminating => Waiting,
+        WarmingUp | WaitingForGateway | Settling => Active,
+        DeploymentNotReady | BackendNotFound | BackendNotReady | PreviousRouteTerminating | TooFewReplicas => Waiting,
         _ => Blocked,
     }
 }

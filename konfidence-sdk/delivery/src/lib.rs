@@ -38,6 +38,7 @@ mod explain;
 mod hosts;
 mod load;
 mod memory;
+mod release;
 mod route;
 #[cfg(test)]
 mod sim;
@@ -51,6 +52,8 @@ pub use domain::{DeliveryStore, Unit};
 pub use load::Check;
 #[doc(hidden)]
 pub use memory::Memory;
+#[doc(hidden)]
+pub use release::release_steps;
 pub use route::{route_name, trial_rules};
 #[doc(hidden)]
 pub use snapshot::Snapshot;

@@ -120,7 +120,8 @@ impl Invariants {
             abort.is_null() || before["spec"] != stage["spec"] || annotation(&stage, ABORTED.name()) == abort,
             "G44: an abort is undone"
         );
-        for (id, _) in weights(&route) {
+        // The Services of an application are not named like its vectors, and its own tests check them.
+        for (id, _) in weights(&route).into_iter().filter(|(name, _)| !name.starts_with("web-")) {
             assert!(!self.change::<VectorDeployment>(id)[1].is_null(), "G48: {id} is retired, and has traffic");
         }
     }

@@ -279,9 +279,8 @@ impl World {
         match &*K::kind(&()) {
             "GatewayClass" | "Namespace" | "UpgradeRun" => Key::new("", name),
             "Stage" | "VectorDeployment" | "VectorActivation" | "Service" | "EndpointSlice" | "Gateway"
-            | "HTTPRoute" | "Job" | "DeploymentTarget" | "OCIRepository" | "Kustomization" | "HelmRelease" => {
-                Key::new(&self.namespace, name)
-            }
+            | "HTTPRoute" | "Job" | "Deployment" | "DeploymentTarget" | "OCIRepository" | "Kustomization"
+            | "HelmRelease" => Key::new(&self.namespace, name),
             "ConfigMap" if name.ends_with(".application") => Key::new("konfidence-system", name),
             _ => Key::new("bakery", name),
         }

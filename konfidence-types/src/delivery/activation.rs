@@ -1,5 +1,7 @@
 //! VectorActivation: the plan for a stage's route, and the record of switching to it.
 
+use std::collections::BTreeMap;
+
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -141,12 +143,16 @@ pub struct RoutedStep {
     /// `0/backend/1`. Empty: a rule leads to both vectors, and has no filters by which a proxy would count them apart.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub destinations: Vec<String>,
+    /// For an application that runs side by side: the vector's own Services, by the names of the application's.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub services: BTreeMap<String, String>,
 }
 
 impl RoutedStep {
     /// Records that the route of `step` was seen programmed in `generation` at the time `at`.
     pub fn new(step: i32, traffic: i32, generation: i64, at: String) -> Self {
-        Self { step, traffic, generation, at, split: None, preview: None, destinations: Vec::new() }
+        let (destinations, services) = Default::default();
+        Self { step, traffic, generation, at, split: None, preview: None, destinations, services }
     }
 }
 

@@ -76,6 +76,9 @@ pub struct VectorDeploymentStatus {
     /// The `ArtifactDeployment` of each component, if the deployer has such objects.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub resulting_artifact_deployments: BTreeMap<String, ArtifactDeploymentRef>,
+    /// The percentage of the stage's traffic that its ready replicas can take. It gets no larger share. Absent: all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capacity: Option<i32>,
 }
 
 fn results(generator: &mut SchemaGenerator) -> Schema {

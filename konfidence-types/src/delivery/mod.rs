@@ -35,7 +35,7 @@ pub use deployment::{
 pub use migration::{
     ArtifactDeployment, ArtifactDeploymentSpec, VectorMigration, VectorMigrationSpec, VectorMigrationStatus,
 };
-pub use reason::{ActivationPhase, ActivationReason, DeliveryEvent, DeploymentReason, TargetReason};
+pub use reason::{ActivationPhase, ActivationReason, DeliveryEvent, DeploymentReason, ReleaseStep, TargetReason};
 pub use record::{
     ActiveVector, DeliveredStage, DeliveredStageSpec, DeliveredStageStatus, GatewayRef, KeptVector, MAX_RULES,
 };
@@ -78,8 +78,10 @@ pub mod condition_type {
     pub const OVERDUE: &str = "Overdue";
     /// Stage: its Gateway, its host names or its split are to change, and cannot yet (R64).
     pub const GATEWAY_PENDING: &str = "GatewayPending";
-    /// Stage: its vectors replace each other in place, and it has no route (D40).
+    /// Stage: it has a pushed application. The status says whether its vector is updated in place (D40).
     pub const IN_PLACE: &str = "InPlace";
+    /// Stage and VectorDeployment: the vector runs side by side. The reason is its [step](super::ReleaseStep) (D66).
+    pub const SIDE_BY_SIDE: &str = "SideBySide";
     /// Stage: the active vector cannot take requests while another one is on its way (R97).
     pub const ACTIVE_VECTOR_DOWN: &str = "ActiveVectorDown";
     /// Stage: the deployer reports a failure with this reason, and has not given up (R99).

@@ -102,6 +102,28 @@ vocabulary! {
         HostMissing,
         /// Only on `GatewayPending`: other host names or another split take effect after the rollout (R104).
         ChangeDeferred,
+        /// The vector has fewer ready replicas than its next share of the traffic needs (D61).
+        TooFewReplicas,
+        /// The vector has passed, and the part of its application that exists once is moving to it (D57).
+        Settling,
+    }
+}
+
+vocabulary! {
+    /// Reasons of `SideBySide`: the five steps of such a release, and its end.
+    ReleaseStep {
+        /// Its Services and what its pods need are created, and its migrations run.
+        Preparing,
+        /// Its Deployments start.
+        Starting,
+        /// It goes through the steps of the policy.
+        Verifying,
+        /// The application's own Services, its workers and its stores move to it.
+        Settling,
+        /// Only on a Stage: the previous vector finishes its requests.
+        Retiring,
+        /// Nothing is left to do.
+        Complete,
     }
 }
 

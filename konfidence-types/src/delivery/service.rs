@@ -36,6 +36,9 @@ pub struct ServiceSpec {
     pub type_: Option<String>,
     /// The ports of the Service.
     pub ports: Vec<ServicePort>,
+    /// Its address, or the word `None`.
+    #[serde(rename = "clusterIP", skip_serializing_if = "Option::is_none")]
+    pub cluster_ip: Option<String>,
 }
 
 /// A port of a Service.

@@ -112,7 +112,7 @@ pub struct HttpCheck {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 63), regex(pattern = LABEL))]
     pub server: String,
-    /// In place of a server: a Service of an application that is updated in place.
+    /// In place of a server: a Service of a pushed application.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63), regex(pattern = LABEL))]
     pub service: Option<String>,

@@ -23,7 +23,9 @@ policies:
         && [variables.old, variables.new].all(it, size(it) == 0
         || it.metadata.?labels[?'konfidence.cloud/managed-by'].orValue('') == 'application-controller')
       message: the Konfidence controllers write only their own objects of Flux, and only in the namespace of a Landscape
-    - expression: request.operation != 'DELETE' || request.resource.resource == 'ocirepositories'
+    - expression: >-
+        request.operation != 'DELETE' || request.resource.resource == 'ocirepositories'
+        || request.resource.resource == 'kustomizations' && oldObject.metadata.name.startsWith('konfidence-copy-')
       message: the Konfidence controllers delete no object that would take an application with it
     - expression: >-
         request.operation == 'DELETE' || object.spec.?serviceAccountName.orValue('') == 'konfidence-deployer'

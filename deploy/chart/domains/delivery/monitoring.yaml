@@ -4,7 +4,7 @@ alerts:
   KonfidenceStageNotServing:
     query: >-
       max by (serving_reason)
-      (konfidence_stages{$scope,serving_reason!~"RouteProgrammed|InPlace|Updating|NeverActivated|NoExposedResults"}) > 0
+      (konfidence_stages{$scope,serving_reason!~"RouteProgrammed|InPlace|SideBySide|Updating|NeverActivated|NoExposedResults"}) > 0
     for: 5m
     severity: critical
     summary: A stage has no programmed route, with the reason {{ $labels.serving_reason }}.

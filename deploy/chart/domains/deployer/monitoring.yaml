@@ -1,7 +1,7 @@
 alerts:
   # `Deploying` is left to the application's own alerts and to the warning ActivationStalled.
   KonfidenceDeploymentBlocked:
-    query: max by (reason) (konfidence_vector_deployments{$scope,reason!~"VectorDeployed|Deploying|Superseded|WaitingForPolicy|Migrating|Updating|Replaced"}) > 0
+    query: max by (reason) (konfidence_vector_deployments{$scope,reason!~"VectorDeployed|Deploying|Superseded|WaitingForPolicy|Migrating|Updating|Replaced|Preparing|Starting"}) > 0
     for: 10m
     severity: warning
     summary: A vector cannot be deployed from its template, with the reason {{ $labels.reason }}.

@@ -73,11 +73,12 @@ impl RolloutState {
         }));
         root.facts.extend(self.waits_for.iter().map(|text| Fact::new("wait", Waiting, text)));
         root.facts.extend(self.ends.filter(|_| !self.is_in_place && !self.is_watched).map(|_| {
-            Fact::new(
-                "preview",
-                Note,
-                format!("preview: send the header `{PREVIEW_HEADER}: {}`", self.preview.as_ref().unwrap_or(&self.id)),
-            )
+            let how = if self.is_blue_green {
+                format!("run `konfidence preview stage/{stage} -n {namespace}`")
+            } else {
+                format!("send the header `{PREVIEW_HEADER}: {}`", self.preview.as_ref().unwrap_or(&self.id))
+            };
+            Fact::new("preview", Note, format!("preview: {how}"))
         }));
         root.facts.extend(self.deadline.map(|deadline| {
             let lasts = self

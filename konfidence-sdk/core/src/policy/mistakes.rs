@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use konfidence_types::Stage;
+use konfidence_types::delivery::annotation::HOSTS;
 use konfidence_types::policy::{Gate, PolicyTarget, Rollout};
 use kube::ResourceExt;
 
@@ -11,7 +12,7 @@ use super::load::{Read, policies_of};
 use super::snapshot::Policy;
 use super::{StageName, checks};
 use crate::internal::calendar::Calendar;
-use crate::internal::marks::is_in_place;
+use crate::internal::marks::has_application;
 use crate::store::{Query, StoreError};
 
 /// Parses the windows of `policy`, and notes its first mistake.
@@ -28,21 +29,24 @@ pub(super) fn examine_for(stage: &Stage, policy: &mut Policy) {
     let is_reported = stage.status.as_ref().is_some_and(|status| !status.conditions.is_empty());
     let mistake = policy.rollout().filter(|_| is_reported).and_then(|rollout| {
         let (name, checks) = (stage.name_any(), || rollout.checks.iter());
-        if !is_in_place(stage) {
+        if !has_application(stage) {
             let check = &checks().find(|it| it.http.as_ref().is_some_and(|http| http.service.is_some()))?.name;
             return Some(format!(
-                "check {check} names a Service, but Stage {name} is not updated in place; name its Gateway as the server"
+                "check {check} names a Service, but Stage {name} has no pushed application; name its Gateway as the server"
             ));
         }
-        if let Some((number, step)) = (1..).zip(&rollout.steps).find(|(_, step)| step.traffic != 100) {
+        if stage.annotations().contains_key(HOSTS) {
+            return None;
+        }
+        if let Some((number, step)) = (1..).zip(&rollout.steps).find(|(_, step)| (1..100).contains(&step.traffic)) {
             return Some(format!(
-                "step {number} has the traffic {}, but Stage {name} is updated in place, where a vector gets all users \
-                 at once; write 100",
+                "step {number} has the traffic {}, but Stage {name} has no route that could divide it; write 100, or \
+                 give the stage `route` and `sideBySide` in konfidence.yaml",
                 step.traffic
             ));
         }
         let check = &checks().find(|it| it.prometheus.as_ref().is_some_and(|query| query.preset.is_some()))?.name;
-        Some(format!("check {check} has a preset, but Stage {name} is updated in place and has no route; write a query"))
+        Some(format!("check {check} has a preset, but Stage {name} has no route; write a query"))
     });
     policy.mistake = policy.mistake.take().or(mistake);
 }

@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_types::delivery::ActivationReason::{
-    GatewayRefusesRoute, RouteRejected, Verifying, WaitingForGateway, WarmingUp,
+    GatewayRefusesRoute, RouteRejected, Settling, Verifying, WaitingForGateway, WarmingUp,
 };
 use konfidence_types::policy::{PolicyTarget, RolloutStep, StagePolicy};
 use konfidence_types::{Landscape, Stage};
@@ -14,7 +14,7 @@ use super::progress::Progress;
 use super::snapshot::{Policy, StageView};
 use super::{GateState, Policies, Reading, Refusal, StageName, load};
 use crate::clock::after;
-use crate::internal::marks::{MARK, Marked, Recall, is_in_place};
+use crate::internal::marks::{MARK, Marked, Recall, has_application, is_in_place};
 use crate::kernel::{Reader, Reconciler};
 use crate::store::{Query, StoreError};
 
@@ -106,6 +106,9 @@ pub struct RolloutState {
     /// Whether the Stage is updated in place, where the vector has all users from its first step on, and no preview.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_in_place: bool,
+    /// Whether the vector runs side by side without a route. It then has no users during its steps, and no preview header.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_blue_green: bool,
     /// Whether the vector is active, and the checks of the watch go on. The times and the checks are then those of the watch.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_watched: bool,
@@ -118,8 +121,8 @@ impl StageGates {
     pub(super) fn of(view: &StageView, now: Timestamp) -> Self {
         let (gates, mark) = (Gates::new(view, now), view.mark());
         let promotions = view.pending().into_iter();
-        let is_before_traffic = if is_in_place(&view.stage) {
-            view.is_changing() && view.activation.is_none() && !view.has_failed()
+        let is_before_traffic = if has_application(&view.stage) && view.activation.is_none() {
+            view.is_changing() && !view.has_failed()
         } else {
             view.candidate().is_some() && !view.has_users()
         };
@@ -178,8 +181,9 @@ fn rollout(view: &StageView) -> Option<RolloutState> {
     // During any other wait, delivery has taken the step out of the route.
     let keeps_share =
         |reason| matches!(reason, Verifying | WaitingForGateway | WarmingUp | RouteRejected | GatewayRefusesRoute);
-    let is_withdrawn = !is_in_place(&view.stage)
-        && view.candidate().is_some_and(|(_, wait)| !wait.reason.parse().is_ok_and(keeps_share));
+    let wait = view.candidate().map(|(_, wait)| wait.reason.parse());
+    let is_withdrawn = view.is_blue_green()
+        || !is_in_place(&view.stage) && wait.as_ref().is_some_and(|it| !it.clone().is_ok_and(keeps_share));
     let traffic =
         view.routed().filter(|_| !is_withdrawn).map_or(if is_watched { 100 } else { 0 }, |routed| routed.traffic);
     Some(RolloutState {
@@ -189,7 +193,7 @@ fn rollout(view: &StageView) -> Option<RolloutState> {
         attempt: pause.as_ref().map_or_else(|| progress.attempt(), |pause| pause.name_any()),
         active: active.map(|active| active.vector.clone()),
         step: progress.step,
-        traffic: if active.is_none() && traffic > 0 { 100 } else { traffic },
+        traffic: if (active.is_none() && traffic > 0) || wait == Some(Ok(Settling)) { 100 } else { traffic },
         deadline: progress.deadline().filter(|_| failure.is_none()),
         awaits_approval: pause.is_some() || (run.is_some() && view.awaits_continue(&progress)),
         waits_for: (run.is_none() && failure.is_none() && !is_watched).then(|| view.delivery_says().into()),
@@ -198,6 +202,7 @@ fn rollout(view: &StageView) -> Option<RolloutState> {
         failure,
         is_aborted: view.abort().is_some(),
         is_in_place: is_in_place(&view.stage),
+        is_blue_green: view.is_blue_green(),
         is_watched,
         pause: pause.map(|it| {
             format!("paused by {}: {}", it.spec.author.name, it.spec.reason).trim_end_matches([':', ' ']).into()

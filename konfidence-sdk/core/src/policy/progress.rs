@@ -16,7 +16,7 @@ use super::Reading;
 use super::checks::{Run, timeout};
 use super::snapshot::StageView;
 use crate::clock::after;
-use crate::internal::marks::{Marked, is_in_place};
+use crate::internal::marks::{Marked, has_application, is_in_place};
 use crate::kernel::controller_reference;
 
 /// Stage: its latest rollout, until the vector is active and has passed its watch.
@@ -150,6 +150,7 @@ impl StageView {
         let mut run =
             self.run_of(&progress, routed.at.parse().ok()?, &activation.plan()?.rules, &self.active_services());
         run.preview = run.services.is_some().then(|| self.preview());
+        run.own_services.clone_from(&routed.services);
         (run.destinations, run.owner.1) = (routed.destinations.clone(), controller_reference(activation));
         Some(run)
     }
@@ -171,7 +172,9 @@ impl StageView {
             vector: self.vector().into(),
             id: progress.id.clone(),
             stage: self.name.name.clone(),
-            services: (!is_in_place(&self.stage)).then(|| rules.iter().map(|rule| rule.service.clone()).collect()),
+            own_services: BTreeMap::new(),
+            services: (!has_application(&self.stage) || !rules.is_empty())
+                .then(|| rules.iter().map(|rule| rule.service.clone()).collect()),
             previous: rules.iter().map(|rule| previous.get(&rule.name).cloned().unwrap_or_default()).collect(),
             preview: None,
             host: self.host.clone(),
@@ -183,8 +186,14 @@ impl StageView {
 
     /// Returns whether users reach the vector that the Stage asks for. In place they do as soon as it is deployed.
     pub(super) fn has_users(&self) -> bool {
-        self.routed().is_some_and(|routed| routed.traffic > 0)
+        (self.routed().is_some_and(|routed| routed.traffic > 0) && !self.is_blue_green())
             || (is_in_place(&self.stage) && self.candidate().is_some())
+    }
+
+    /// Returns whether it runs side by side without a route, and so gets no user before it has passed all steps (D56).
+    pub(super) fn is_blue_green(&self) -> bool {
+        let plan = self.candidate().and_then(|(activation, _)| activation.plan());
+        has_application(&self.stage) && !is_in_place(&self.stage) && plan.is_some_and(|plan| plan.rules.is_empty())
     }
 
     /// Returns the first approval of the current step.

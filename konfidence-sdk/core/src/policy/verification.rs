@@ -1,6 +1,7 @@
 //! The checks of pipelines: a second domain of the kernel, which writes their result into the newest entry of a Serving's
 //! history (G49). The pipeline acts on that.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -91,6 +92,7 @@ pub(super) async fn load(
         stage: key.name().into(),
         namespace: entry.target_namespace.clone(),
         services: None,
+        own_services: BTreeMap::new(),
         previous: Vec::new(),
         preview: None,
         host: None,

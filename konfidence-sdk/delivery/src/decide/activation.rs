@@ -4,8 +4,8 @@ use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::delivery::ActivationPhase::{self, Failed, InProgress, Skipped, Succeeded};
 use konfidence_types::delivery::ActivationReason::{
     self, Activated, AlreadyActive, BackendNotFound, BackendNotReady, BackendOfAnotherVector, GatewayAPIMissing,
-    HostTaken, NotExposed, PreviousRouteTerminating, Programmed, RouteConflict, RouteRejected, StageNameCollision,
-    Superseded,
+    HostTaken, NotExposed, PreviousRouteTerminating, Programmed, RouteConflict, RouteRejected, Settling,
+    StageNameCollision, Superseded, TooFewReplicas, Verifying, WaitingForPolicy,
 };
 use konfidence_types::delivery::{
     ActivationPlan, DeliveryEvent, RoutedStep, VectorActivation, WarmRoute, condition_type,
@@ -186,7 +186,8 @@ impl<'a> Rules<'a> {
         let created = activation.creation_timestamp().map_or(self.draft.now(), |time| time.0.min(self.draft.now()));
         let action = Action::Commit { took: self.draft.now().duration_since(created) };
         // After an abort and a retry, an old report would vouch for a vector that has been taken back since.
-        let deployment = self.current.as_ref().and_then(Generation::ready_deployment).filter(|_| self.is_in_place());
+        let deployment =
+            self.current.as_ref().and_then(Generation::ready_deployment).filter(|_| self.has_application());
         self.draft.propose(deployment.map(confirm_deployment), steps::write(action, write).with_events(notes.events))
     }
 
@@ -213,8 +214,8 @@ impl<'a> Rules<'a> {
         // Such keys are reconciled as soon as the kind is served.
         self.draft.plan.retry |= reason == GatewayAPIMissing;
         let mut notes = Notes::of(STYLE, activation, self.draft.now());
-        // A window or a step may take any time, and the policy has timeouts of its own.
-        let message = if matches!(reason, ActivationReason::WaitingForPolicy | ActivationReason::Verifying) {
+        // A window or a step may take any time. The policy and the deployer have timeouts of their own.
+        let message = if matches!(reason, WaitingForPolicy | Verifying | Settling | TooFewReplicas) {
             notes.remove(condition_type::OVERDUE);
             wait.message.clone()
         } else {

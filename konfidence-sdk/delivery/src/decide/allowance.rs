@@ -41,7 +41,8 @@ impl<'a> Rules<'a> {
         }
         let Some(mark) = stage.value(&MARK) else { return Allowed::Nothing };
         // In place, a vector has its users as soon as it is deployed.
-        let has_begun = self.is_in_place() || self.view.own_route().is_some_and(|route| has_users(route, id));
+        let has_begun =
+            self.is_in_place() || self.is_settling() || self.view.own_route().is_some_and(|route| has_users(route, id));
         if has_begun && !mark.rollout {
             return Allowed::Everything;
         }
@@ -72,7 +73,13 @@ impl<'a> Rules<'a> {
             None => self.backend_obstacle(&plan.rules)?,
             obstacle => obstacle,
         };
-        let obstacle = obstacle.or_else(|| self.split_obstacle(activation, plan, &step.as_ref()?.1));
+        let obstacle = obstacle.or_else(|| {
+            let (_, allowance) = step.as_ref()?;
+            self.lack_of_route(plan)
+                .filter(|_| allowance.splits)
+                .or_else(|| self.split_obstacle(activation, plan, allowance))
+                .or_else(|| self.lack_of_capacity(allowance.traffic).filter(|_| !plan.rules.is_empty()))
+        });
         let (None, Some((step, allowance))) = (&obstacle, step) else {
             let message =
                 "the vector is ready, and waits for the policies of the Stage; `konfidence status` shows their gates";
@@ -96,7 +103,7 @@ impl<'a> Rules<'a> {
             let mut routed = RoutedStep::new(step, traffic, generation, stamp(rules.draft.now()));
             routed.split = Some(split.kind).filter(|kind| *kind != SplitKind::Full);
             routed.preview = Some(split.preview.clone()).filter(|value| value != split.candidate.id);
-            routed.destinations = split.destinations();
+            (routed.destinations, routed.services) = (split.destinations(), rules.own_services());
             Progress::Routed(wait, routed)
         };
         if plan.rules.is_empty() {

@@ -103,7 +103,7 @@ impl<'a> Rules<'a> {
         if let Some(route) = self.view.own_route().filter(|route| wanted.is_carried_by(route)) {
             return self.flipped(activation, plan, route);
         }
-        match self.preflight(plan) {
+        match self.preflight(plan).or_else(|| self.lack_of_capacity(100)) {
             Some(wait) => Ok((self.goal_of_record(), Progress::Waits(wait))),
             None => self.switch(activation, plan),
         }
@@ -114,7 +114,8 @@ impl<'a> Rules<'a> {
         let has_route =
             matches!(self.view.standing(), Standing::Ours(_) | Standing::Terminating | Standing::Predecessor(_));
         if !has_route && self.nothing_exposed(plan).is_none() {
-            return (Goal::Absent, self.deployment_not_ready(plan).map_or(Progress::Commit, Progress::Waits));
+            let wait = self.deployment_not_ready(plan).or_else(|| self.lack_of_capacity(100));
+            return (Goal::Absent, wait.map_or_else(|| self.commit_once_settled(), Progress::Waits));
         }
         match self.preflight(plan) {
             Some(wait) => (self.goal_of_record(), Progress::Waits(wait)),
@@ -147,7 +148,7 @@ impl<'a> Rules<'a> {
             }
             (collision, verdict) => match (self.deployment_not_ready(plan).or(collision), verdict) {
                 (Some(wait), _) => Progress::Waits(wait),
-                (None, Verdict::Programmed) if wanted.has_matches_of(route) => Progress::Commit,
+                (None, Verdict::Programmed) if wanted.has_matches_of(route) => self.commit_once_settled(),
                 (None, Verdict::Refused(message)) => Progress::Waits(Wait::new(GatewayRefusesRoute, message)),
                 (None, _) => Progress::Waits(self.waiting_for_gateway()),
             },

@@ -11,6 +11,7 @@ use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::{ActiveVector, EndpointSlice, label};
 use kube::core::ResourceExt;
 
+use super::side_by_side::step_of;
 use super::{Checked, Rules};
 use crate::Check;
 use crate::snapshot::reported;
@@ -60,11 +61,11 @@ impl Rules<'_> {
     pub(super) fn downtime_beside(&self, record: Option<&ActiveVector>) -> Option<String> {
         let record =
             record.filter(|it| self.current.as_ref().is_some_and(|current| current.id != it.vector_deployment))?;
-        // In place, the next vector replaces the workloads of the active one.
-        if self.is_in_place() {
+        let active = self.view.children(record.stage_generation, &record.vector);
+        // In place, the next vector replaces the workloads of the active one. So does one that settles.
+        if self.has_application() && (step_of(&active).is_none() || self.is_settling() || self.abort().is_some()) {
             return None;
         }
-        let active = self.view.children(record.stage_generation, &record.vector);
         let ready = active.deployment.own().and_then(|it| reported(it, READY)).filter(|it| it.status == "False");
         let reported =
             ready.map(|it| format!("the active vector {} is not ready: {}", active.id, foreign(&it.message)));

@@ -10,23 +10,24 @@
 //! | `gateway`, `hosts` | the Gateway and the host names of the stage, and the move to others (R20, R21, R44, R100 to R104) |
 //! | `course`, `preflight` | the wanted route, and how far the candidate is (R14, R42, R68) |
 //! | `allowance`, `split`, `kept` | the same on a Stage with policies: steps, aborts and the kept vector (G40 to G48) |
+//! | `side_by_side` | the same for a pushed application: its capacity, and the wait until it has settled (D57, D61) |
 //! | `route` | the write that makes the stored route the wanted one (R17, R52, R75, R77) |
 //! | `activation` | the commit or the refusal (R47, R49) |
 //! | `retire` | the deletion of StageVersions (R56 to R58) |
-//! | `activation`, `report`, `in_place`, `versions` | conditions |
+//! | `activation`, `report`, `application`, `versions` | conditions |
 //!
 //! Conditions come last, so they never hold up a repair, and states that last for one write are not reported at all.
 //! `results` and `targets` decide for the other two units.
 
 mod activation;
 mod allowance;
+mod application;
 mod children;
 mod course;
 mod draft;
 mod gateway;
 mod health;
 mod hosts;
-mod in_place;
 mod kept;
 mod migration;
 mod preflight;
@@ -35,6 +36,7 @@ mod report;
 mod results;
 mod retire;
 mod route;
+mod side_by_side;
 mod split;
 mod targets;
 mod versions;

@@ -199,10 +199,15 @@ impl Rules<'_> {
         if reason == ServingReason::RouteContested && !notes.has_reason(SERVING, reason) {
             notes.warn(DeliveryEvent::RouteContested, &message);
         }
-        let serves =
-            matches!(reason, ServingReason::RouteProgrammed | ServingReason::InPlace | ServingReason::Updating);
+        let serves = matches!(
+            reason,
+            ServingReason::RouteProgrammed
+                | ServingReason::InPlace
+                | ServingReason::SideBySide
+                | ServingReason::Updating
+        );
         notes.set(SERVING, (reason != ServingReason::RouteUpdating).then_some(serves), reason, message);
-        self.note_in_place(notes);
+        self.note_application(notes, record);
         self.note_failures(notes, record);
         match self.gateway_pending() {
             Some((reason, message)) => _ = notes.set(GATEWAY_PENDING, true, reason, message),
@@ -226,8 +231,8 @@ impl Rules<'_> {
 
     /// R64
     pub(crate) fn serving(&self, record: Option<&ActiveVector>) -> Serving {
-        if self.is_in_place() && record.is_none_or(|record| record.rules.is_empty()) {
-            return self.serving_in_place(record);
+        if self.has_application() && record.is_none_or(|record| record.rules.is_empty()) {
+            return self.serving_without_route(record);
         }
         let (reason, message) = match (self.view.standing(), record) {
             (Standing::Ours(route), _) => self.held_up(Some(route)).unwrap_or_else(|| self.serving_through(route)),

@@ -52,7 +52,7 @@ impl<'a> Rules<'a> {
     fn end_of_aborted(&self) -> Option<Timestamp> {
         let ready = self.view.condition(READY).filter(|it| it.observed_generation == Some(self.view.generation()))?;
         let is_aborted = ready.reason == StageReason::ActivationFailed.as_str() && self.abort().is_some();
-        (is_aborted && self.record.is_some() && !self.is_in_place())
+        (is_aborted && self.record.is_some() && !self.has_application())
             .then(|| self.draft.end_of(&since(ready), KEPT_AFTER_ABORT))
     }
 

@@ -46,7 +46,8 @@ impl<'a> Rules<'a> {
     pub(crate) fn split_in_use(&self) -> Option<(SplitKind, String)> {
         let has_rollout = self.view.stage.value(&MARK).is_some_and(|mark| mark.rollout);
         let text = match self.split_kind() {
-            _ if self.is_in_place() || !(has_rollout || self.chosen_split().is_some()) => return None,
+            _ if self.has_application() && self.hosts().is_empty() => return None,
+            _ if !(has_rollout || self.chosen_split().is_some()) => return None,
             kind if let Some(next) = self.deferred_split() => {
                 format!("split: {kind:?} until this rollout has ended, and then {next:?}")
             }

@@ -5,13 +5,15 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk_core::internal::stages::application_target;
 use konfidence_sdk_core::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use konfidence_sdk_core::kernel::{self, CacheScope, Changed, KindUse, KindVisitor};
-use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError};
+use konfidence_sdk_core::store::{Key, Namespace, Object, Query, StoreError};
 use konfidence_types::delivery::condition_type::IN_PLACE;
 use konfidence_types::delivery::label::STAGE_NAME;
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
-use konfidence_types::deployer::{APPLICATION_MANAGER, HelmRelease, Kustomization, OciRepository};
+use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, Service, VectorActivation, VectorDeployment};
+use konfidence_types::deployer::{
+    APPLICATION_MANAGER, COPY_LABEL, Deployment, HelmRelease, Kustomization, OciRepository,
+};
 use konfidence_types::{Conditions, label};
-use kube::core::ResourceExt;
+use kube::core::{Expression, ObjectMeta, ResourceExt};
 
 use super::InPlace;
 use super::load::Read;
@@ -24,6 +26,7 @@ type Found = Result<kernel::Keys<InPlace>, StoreError>;
 pub(super) fn kinds(kinds: &mut impl KindVisitor<InPlace>) {
     kinds.kind(Row::<DeliveredStage>::watched(|read, it| Box::pin(by_stage(read, it))).verbs([Get, Patch]));
     kinds.kind(Row::<VectorDeployment>::watched(by_neighbour).verbs([Get]).writing_status());
+    kinds.kind(Row::<VectorActivation>::watched(by_neighbour));
     kinds.kind(Row::<DeploymentTarget>::watched(by_neighbour));
     kinds.kind(Row::<Namespace>::watched(|read, it| Box::pin(stages_in(read, it.key.name()))));
     let records = Row::<ConfigMap>::watched(|read, it| Box::pin(by_record(read, it)))
@@ -32,8 +35,24 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<InPlace>) {
         .only_in(|domain| &domain.settings.namespace);
     kinds.kind(records.trimmed(keep_records).verbs([Create, Patch, Delete]));
     kinds.kind(workloads::<OciRepository>().verbs([Delete]));
-    kinds.kind(workloads::<Kustomization>());
+    kinds.kind(workloads::<Kustomization>().verbs([Delete]));
     kinds.kind(workloads::<HelmRelease>());
+    kinds.kind(of_copies::<Service>());
+    kinds.kind(of_copies::<Deployment>());
+}
+
+fn of_copies<K: Object>() -> Row<K> {
+    Row::<K>::watched(by_neighbour)
+        .scoped(|_| CacheScope::Labels(Expression::Exists(COPY_LABEL.into()).into()))
+        .trimmed(|object| keep_ours(object.meta_mut()))
+        .skipping_noise()
+}
+
+fn keep_ours(metadata: &mut ObjectMeta) {
+    metadata.managed_fields = None;
+    for texts in [&mut metadata.labels, &mut metadata.annotations].into_iter().flatten() {
+        texts.retain(|name, _| name.starts_with("konfidence.cloud/"));
+    }
 }
 
 fn workloads<K: Tool>() -> Row<K> {

@@ -11,8 +11,8 @@ use konfidence_sdk_core::kernel::{
     Task, WriteId, domain_store,
 };
 use konfidence_sdk_core::store::{Key, Namespace, StoreError};
-use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
-use konfidence_types::deployer::{Application, HelmRelease, Kustomization, OciRepository};
+use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, Service, VectorActivation, VectorDeployment};
+use konfidence_types::deployer::{Application, Deployment, HelmRelease, Kustomization, OciRepository};
 
 use super::load::{self, Snapshot, Subject};
 use super::read::{Found, ReadApplication};
@@ -21,9 +21,9 @@ use super::{InPlace, affected, decide};
 use crate::steps::write_id;
 
 domain_store! {
-    /// The kinds of a [`DeployerStore`](crate::DeployerStore), and Stages.
+    /// The kinds of a [`DeployerStore`](crate::DeployerStore), Stages, and what shows how far a copy is.
     pub trait InPlaceStore: DeliveredStage, VectorDeployment, DeploymentTarget, ConfigMap, Namespace,
-        OciRepository, Kustomization, HelmRelease, Application
+        OciRepository, Kustomization, HelmRelease, Application, VectorActivation, Service, Deployment
 }
 
 /// It paces requests; safety does not rest on it.

@@ -29,8 +29,8 @@ impl Explain for InPlace {
                 format!("not deleted, although the application no longer has them: {}", list(&left, ", ")),
             )
         });
-        let record =
-            Fact::new("in-place", Note, format!("updated in place, as the ConfigMap {} records", view.stored.key));
+        let way = if view.stored.record.copies.is_empty() { "updated in place" } else { "run side by side" };
+        let record = Fact::new("in-place", Note, format!("{way}, as the ConfigMap {} records", view.stored.key));
         let record = record.object(ObjectRef::named(&view.stored.key)).with(objects).with(left);
         root.with(view.stored.map.is_some().then_some(record))
     }

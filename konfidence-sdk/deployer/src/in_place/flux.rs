@@ -11,6 +11,7 @@ use konfidence_types::deployer::{APPLICATION_ACCOUNT, APPLICATION_MANAGER, APPLI
 use konfidence_types::label::MANAGED_BY;
 use serde_json::{Value, json};
 
+use super::copy::{self, Running};
 use super::record::{Installed, Phase, Record, Release, Way};
 use crate::WorkloadKind::{self, HelmRelease, Kustomization, OciRepository};
 
@@ -27,6 +28,7 @@ pub(super) enum Role {
     /// It creates the stores or runs a migration, and is suspended at all other times.
     Preparation,
     Application,
+    Copy,
 }
 
 /// One wanted object.
@@ -50,7 +52,8 @@ pub(super) struct Objects<'a> {
 impl Release {
     /// Returns the digests of the artifacts that Flux needs.
     pub(super) fn artifacts(&self) -> Vec<Digest> {
-        let needs_objects = self.plan.chart.is_none() || !self.plan.migrations.is_empty();
+        let needs_objects =
+            self.plan.chart.is_none() || !self.plan.migrations.is_empty() || self.plan.layout.copy.is_some();
         self.plan.chart.iter().map(|chart| chart.digest).chain(needs_objects.then_some(self.digest)).collect()
     }
 }
@@ -68,7 +71,7 @@ impl Objects<'_> {
     /// Returns the wanted objects, sources first.
     pub(super) fn all(&self) -> Vec<Wanted> {
         let (record, mut all) = (self.record, Vec::<Wanted>::new());
-        for release in record.releases.values() {
+        for release in record.releases.values().chain(record.copies.values().map(|running| &running.release)) {
             for digest in release.artifacts() {
                 if all.iter().all(|source| source.digest != digest) {
                     all.push(self.source(release, digest));
@@ -76,13 +79,27 @@ impl Objects<'_> {
             }
         }
         all.extend(self.preparation());
-        all.extend(record.installed.as_ref().zip(record.installed_release()).map(|(installed, release)| {
-            match &release.plan.chart {
-                Some(chart) => self.helm_release(release, chart, installed),
-                None => self.kustomization(release, installed),
-            }
-        }));
+        all.extend(self.application());
+        all.extend(record.copies.values().map(|running| self.copy(running)));
         all
+    }
+
+    pub(super) fn application(&self) -> Option<Wanted> {
+        let (installed, release) = self.record.installed.as_ref().zip(self.record.installed_release())?;
+        Some(match &release.plan.chart {
+            Some(chart) => self.helm_release(release, chart, installed),
+            None => self.kustomization(release, installed),
+        })
+    }
+
+    /// Its Deployments tell sooner than Flux whether it is ready. It does not prune, so a record that was lost and begins with
+    /// the Services again stops no pod.
+    fn copy(&self, running: &Running) -> Wanted {
+        let part = if running.is_started { Part::Copy } else { Part::CopyServices };
+        let mut spec = self.applying(&running.release, part, &[]);
+        (spec["wait"], spec["prune"], spec["deletionPolicy"]) = (Value::Null, false.into(), "Delete".into());
+        spec["patches"] = running.patches(self.namespace).into();
+        self.wanted(Kustomization, Role::Copy, copy::object_name(&running.copy().id), running.release.digest, spec)
     }
 
     fn wanted(&self, kind: WorkloadKind, role: Role, name: String, digest: Digest, mut spec: Value) -> Wanted {
@@ -146,7 +163,7 @@ impl Objects<'_> {
                 spec["nameSuffix"] = suffix(&attempt.id, self.record.attempts).into();
                 ("migration", spec)
             }
-            Phase::Fetch | Phase::Update | Phase::Done => return None,
+            _ => return None,
         };
         Some(self.wanted(
             Kustomization,
@@ -162,7 +179,9 @@ impl Objects<'_> {
         // The pod template of a Job cannot change.
         let replaced = merging(&json!({"annotations": {"kustomize.toolkit.fluxcd.io/force": "enabled"}}));
         let replaced = json!({"target": {"group": "batch", "kind": "Job"}, "patch": replaced});
-        spec["patches"] = [replaced].into_iter().chain(common_patches(installed, KEEP_IN_FLUX)).collect();
+        let adjustments = installed.adjustments.patches(&release.plan.layout);
+        spec["patches"] =
+            [replaced].into_iter().chain(adjustments).chain(common_patches(installed, KEEP_IN_FLUX)).collect();
         self.wanted(Kustomization, Role::Application, APPLICATION_OBJECT.into(), release.digest, spec)
     }
 
@@ -178,18 +197,22 @@ impl Objects<'_> {
             };
             json!({"target": {"group": "batch", "kind": "Job", "name": job}, "patch": patch.to_string()})
         });
-        let patches: Vec<_> = own.chain(migrations).chain(common_patches(installed, KEEP_IN_HELM)).collect();
+        let adjustments = installed.adjustments.patches(&release.plan.layout);
+        let patches: Vec<_> =
+            own.chain(migrations).chain(adjustments).chain(common_patches(installed, KEEP_IN_HELM)).collect();
         let secrets = chart.secrets.iter().map(|(path, secret)| {
             json!({"kind": "Secret", "name": secret.name, "valuesKey": secret.key, "targetPath": path, "literal": true})
         });
         let mut upgrade = json!({
             "crds": "Skip",
             "chartNameChangeStrategy": "InPlaceUpdate",
-            "disableHooks": matches!(installed.way, Way::Again | Way::Return),
+            "disableHooks": matches!(installed.way, Way::Again | Way::Return | Way::Adjust),
             "serverSideApply": if chart.applies_on_server { "enabled" } else { "auto" },
         });
         match installed.way {
-            Way::Return => upgrade["strategy"] = json!({"name": "RetryOnFailure", "retryInterval": "30s"}),
+            Way::Return | Way::Adjust => {
+                upgrade["strategy"] = json!({"name": "RetryOnFailure", "retryInterval": "30s"});
+            }
             // Only Helm's rollback removes the objects that a failed upgrade has added.
             Way::Forward | Way::Again => upgrade["remediation"] = json!({"remediateLastFailure": true}),
             Way::First => {}

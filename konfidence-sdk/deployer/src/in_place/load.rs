@@ -1,5 +1,7 @@
 //! All that one decision reads.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -9,8 +11,8 @@ use konfidence_sdk_core::internal::stages::application_target;
 use konfidence_sdk_core::internal::{split_vector_id, vector_id};
 use konfidence_sdk_core::kernel::{Reader, controller_of};
 use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError};
-use konfidence_types::delivery::{DeliveredStage, VectorDeployment};
-use konfidence_types::deployer::Workload;
+use konfidence_types::delivery::{DeliveredStage, Service, VectorActivation, VectorDeployment};
+use konfidence_types::deployer::{Deployment, Workload};
 use konfidence_types::label;
 use kube::core::ResourceExt;
 
@@ -53,6 +55,10 @@ pub(super) struct View {
     /// The objects that the stored record asks for.
     pub(super) slots: Vec<Slot>,
     pub(super) deployments: Vec<Arc<VectorDeployment>>,
+    pub(super) activations: Vec<Arc<VectorActivation>>,
+    /// Only while there is a copy: the Deployments and the addresses of the Services that have the label of one, by name.
+    pub(super) pods: BTreeMap<String, Arc<Deployment>>,
+    pub(super) addresses: BTreeMap<String, String>,
     /// The read of the vector that the Stage asks for, until its attempt has begun.
     pub(super) reading: Option<Attempt<Arc<Found>, String>>,
 }
@@ -75,6 +81,11 @@ impl View {
 
     pub(super) fn slot(&self, role: Role) -> Option<&Slot> {
         self.slots.iter().find(|slot| slot.wanted.role == role)
+    }
+
+    /// Returns how many ready replicas a Deployment has, without those that a rolling update adds.
+    pub(super) fn ready_replicas(&self, deployment: &str) -> i32 {
+        self.pods.get(deployment).map_or(0, |it| it.status.ready_replicas.min(it.spec.replicas))
     }
 }
 
@@ -150,7 +161,17 @@ async fn subject(
         }
     }
     let project = labels.get(label::PROJECT).cloned().unwrap_or_default();
-    let mut view = View { stage, project, hindrance, stored, slots, deployments, reading: None };
+    let (activations, pods, addresses) = Default::default();
+    let mut view =
+        View { stage, project, hindrance, stored, slots, deployments, activations, pods, addresses, reading: None };
+    if !view.stored.record.copies.is_empty() {
+        view.activations = read.list(&Query::<VectorActivation>::within(namespace)).await?.items;
+        let pods = read.list(&Query::<Deployment>::within(namespace)).await?.items;
+        view.pods = pods.into_iter().map(|it| (it.name_any(), it)).collect();
+        let services = read.list(&Query::<Service>::within(namespace)).await?.items;
+        let address = |it: &Arc<Service>| Some((it.name_any(), it.spec.cluster_ip.clone()?));
+        view.addresses = services.iter().filter_map(address).filter(|(_, it)| it.parse::<IpAddr>().is_ok()).collect();
+    }
     if view.stored.record.attempt.as_ref().map(|attempt| attempt.id.clone()) != view.current() {
         let reading = memory.reading.as_ref().filter(|(vector, _)| *vector == view.stage.spec.vector);
         view.reading = reading.map(|(_, job)| job.attempt());

@@ -1,4 +1,4 @@
-//! The deployer's built-in way: a team's own application is updated in place, under its own names.
+//! The deployer's built-in way: a team's own application is updated in place under its own names, or in part side by side.
 //!
 //! ```text
 //!   Stage asks for a vector
@@ -6,15 +6,23 @@
 //!        ▼                    ▼                                       │
 //!      Fetch ─ gates open ─► Stores ─► Migration 1 … n ───────────────┴─► Update ─► Done ─► checks, commit
 //!        └─────────────────────┴────────────┴───────────────────────────────┴────────┴─► abort: back to the active vector
+//!
+//!   side by side, after the migrations:      ┌─ if pods leave their place ─┐
+//!      Prepare ─► Start ─► Verify: the steps ┴─► Switch ─► Drain ──────────┴─► Settle ─► Done ─► commit
 //! ```
+//!
+//! The part that exists once for each vector is a *copy*. The other part gets *adjustments*, which keep its Services away
+//! from the pods of copies.
 //!
 //! A *record* beside the controllers says how far the attempt is, and which vector is installed. Each decision either
 //! moves the record on, or makes the objects of Flux what the stored record says. So a crash loses nothing.
 //!
-//! The objects of Flux have no owner, and only sources are ever deleted: deleting a `HelmRelease` would uninstall it. The
+//! The objects of Flux have no owner, and only sources and copies are ever deleted: deleting a `HelmRelease` would uninstall it. The
 //! rules are in `docs/spec/applications.md`. A pass decides for one Stage.
 
+mod adjustments;
 mod affected;
+mod copy;
 mod decide;
 mod domain;
 mod explain;
@@ -23,6 +31,7 @@ mod load;
 mod progress;
 mod read;
 mod record;
+mod results;
 mod steps;
 
 use konfidence_types::delivery::DeliveredStage;

@@ -21,7 +21,7 @@ pub(super) struct Slot {
     pub(super) stored: Seen<Workload>,
 }
 
-/// The texts are sentences that begin with the object.
+/// The texts are sentences, most of which begin with the object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Progress {
     Ready,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::list;
+use konfidence_sdk_core::registry::application::layout::ID_LENGTH;
 use konfidence_sdk_core::registry::application::{self, MAX_PLAN_BYTES};
 use konfidence_sdk_core::registry::{Failure, Reference, vector};
 use konfidence_sdk_core::store::Key;
@@ -60,6 +61,11 @@ impl ReadApplication {
                 "its values and patches have more than {} KiB; shorten them",
                 MAX_PLAN_BYTES >> 10
             ));
+        }
+        let is_id =
+            |id: &str| id.len() == ID_LENGTH && id.bytes().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit());
+        if plan.layout.copy.as_ref().is_some_and(|copy| !is_id(&copy.id)) {
+            return not_pushed();
         }
         let repository = reference.repository().to_string();
         let (Some((parent, name)), Some(digest)) = (repository.rsplit_once('/'), reference.digest()) else {

@@ -14,6 +14,9 @@ use konfidence_types::label::MANAGED_BY;
 use kube::core::{ObjectMeta, ResourceExt};
 use serde::{Deserialize, Serialize};
 
+use super::adjustments::Adjustments;
+use super::copy::Running;
+
 const DATA_KEY: &str = "record.json";
 const SUFFIX: &str = ".application";
 /// Maximum number of vectors whose migrations are remembered.
@@ -41,6 +44,12 @@ pub(super) struct Record {
     pub(super) adopted: Vec<Pin>,
     /// The objects that may hold data, and that the installed vector no longer has.
     pub(super) left_behind: BTreeSet<String>,
+    /// The copies that run, by their id.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) copies: BTreeMap<String, Running>,
+    /// The ids of the copies that are to be deleted. Absence from a record, which may have been lost, deletes none.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) retired: BTreeSet<String>,
 }
 
 /// All that is needed to run one vector, so that a return does not depend on reading it again.
@@ -66,6 +75,8 @@ pub(super) struct Installed {
     pub(super) way: Way,
     /// The uid and the generation at which Flux has reported the object as ready.
     pub(super) ready_at: Option<String>,
+    #[serde(default)]
+    pub(super) adjustments: Adjustments,
 }
 
 /// How a vector comes to be installed.
@@ -79,6 +90,8 @@ pub(super) enum Way {
     Again,
     /// It is the active vector, and another one has failed.
     Return,
+    /// It was installed already, and only its adjustments have changed.
+    Adjust,
 }
 
 /// The way of the vector that the Stage asks for, until it is active or given up.
@@ -90,9 +103,12 @@ pub(super) struct Attempt {
     pub(super) since: Timestamp,
     /// When the phase has failed unless it has ended. `None`: it waits for a gate or for the checks.
     pub(super) deadline: Option<Timestamp>,
+    /// Whether all of the application is updated in place, before any copy starts (D59).
+    #[serde(default)]
+    pub(super) is_in_place: bool,
 }
 
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Phase {
     /// Flux fetches the sources, and then the gates have to be open. Nothing has changed yet.
     Fetch,
@@ -101,6 +117,17 @@ pub(super) enum Phase {
     /// The migration with this index runs.
     Migration(usize),
     Update,
+    /// The Services of the copy get their addresses, and the application's own stop selecting pods such as the copy's.
+    Prepare,
+    Start,
+    /// Delivery takes the copy through the steps of the policy.
+    Verify,
+    /// Services whose pods run in place move to the copy, and nothing else changes.
+    Switch,
+    /// Those pods finish their requests.
+    Drain,
+    /// The part that exists once moves to the vector.
+    Settle,
     Done,
 }
 
@@ -156,6 +183,16 @@ impl Record {
 
     pub(super) fn installed_release(&self) -> Option<&Release> {
         self.releases.get(&self.installed.as_ref()?.id)
+    }
+
+    /// Returns the attempt with its vector, if that has a copy.
+    pub(super) fn candidate(&self) -> Option<(&Attempt, &Release)> {
+        let attempt = self.attempt.as_ref()?;
+        Some((attempt, self.releases.get(&attempt.id).filter(|it| it.plan.layout.copy.is_some())?))
+    }
+
+    pub(super) fn copy_of(&self, release: &Release) -> Option<&Running> {
+        self.copies.get(&release.plan.layout.copy.as_ref()?.id)
     }
 
     pub(super) fn done(&self, vector: &str) -> Option<&Done> {

@@ -29,6 +29,7 @@ pub enum Action {
     Write(WorkloadKind),
     SuspendPreparation,
     DeleteSource,
+    DeleteCopy,
 }
 
 /// Formats as what the controller does next.
@@ -44,6 +45,7 @@ impl fmt::Display for Action {
             Self::Write(kind) => return write!(f, "write the {kind}"),
             Self::SuspendPreparation => "suspend a Kustomization that has done its work",
             Self::DeleteSource => "delete a source that is no longer used",
+            Self::DeleteCopy => "stop the pods of a vector that is no longer needed",
         })
     }
 }

@@ -17,6 +17,7 @@ use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget};
 use konfidence_types::deployer::{HelmRelease, Kustomization, OciRepository};
 use konfidence_types::label::KEEP;
 
+use super::pods::Pods;
 use crate::releases::world::*;
 
 pub(super) struct Landscape {
@@ -24,11 +25,14 @@ pub(super) struct Landscape {
     registry: MemoryRegistry,
     /// The version of each artifact, by the name of its source.
     versions: BTreeMap<String, u32>,
-    /// What Flux has applied, such as `2 stores`, `2 migration-1`, `2 all` or `2 chart without hooks`.
+    /// What Flux has applied, such as `2 stores`, `2 migration-1`, `2 all`, `2 all for copy0002` or `2 chart without hooks`.
     applied: Vec<String>,
     /// What fails when it is applied, and what never ends.
     pub(super) failing: &'static str,
     pub(super) hanging: &'static str,
+    pub(super) pods: Pods,
+    /// Whether the controllers are killed after every write, once the Stage asks for another version than 1.
+    pub(super) kills: bool,
 }
 
 pub(super) const MIGRATING: &str = "migrations: [first, second]";
@@ -55,7 +59,16 @@ impl Landscape {
             world.write::<VectorTemplate>(template, yaml("spec: {uploadTarget: registry.example/bakery/vector}"));
         }
         world.restart();
-        Self { world, registry, versions: BTreeMap::new(), applied: Vec::new(), failing: "", hanging: "" }
+        Self {
+            world,
+            registry,
+            versions: BTreeMap::new(),
+            applied: Vec::new(),
+            failing: "",
+            hanging: "",
+            pods: Pods::default(),
+            kills: false,
+        }
     }
 
     /// Returns one that runs version 1 of plain manifests.
@@ -99,6 +112,9 @@ impl Landscape {
     pub(super) fn wait(&mut self, seconds: i64) -> Vec<String> {
         let end = self.world.clock.now() + SignedDuration::from_secs(seconds);
         loop {
+            if self.kills && !self.world.get::<Stage>("prod")["spec"]["vector"].as_str().unwrap().ends_with(":1") {
+                *self.world.invariants.fuse.lock().unwrap() = Some(0);
+            }
             let (before, active, next) = (self.world.revision(), self.active(), self.world.round());
             if self.active() != active {
                 let object =
@@ -113,6 +129,7 @@ impl Landscape {
             self.reconcile::<OciRepository>();
             self.reconcile::<Kustomization>();
             self.reconcile::<HelmRelease>();
+            self.pods.prune(&self.world);
             match next.filter(|next| *next <= end) {
                 _ if before != self.world.revision() => {}
                 Some(next) => self.world.clock.set(next),
@@ -166,7 +183,9 @@ impl Landscape {
                 "artifact": {"revision": digest}, "lastAttemptedRevision": digest, "lastAttemptedRevisionDigest": digest,
             });
             self.world.write::<K>(name, json!({"status": status}));
-            self.applied.extend(entry);
+            let selected = entry.as_ref().and_then(|_| self.pods.apply(&self.world, &object, has_failed));
+            self.applied
+                .extend(entry.map(|entry| entry + &selected.map(|it| format!(" for {it}")).unwrap_or_default()));
         }
     }
 }

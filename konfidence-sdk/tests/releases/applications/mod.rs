@@ -1,6 +1,8 @@
 //! Applications that are updated in place, under all domains that take part.
 
 mod flux;
+mod pods;
+mod side_by_side;
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk::outgoing::{Destination, Response};
@@ -172,5 +174,5 @@ fn d42_a_weighted_step_in_place_and_a_service_behind_a_route_are_mistakes() {
     landscape.world.policy("main", "rollout: {steps: [{traffic: 10}]}");
     assert_has(&landscape.world.condition::<StagePolicy>("main", "Ready"), "write 100");
     assert_eq!(landscape.push(2, ""), NOTHING);
-    assert_has(&World::with(CHECK).condition::<StagePolicy>("main", "Ready"), "is not updated in place");
+    assert_has(&World::with(CHECK).condition::<StagePolicy>("main", "Ready"), "has no pushed application");
 }

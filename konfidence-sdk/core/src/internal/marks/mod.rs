@@ -165,6 +165,9 @@ pub struct Allowance {
     /// Whether any step shares the traffic between two vectors.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub splits: bool,
+    /// Only before an application's update: whether a step has less than all traffic, which is impossible in place (D42).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub withholds: bool,
     /// Since when an approver can continue the step. Only notifications read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval_since: Option<Timestamp>,
@@ -254,10 +257,19 @@ pub fn is_unproven(stage: &Stage, vector: &str) -> bool {
     UNPROVEN.read(&stage.metadata).is_some_and(|all| all.ok().is_none_or(|all| all.iter().any(|it| it == vector)))
 }
 
-/// Returns whether `stage` reports that it is updated in place (D40).
-pub fn is_in_place(stage: &Stage) -> bool {
+fn in_place(stage: &Stage) -> Option<&konfidence_types::Condition> {
     let conditions = stage.status.as_ref().map_or(&[][..], |status| &status.conditions);
-    konfidence_types::condition(conditions, konfidence_types::delivery::condition_type::IN_PLACE).is_some()
+    konfidence_types::condition(conditions, konfidence_types::delivery::condition_type::IN_PLACE)
+}
+
+/// Returns whether `stage` reports that it has a pushed application (D40).
+pub fn has_application(stage: &Stage) -> bool {
+    in_place(stage).is_some()
+}
+
+/// Returns whether the vector that it asks for is updated in place.
+pub fn is_in_place(stage: &Stage) -> bool {
+    in_place(stage).is_some_and(|it| it.status == "True")
 }
 
 /// Returns whether a promotion has the source gate and that is not open yet (R70, G47).

@@ -10,16 +10,19 @@ use crate::outgoing::{Destination, NoResponse, Outgoing, Request, Response};
 /// Returns the verdict on one series of requests, or why there is none.
 pub(super) async fn measure(outgoing: &dyn Outgoing, run: &Run, check: &HttpCheck) -> Result<Reading, String> {
     let (path, expected, count) = (run.fill(&check.path), check.status.unwrap_or(200), check.count.unwrap_or(3).max(1));
-    let host = check.service.as_ref().map(|it| format!("{it}.{}.svc:{}", run.namespace, check.port.unwrap_or(80)));
+    let service = check.service.as_ref().map(|name| run.own_services.get(name).unwrap_or(name));
+    let host = service.map(|it| format!("{it}.{}.svc:{}", run.namespace, check.port.unwrap_or(80)));
     let mut request = Request::to(match &host {
         Some(host) => Destination::Service(host.clone(), path.clone()),
         None => Destination::Server(check.server.clone(), path.clone()),
     });
-    request.headers.extend(match run.host.clone().filter(|_| host.is_none()) {
+    request.headers.extend(match run.host.clone() {
+        _ if host.is_some() => None,
         Some(name) => Some(("host", name)),
         None => run.services.is_some().then(|| (STAGE_HEADER, run.stage.clone())),
     });
-    request.headers.extend(run.preview.clone().map(|value| (PREVIEW_HEADER, value)));
+    let preview = run.preview.as_ref().filter(|_| host.is_none());
+    request.headers.extend(preview.cloned().map(|value| (PREVIEW_HEADER, value)));
     let failed = |why: String| Ok(Reading::new(Outcome::Failed, format!("{path} {why}")));
     for _ in 0..count {
         let response = match outgoing.probe(&request).await {
@@ -30,7 +33,7 @@ pub(super) async fn measure(outgoing: &dyn Outgoing, run: &Run, check: &HttpChec
             }
         };
         // A Gateway may report a route before it applies it, and the active vector must not answer for the new one.
-        if run.preview.is_some() && !response.headers.get(PREVIEW_HEADER).is_some_and(|id| id.contains(&run.id)) {
+        if preview.is_some() && !response.headers.get(PREVIEW_HEADER).is_some_and(|id| id.contains(&run.id)) {
             return Err(format!(
                 "the response to {path}, with the status {}, is not from the preview; check the path, and that server {} is the Gateway of the Stage",
                 response.status, check.server

@@ -74,6 +74,8 @@ fn from_template(template: Option<&ConfigMap>, run: &Run, name: &str) -> Result<
     let variables =
         [("VECTOR_ID", &run.id), ("STAGE", &run.stage), ("NAMESPACE", &run.namespace), ("PREVIEW_HEADER", &preview)];
     let variables = variables.into_iter().chain(run.host.as_ref().map(|host| ("HOST", host)));
+    let suffix = run.own_services.iter().find_map(|(name, own)| own.strip_prefix(name)).map(str::to_owned);
+    let variables = variables.chain(suffix.as_ref().map(|suffix| ("SUFFIX", suffix)));
     let variables: Vec<_> =
         variables.map(|(name, value)| json!({"name": format!("KONFIDENCE_{name}"), "value": value})).collect();
     for list in ["initContainers", "containers"] {

@@ -9,6 +9,7 @@ mod presets;
 mod probes;
 mod prometheus;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -132,9 +133,11 @@ pub(super) struct Run {
     pub(super) id: String,
     pub(super) stage: String,
     pub(super) namespace: String,
-    /// The exposed Services. `None` in a pipeline and in place, where there is no route and no preview.
+    /// The exposed Services. `None` in a pipeline, and for an application without a route.
     pub(super) services: Option<Vec<String>>,
-    /// For each of those, the Service of the previous vector on the same path, or an empty name.
+    /// For a candidate that runs side by side, its own Services by the names of the application's (D56).
+    pub(super) own_services: BTreeMap<String, String>,
+    /// For each exposed Service, the Service of the previous vector on the same path, or an empty name.
     pub(super) previous: Vec<String>,
     /// The value of the preview header. The route loses that rule when the vector becomes active.
     pub(super) preview: Option<String>,
@@ -193,7 +196,7 @@ impl Run {
 
     /// The values are names of Kubernetes, which need no escaping in a query or a path.
     fn fill(&self, text: &str) -> String {
-        let services = self.services.as_deref().unwrap_or_default().join("|");
+        let services = self.services.clone().unwrap_or_else(|| self.own_services.values().cloned().collect()).join("|");
         let values = [
             ("${id}", &self.id),
             ("${stage}", &self.stage),

@@ -14,7 +14,7 @@ use kube::ResourceExt;
 use super::{Checked, Rules, overrides, warning};
 use crate::event::{Event, Severity};
 use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
-use crate::internal::marks::{ABORTED, ALLOWANCE, Abort, Allowance, Marked, RECALLED, Recall, is_in_place};
+use crate::internal::marks::{ABORTED, ALLOWANCE, Abort, Allowance, Marked, RECALLED, Recall, has_application};
 use crate::kernel::{Step, Write};
 use crate::policy::progress::{PROGRESS, Progress};
 use crate::policy::snapshot::VERIFIED;
@@ -135,7 +135,9 @@ impl Rules<'_> {
         gates: &[GateState],
     ) -> Option<Allowance> {
         let activation = self.view.candidate().and_then(|(activation, _)| activation.uid());
-        let activation = activation.or_else(|| is_in_place(&self.view.stage).then(|| self.view.id()))?;
+        let withholds =
+            activation.is_none() && progress.is_some_and(|it| it.rollout.steps.iter().any(|step| step.traffic < 100));
+        let activation = activation.or_else(|| has_application(&self.view.stage).then(|| self.view.id()))?;
         let step = progress.and_then(Progress::current_step);
         let (stored, until) = (self.view.stage.value(&ALLOWANCE), self.gates.next_change(gates));
         if let Some(time) = until {
@@ -158,6 +160,7 @@ impl Rules<'_> {
             step: number,
             traffic: step.map_or(100, |step| step.traffic),
             splits: progress.is_some_and(|it| it.rollout.steps.iter().any(|step| (1..100).contains(&step.traffic))),
+            withholds,
             until: digest.as_ref().and(until),
             digest: digest.unwrap_or_default(),
         };

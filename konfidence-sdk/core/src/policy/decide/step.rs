@@ -7,7 +7,7 @@ use konfidence_types::policy::{Outcome, RolloutStep};
 
 use super::Rules;
 use crate::clock::after;
-use crate::internal::marks::is_in_place;
+use crate::internal::marks::has_application;
 use crate::internal::marks::journal::{Decision, Journal};
 use crate::policy::checks::Run;
 use crate::policy::progress::Progress;
@@ -33,7 +33,7 @@ impl Rules<'_> {
         self.require_backends(progress)?;
         let step = progress.current_step().cloned();
         let needs_open_gates =
-            (progress.step > 0 || is_in_place(&view.stage)) && step.as_ref().is_none_or(|step| step.traffic > 0);
+            (progress.step > 0 || has_application(&view.stage)) && step.as_ref().is_none_or(|step| step.traffic > 0);
         if !is_open && !view.has_users() && needs_open_gates {
             progress.entered = None;
             return Ok(());

@@ -141,5 +141,5 @@ fn returns_to(stage: &Stage, vector: &str) -> bool {
     let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
     active.is_some_and(|it| it.vector == vector)
         && Abort::of(stage, &stage.spec.vector).is_some()
-        && !marks::is_in_place(stage)
+        && !marks::has_application(stage)
 }

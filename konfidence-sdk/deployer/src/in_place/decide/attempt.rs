@@ -1,38 +1,34 @@
 //! The next record: an attempt goes through its phases, or is given up, and the application returns (D23 to D35).
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::event::Severity;
-use konfidence_sdk_core::internal::list;
 use konfidence_sdk_core::internal::marks::{ALLOWANCE, MARK, Marked};
 use konfidence_sdk_core::internal::retried;
 use konfidence_types::deployer::APPLICATION_OBJECT;
-use konfidence_types::deployer::DeployerEvent::{MigrationSucceeded, ObjectsKept};
+use konfidence_types::deployer::DeployerEvent::MigrationSucceeded;
 use konfidence_types::deployer::DeployerReason::{Deploying, InvalidVector, VectorUnreadable, WaitingForPolicy};
 use konfidence_types::extension::ADOPTED;
 
 use super::Rules;
+use super::phases::migration;
 use crate::components::RETRIES;
-use crate::in_place::flux::{Role, suffix};
-use crate::in_place::progress::{Progress, Slot};
+use crate::in_place::progress::Progress;
 use crate::in_place::read::ReadApplication;
-use crate::in_place::record::{Attempt, Installed, Phase, Release, Way};
+use crate::in_place::record::{Attempt, Phase, Release, Way};
 use crate::in_place::steps::{Action, Step};
 
 /// How much longer than Flux a phase waits, so that Flux's own message with the cause usually arrives first.
 const GRACE: SignedDuration = SignedDuration::from_secs(30);
-/// How long Flux may fail to apply the objects. A webhook may be down, but a missing right stays missing.
-const PATIENCE: SignedDuration = SignedDuration::from_secs(30);
-/// Maximum number of objects that are remembered as left behind.
-const MAX_LEFT_BEHIND: usize = 100;
 
 impl Rules<'_> {
     pub(super) fn advance(&mut self) {
-        let (view, stored) = (self.view, &self.view.stored.record);
+        let view = self.view;
         if view.stored.map.is_some() {
             (self.next.stage, self.next.is_left) = (self.draft.facts.key.name().into(), false);
         }
         self.follow_stage();
+        self.note_readiness();
         let wanted = view.current().filter(|id| view.abort().is_none() && self.next.active.as_ref() != Some(id));
         let is_imminent = match (self.next.attempt.clone(), wanted) {
             (Some(attempt), wanted) => self.follow(&attempt, wanted.as_ref() == Some(&attempt.id)),
@@ -42,12 +38,8 @@ impl Rules<'_> {
         if !is_imminent {
             self.return_to_active();
         }
-        if let (Some(installed), Some(slot)) = (&mut self.next.installed, view.slot(Role::Application))
-            && stored.installed.as_ref() == Some(installed)
-            && slot.progress() == Progress::Ready
-        {
-            installed.ready_at = slot.stamp();
-        }
+        self.tend_copies();
+        self.adjust();
         self.next.tidy();
     }
 
@@ -80,7 +72,7 @@ impl Rules<'_> {
         match found {
             Ok(release) => {
                 (self.next.stage, self.next.attempts) = (self.draft.facts.key.name().into(), self.next.attempts + 1);
-                self.enter(&id, Phase::Fetch, &release);
+                self.enter(&id, Phase::Fetch, &release, false);
                 self.next.releases.insert(id, release);
                 true
             }
@@ -110,6 +102,8 @@ impl Rules<'_> {
     /// Moves an attempt on, or ends it. Returns whether its vector is installed, or is about to be.
     fn follow(&mut self, attempt: &Attempt, is_wanted: bool) -> bool {
         let Some(release) = self.next.releases.get(&attempt.id).cloned() else { return false };
+        let attempt = &self.with_limit_on_shortage(attempt, &release);
+        self.next.attempt = Some(attempt.clone());
         let progress = self.progress_of(attempt, &release);
         if let (Phase::Migration(index), Progress::Ready) = (attempt.phase, &progress) {
             self.next.remember(&release.vector, |done| done.migrations = index + 1);
@@ -134,45 +128,19 @@ impl Rules<'_> {
             Progress::Retrying(_) if attempt.phase == Phase::Fetch => return false,
             _ => {}
         }
+        let is_installed = |it: &Attempt| it.phase >= if it.is_in_place { Phase::Update } else { Phase::Settle };
         self.holdup.is_none()
-            && self
-                .next
-                .attempt
-                .as_ref()
-                .is_some_and(|it| matches!(it.phase, Phase::Fetch | Phase::Update | Phase::Done))
-    }
-
-    /// Returns how far the present phase is. One that has reached its deadline has failed.
-    pub(super) fn progress_of(&mut self, attempt: &Attempt, release: &Release) -> Progress {
-        let (view, now) = (self.view, self.draft.facts.now);
-        let is_awaited = |slot: &&Slot| match (attempt.phase, slot.wanted.role) {
-            (Phase::Fetch, Role::Source) => release.artifacts().contains(&slot.wanted.digest),
-            (Phase::Stores | Phase::Migration(_), Role::Preparation) | (Phase::Update, Role::Application) => true,
-            _ => false,
-        };
-        let mut awaited = view.slots.iter().filter(is_awaited).map(|slot| (slot, slot.progress()));
-        let Some((slot, progress)) = awaited.find(|(_, progress)| *progress != Progress::Ready) else {
-            return Progress::Ready;
-        };
-        let mut has_come = |time: Timestamp| {
-            if now < time {
-                self.draft.plan.wake_at(time);
-            }
-            time <= now
-        };
-        match progress {
-            Progress::Retrying(why) if slot.has_tried() && has_come(after(attempt.since, PATIENCE)) => {
-                Progress::Failed(why)
-            }
-            Progress::Working(why) | Progress::Retrying(why) if attempt.deadline.is_some_and(&mut has_come) => {
-                Progress::Failed(format!("it has reached its timeout of {}: {why}", release.plan.timeout))
-            }
-            progress => progress,
-        }
+            && self.next.attempt.as_ref().is_some_and(|it| it.phase == Phase::Fetch || is_installed(it))
     }
 
     /// Goes on from a phase that has succeeded.
     fn leave(&mut self, attempt: &Attempt, release: &Release) {
+        let (id, has_copy) = (&attempt.id, release.plan.layout.copy.is_some());
+        let is_in_place =
+            if attempt.phase == Phase::Fetch { self.goes_in_place(id, release) } else { attempt.is_in_place };
+        if attempt.phase == Phase::Fetch && !self.pass_gates(attempt, release, is_in_place) {
+            return;
+        }
         let done = self.next.done(&release.vector).cloned().unwrap_or_default();
         let history = self.view.stage.status.iter().flat_map(|status| &status.vector_history);
         let has_run = done.has_run || history.into_iter().any(|vector| *vector == release.vector);
@@ -181,33 +149,75 @@ impl Rules<'_> {
             (false, Some(_)) => Way::Forward,
             (false, None) => Way::First,
         };
-        let is_migrating = done.migrations < release.plan.migrations.len()
-            && (way == Way::Forward || (way == Way::First && release.plan.chart.is_none()));
+        // In place, Helm runs its hooks itself.
+        let jobs = if is_in_place { release.plan.migrations.len() } else { release.plan.jobs().count() };
+        let is_migrating =
+            done.migrations < jobs && (way == Way::Forward || (way == Way::First && release.plan.chart.is_none()));
         let phase = match attempt.phase {
-            Phase::Fetch if !self.may_begin(&attempt.id) => {
-                let message = "the vector is fetched, and waits for the policies of the Stage; `konfidence status` shows their gates";
-                self.holdup = Some((WaitingForPolicy, message.into()));
-                self.next.attempt = Some(Attempt { deadline: None, ..attempt.clone() });
-                return;
-            }
-            Phase::Fetch if is_migrating => Phase::Stores,
+            Phase::Fetch if is_migrating || (!is_in_place && self.view.active() != Some(id)) => Phase::Stores,
             Phase::Stores | Phase::Migration(_) if is_migrating => Phase::Migration(done.migrations),
-            Phase::Fetch | Phase::Stores | Phase::Migration(_) => Phase::Update,
-            Phase::Update => Phase::Done,
+            Phase::Fetch | Phase::Stores | Phase::Migration(_) if is_in_place => Phase::Update,
+            Phase::Update if !has_copy => Phase::Done,
+            Phase::Fetch | Phase::Stores | Phase::Migration(_) | Phase::Update => Phase::Prepare,
+            Phase::Prepare => Phase::Start,
+            Phase::Start => Phase::Verify,
+            Phase::Verify if self.has_pods_in_place_of(release) => Phase::Switch,
+            Phase::Switch => Phase::Drain,
+            Phase::Verify | Phase::Drain => Phase::Settle,
+            Phase::Settle => Phase::Done,
             Phase::Done => return,
         };
-        if attempt.phase == Phase::Fetch
-            && self.next.installed.is_none()
-            && self.view.stage.value(&ADOPTED) == Some(true)
-        {
-            self.next.adopted = release.plan.images.iter().filter(|pin| pin.only_pins_store).cloned().collect();
+        if attempt.phase == Phase::Fetch {
+            if self.next.installed.is_none() && self.view.stage.value(&ADOPTED) == Some(true) {
+                self.next.adopted = release.plan.images.iter().filter(|pin| pin.only_pins_store).cloned().collect();
+            }
+            self.ask_for_copy(id, release);
         }
-        self.enter(&attempt.id, phase, release);
+        self.enter(id, phase, release, is_in_place);
         match phase {
-            Phase::Update => self.install(&attempt.id, release, way),
+            Phase::Update => self.install(id, release, way, false),
+            Phase::Settle => self.install(id, release, if is_in_place { Way::Adjust } else { way }, true),
             Phase::Done => self.next.remember(&release.vector, |done| done.has_run = true),
             _ => {}
         }
+    }
+
+    /// D59. The active vector of a record that was lost runs side by side already.
+    fn goes_in_place(&self, id: &str, release: &Release) -> bool {
+        let active = self.next.active.as_ref().and_then(|active| self.next.releases.get(active));
+        release.plan.layout.copy.is_none()
+            || self.view.active() != Some(id) && active.is_none_or(|it| release.plan.needs_helm_for(&it.plan).is_some())
+    }
+
+    /// Returns whether an attempt may make its first change, and otherwise holds it or has it aborted (D41, D42).
+    fn pass_gates(&mut self, attempt: &Attempt, release: &Release, is_in_place: bool) -> bool {
+        if !self.may_begin(&attempt.id) {
+            let message =
+                "the vector is fetched, and waits for the policies of the Stage; `konfidence status` shows their gates";
+            self.holdup = Some((WaitingForPolicy, message.into()));
+            self.next.attempt = Some(Attempt { deadline: None, ..attempt.clone() });
+            return false;
+        }
+        let stage = &*self.view.stage;
+        let withholds =
+            stage.has(&MARK) && stage.value(&ALLOWANCE).is_some_and(|it| it.withholds && it.activation == attempt.id);
+        if !is_in_place || !withholds {
+            return true;
+        }
+        let active = self.next.active.as_ref().and_then(|active| self.next.releases.get(active));
+        let (why, remedy) = match active.and_then(|active| release.plan.needs_helm_for(&active.plan)) {
+            Some(object) => (format!("only Helm can create the new {object}"), ""),
+            None if release.plan.layout.copy.is_none() => {
+                ("it has no `sideBySide`".into(), "add that to konfidence.yaml, or ")
+            }
+            // A first release has no other vector to keep the users on.
+            None => return true,
+        };
+        self.failure = Some(format!(
+            "the vector would be updated in place, because {why}, and a step of the policy has less than all traffic; \
+             nothing has changed, so {remedy}have a gatekeeper override `steps`"
+        ));
+        false
     }
 
     /// D41
@@ -221,65 +231,15 @@ impl Rules<'_> {
         !stage.has(&MARK) || is_allowed || self.view.active() == Some(id)
     }
 
-    fn enter(&mut self, id: &str, phase: Phase, release: &Release) {
+    fn enter(&mut self, id: &str, phase: Phase, release: &Release, is_in_place: bool) {
         let since = self.draft.facts.now;
         // Flux may first finish its wait for the vector that it is still working on.
-        let is_busy = phase == Phase::Update && self.next.installed.as_ref().is_some_and(|it| it.ready_at.is_none());
+        let is_busy = matches!(phase, Phase::Update | Phase::Prepare | Phase::Settle)
+            && self.next.installed.as_ref().is_some_and(|it| it.ready_at.is_none());
         let before = self.next.installed_release().filter(|_| is_busy).map(|it| it.plan.timeout.as_signed_duration());
         let time = release.plan.timeout.as_signed_duration().saturating_add(before.unwrap_or_default());
-        let deadline = (phase != Phase::Done).then(|| after(after(since, time), GRACE));
-        self.next.attempt = Some(Attempt { id: id.into(), phase, since, deadline });
+        let deadline =
+            (!matches!(phase, Phase::Verify | Phase::Drain | Phase::Done)).then(|| after(after(since, time), GRACE));
+        self.next.attempt = Some(Attempt { id: id.into(), phase, since, deadline, is_in_place });
     }
-
-    /// Installs the active vector again, unless it is installed. Without one, what is installed stays.
-    fn return_to_active(&mut self) {
-        let installed = self.next.installed.as_ref().map(|installed| &installed.id);
-        let Some(id) = self.next.active.clone().filter(|active| installed != Some(active)) else { return };
-        if let Some(release) = self.next.releases.get(&id).cloned() {
-            self.install(&id, &release, Way::Return);
-        }
-    }
-
-    fn install(&mut self, id: &str, release: &Release, way: Way) {
-        let had = self.next.installed_release().into_iter().flat_map(|installed| &installed.plan.kept);
-        let dropped: Vec<_> = had.filter(|object| !release.plan.kept.contains(object)).cloned().collect();
-        if !dropped.is_empty() {
-            let note = format!("the application no longer has {}; delete what you do not need", list(&dropped, ", "));
-            self.events.push(self.event(Severity::Warning, ObjectsKept, note));
-        }
-        self.next.left_behind.extend(dropped);
-        self.next.left_behind.retain(|object| !release.plan.kept.contains(object));
-        // Generated names would let the list grow with every release.
-        while self.next.left_behind.len() > MAX_LEFT_BEHIND {
-            self.next.left_behind.pop_last();
-        }
-        self.next.installed = Some(Installed { id: id.into(), attempt: self.next.attempts, way, ready_at: None });
-    }
-
-    fn describe_failure(&self, attempt: &Attempt, release: &Release, why: &str) -> String {
-        let kubectl = format!("kubectl -n {}", self.draft.facts.key.namespace());
-        match attempt.phase {
-            Phase::Fetch => format!(
-                "Flux cannot fetch the vector, and nothing has changed: {why}; `konfidence doctor` checks its login"
-            ),
-            Phase::Stores => format!("the stores for the migrations are not ready: {why}; see `{kubectl} get pods`"),
-            Phase::Migration(index) => {
-                let job = migration(release, index);
-                let suffix = suffix(&attempt.id, self.next.attempts);
-                format!(
-                    "the migration {job} has failed, and no workload has changed: {why}; see `{kubectl} logs job/{job}{suffix}`"
-                )
-            }
-            Phase::Update | Phase::Done if release.plan.chart.is_some() => {
-                format!(
-                    "the update has failed: {why}; see `{kubectl} get events`, and for a hook `{kubectl} logs job/NAME`"
-                )
-            }
-            Phase::Update | Phase::Done => format!("the update has failed: {why}; see `{kubectl} get events`"),
-        }
-    }
-}
-
-pub(super) fn migration(release: &Release, index: usize) -> &str {
-    release.plan.migrations.get(index).map_or("", String::as_str)
 }

@@ -3,6 +3,9 @@
 //! | file | decides |
 //! |---|---|
 //! | `attempt` | the next record: the phases of an attempt, its abort, and the return to the active vector |
+//! | `phases` | how far the present phase is, and what its failure means for a user |
+//! | `installation` | which vector is installed, and with which adjustments |
+//! | `copies` | the addresses, the replicas and the end of each copy |
 //! | `objects` | the writes that make the objects of Flux what the stored record says |
 //! | `reports` | the conditions of each VectorDeployment |
 //!
@@ -10,7 +13,10 @@
 //! record has the evidence. So delivery never activates a vector that does not run.
 
 mod attempt;
+mod copies;
+mod installation;
 mod objects;
+mod phases;
 mod reports;
 
 use konfidence_sdk_core::event::{Event, Severity};

@@ -8,13 +8,15 @@ use konfidence_sdk_core::store::{Key, ObjectRef, Version};
 use konfidence_types::Stage;
 use konfidence_types::deployer::DeployerEvent::ApplicationLeftRunning;
 use konfidence_types::deployer::DeployerReason::{FluxMissing, NameOccupied};
-use konfidence_types::deployer::{APPLICATION_MANAGER, APPLICATION_OBJECT, OciRepository};
+use konfidence_types::deployer::{APPLICATION_MANAGER, APPLICATION_OBJECT, Kustomization, OciRepository};
 use konfidence_types::label::MANAGED_BY;
 
 use super::{Draft, Rules};
+use crate::in_place::copy;
+use crate::in_place::flux::Objects;
 use crate::in_place::load::Stored;
 use crate::in_place::progress::{Slot, is_ours};
-use crate::in_place::record::Record;
+use crate::in_place::record::{Record, Way};
 use crate::in_place::steps::{self, Action, Step, Write};
 use crate::snapshot::Verdict;
 use crate::steps::STYLE;
@@ -70,8 +72,8 @@ fn obstacle(slot: &Slot) -> Option<Verdict> {
 /// again. The application's own object is never touched, and keeps its source.
 fn put_away(stored: &Stored, wanted: &[Slot], deletes_sources: bool) -> Vec<Step> {
     let is_used = |name: &str| {
-        let mut applications =
-            stored.objects.iter().filter(|(_, it)| it.metadata.name.as_deref() == Some(APPLICATION_OBJECT));
+        let runs = |name: &str| name == APPLICATION_OBJECT || copy::id_of(name).is_some();
+        let mut applications = stored.objects.iter().filter(|(_, it)| it.metadata.name.as_deref().is_some_and(runs));
         applications.any(|(_, it)| it.spec["chartRef"]["name"] == name || it.spec["sourceRef"]["name"] == name)
     };
     let steps = stored.objects.iter().filter_map(|(kind, object)| {
@@ -81,6 +83,11 @@ fn put_away(stored: &Stored, wanted: &[Slot], deletes_sources: bool) -> Vec<Step
             WorkloadKind::OciRepository if deletes_sources && !is_used(name) => {
                 let source = OciRepository::from(object.clone());
                 Some(steps::write(Action::DeleteSource, Write::delete(&Key::of(&source), Version::of(&source))))
+            }
+            WorkloadKind::Kustomization if let Some(id) = copy::id_of(name) => {
+                let object = Kustomization::from(object.clone());
+                let delete = steps::write(Action::DeleteCopy, Write::delete(&Key::of(&object), Version::of(&object)));
+                stored.record.retired.contains(id).then_some(delete)
             }
             WorkloadKind::Kustomization if !spec::is_suspended(object) => {
                 let suspend = kind.edit(object, |it| it.spec["suspend"] = true.into());
@@ -101,7 +108,7 @@ pub(super) fn leave(draft: &mut Draft<'_>, stored: &Stored) {
         (None, Some(map)) => {
             writes.push(steps::write(Action::DeleteRecord, Write::delete(&stored.key, Version::of(&**map))));
         }
-        (Some((kind, _)), _) if !stored.record.is_left => {
+        (Some((kind, object)), _) if !stored.record.is_left => {
             let kubectl = format!("kubectl -n {} delete", key.namespace());
             let flux = format!(
                 "`{kubectl} helmreleases,kustomizations,ocirepositories -l {MANAGED_BY}={APPLICATION_MANAGER}`"
@@ -115,7 +122,17 @@ pub(super) fn leave(draft: &mut Draft<'_>, stored: &Stored) {
             );
             let stage = ObjectRef::named(&Key::<Stage>::new(key.namespace(), key.name()));
             let warning = STYLE.event(stage, Severity::Warning, ApplicationLeftRunning.as_str(), note);
-            writes.push(steps::write_record(stored, &Record { is_left: true, ..stored.record.clone() }).event(warning));
+            let mut record = Record { is_left: true, ..stored.record.clone() };
+            // D65: the stage's route has gone with the Stage.
+            if let Some(installed) = record.installed.as_mut().filter(|it| it.adjustments.is_routed) {
+                (installed.adjustments.is_routed, installed.way, installed.ready_at) = (false, Way::Adjust, None);
+                let wanted = Objects { record: &record, namespace: key.namespace(), authority: None }.application();
+                let slot = wanted.map(|wanted| Slot { wanted, stored: Seen::Found(object.clone().into()) });
+                let write =
+                    slot.filter(|slot| slot.current().is_none()).map(|slot| kind.edit(object, |it| slot.apply_to(it)));
+                writes.extend(write.map(|write| steps::write(Action::Write(*kind), write)));
+            }
+            writes.push(steps::write_record(stored, &record).event(warning));
         }
         _ => {}
     }

@@ -1,21 +1,23 @@
-//! The conditions of each VectorDeployment of a Stage (D33). Only the installed vector can be ready.
+//! The conditions of each VectorDeployment of a Stage (D33). Only a vector that is installed or has a copy can be ready.
 
 use konfidence_sdk_core::kernel::Notes;
-use konfidence_types::Conditions;
 use konfidence_types::condition_type::READY;
-use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
+use konfidence_types::delivery::ReleaseStep;
+use konfidence_types::delivery::condition_type::{SIDE_BY_SIDE, VECTOR_DEPLOYED};
 use konfidence_types::deployer::DeployerEvent;
 use konfidence_types::deployer::DeployerReason::{
-    Deploying, DeploymentStalled, FluxMissing, InvalidLandscape, InvalidVector, Migrating, NameOccupied, Replaced,
-    Returning, Superseded, UpdateFailed, Updating, VectorDeployed, WriteRefused,
+    Deploying, DeploymentStalled, FluxMissing, InvalidLandscape, InvalidVector, Migrating, NameOccupied, Preparing,
+    Replaced, Returning, Starting, Superseded, UpdateFailed, Updating, VectorDeployed, WriteRefused,
 };
 use kube::core::ResourceExt;
 
 use super::Rules;
-use super::attempt::migration;
+use super::phases::migration;
+use crate::in_place::copy::Running;
 use crate::in_place::flux::Role;
 use crate::in_place::progress::{Progress, Slot};
-use crate::in_place::record::{Installed, Phase, Way};
+use crate::in_place::record::{Attempt, Installed, Phase, Way};
+use crate::in_place::results;
 use crate::in_place::steps::{self, Action, Step, Write};
 use crate::snapshot::Verdict;
 use crate::steps::STYLE;
@@ -25,7 +27,8 @@ impl Rules<'_> {
     pub(super) fn reports(&mut self) -> (Vec<Step>, Vec<Step>) {
         let (mut withdrawals, mut confirmations) = (Vec::new(), Vec::new());
         for deployment in &self.view.deployments {
-            let (reason, message) = self.verdict(&deployment.name_any());
+            let id = deployment.name_any();
+            let (reason, message) = self.verdict(&id);
             let mut notes = Notes::of(STYLE, &**deployment, self.draft.facts.now);
             let needs_user = matches!(
                 reason,
@@ -47,15 +50,50 @@ impl Rules<'_> {
                 notes.set(type_, reason == VectorDeployed, reason, &message);
             }
             notes.stall(READY, needs_user);
-            if notes.conditions != deployment.conditions() {
-                let write = Write::edit_status(&**deployment, |it| {
-                    it.status.get_or_insert_default().conditions = notes.conditions;
-                });
+            self.note_step(&mut notes, &id);
+            let mut status = deployment.status.clone().unwrap_or_default();
+            (status.conditions, status.capacity) = (notes.conditions, self.capacity(&id));
+            if let Some(release) = self.next.releases.get(&id).filter(|_| reason == VectorDeployed) {
+                let results = || results::of(&release.plan.layout, self.draft.facts.key.namespace());
+                status.deployment_results = status.deployment_results.or_else(results);
+            }
+            if deployment.status.as_ref() != Some(&status) {
+                let write = Write::edit_status(&**deployment, |it| it.status = Some(status));
                 let reports = if reason == VectorDeployed { &mut confirmations } else { &mut withdrawals };
                 reports.push(steps::write(Action::Report, write).with_events(notes.events));
             }
         }
         (self.draft.permitted(withdrawals), self.draft.permitted(confirmations))
+    }
+
+    /// D66. A vector that is given up keeps the step in which it was.
+    fn note_step(&self, notes: &mut Notes, id: &str) {
+        let Some(release) = self.next.releases.get(id) else { return };
+        let Some(copy) = &release.plan.layout.copy else {
+            // Until it knows better, delivery takes a vector to be like the active one.
+            if !self.next.copies.is_empty() {
+                notes.set(SIDE_BY_SIDE, false, "InPlace", "the vector is updated in place");
+            }
+            return;
+        };
+        let step = match self.next.attempt.as_ref().filter(|it| it.id == id).map(|it| it.phase) {
+            _ if self.view.active() == Some(id) => ReleaseStep::Complete,
+            None => return,
+            Some(Phase::Fetch | Phase::Stores | Phase::Migration(_) | Phase::Update | Phase::Prepare) => {
+                ReleaseStep::Preparing
+            }
+            Some(Phase::Start) => ReleaseStep::Starting,
+            Some(Phase::Verify) => ReleaseStep::Verifying,
+            Some(Phase::Switch | Phase::Drain | Phase::Settle) => ReleaseStep::Settling,
+            Some(Phase::Done) => ReleaseStep::Complete,
+        };
+        notes.set(SIDE_BY_SIDE, true, step, format!("side by side: {}", copy.names()));
+    }
+
+    /// D61
+    fn capacity(&self, id: &str) -> Option<i32> {
+        let (_, release) = self.next.candidate().filter(|(it, _)| it.id == id && it.phase == Phase::Verify)?;
+        Some(self.shortage(self.next.copy_of(release)?)?.0)
     }
 
     fn verdict(&mut self, id: &str) -> Verdict {
@@ -68,37 +106,63 @@ impl Rules<'_> {
             let stays = if stays { "; it stays installed, because no earlier vector is known" } else { "" };
             return (UpdateFailed, format!("{abort}{stays}"));
         }
-        match (self.next.attempt.clone().filter(|it| it.id == id), &self.next.installed) {
-            (Some(attempt), _) if attempt.phase != Phase::Done && is_current => {
-                let Some(release) = self.next.releases.get(id).cloned() else { return (Deploying, String::new()) };
-                let (reason, doing) = match attempt.phase {
-                    Phase::Fetch => (Deploying, "Flux fetches the vector".to_owned()),
-                    Phase::Stores => (Migrating, "what the migrations need is being created".to_owned()),
-                    Phase::Migration(index) => {
-                        (Migrating, format!("the migration {} runs", migration(&release, index)))
-                    }
-                    Phase::Update | Phase::Done => {
-                        (Updating, "Flux updates the application, and waits for its pods".to_owned())
-                    }
-                };
-                // The slots are those of the stored record, and what Flux says while it works tells a user nothing.
-                let is_stored = self.view.stored.record.attempt.as_ref() == Some(&attempt);
-                match is_stored.then(|| self.progress_of(&attempt, &release)) {
-                    Some(Progress::Retrying(why) | Progress::Failed(why)) => (reason, format!("{doing}: {why}")),
-                    _ => (reason, doing),
-                }
-            }
-            (attempt, Some(installed))
-                if installed.id == id && (attempt.is_some() || self.next.active.as_deref() == Some(id)) =>
-            {
-                self.health(installed)
-            }
+        let attempt = self.next.attempt.clone().filter(|it| it.id == id);
+        if let Some(attempt) = attempt.as_ref().filter(|it| it.phase != Phase::Done && is_current) {
+            return self.verdict_on_attempt(attempt);
+        }
+        let is_wanted = attempt.is_some() || self.next.active.as_deref() == Some(id);
+        let own = self.next.releases.get(id).and_then(|release| self.next.copy_of(release)).filter(|_| is_wanted);
+        let copy = own.or_else(|| self.next.copies.values().find(|running| running.served.contains(id)));
+        match (copy, &self.next.installed) {
+            (Some(running), _) if let Some(outage) = self.outage(running) => outage,
+            (_, Some(installed)) if installed.id == id && is_wanted => self.health(installed),
+            (Some(_), _) => (VectorDeployed, "the pods of this vector run".into()),
             _ if self.view.active() == Some(id) && !is_current => {
                 (Replaced, "a newer vector has taken its place".into())
             }
             _ if is_current => (Deploying, "it waits for the end of the previous vector's attempt".into()),
             _ => (Superseded, "the Stage asks for another vector".into()),
         }
+    }
+
+    fn verdict_on_attempt(&mut self, attempt: &Attempt) -> Verdict {
+        let Some(release) = self.next.releases.get(&attempt.id).cloned() else { return (Deploying, String::new()) };
+        if let Some(running) = self.next.copy_of(&release).filter(|_| attempt.phase >= Phase::Verify) {
+            let shortage = self.shortage(running).filter(|_| attempt.phase == Phase::Verify);
+            if let Some(verdict) = self.outage(running).or(shortage.map(|(_, why)| (VectorDeployed, why))) {
+                return verdict;
+            }
+        }
+        let (reason, doing) = match attempt.phase {
+            Phase::Fetch => (Deploying, "Flux fetches the vector".to_owned()),
+            Phase::Stores if !attempt.is_in_place => (Preparing, "new stores and accounts are being created".into()),
+            Phase::Stores => (Migrating, "what the migrations need is being created".into()),
+            Phase::Migration(index) => (Migrating, format!("the migration {} runs", migration(&release, index))),
+            Phase::Update | Phase::Done => (Updating, "Flux updates the application, and waits for its pods".into()),
+            Phase::Prepare => {
+                (Preparing, "the vector gets Services of its own, and the others are kept from its pods".into())
+            }
+            Phase::Start => (Starting, "its pods start".into()),
+            Phase::Verify => (VectorDeployed, "its pods are ready".into()),
+            Phase::Switch => (VectorDeployed, "the application's Services move to the vector".into()),
+            Phase::Drain => (VectorDeployed, "the pods that ran in place finish their requests".into()),
+            Phase::Settle => {
+                (VectorDeployed, "the application's Services, workers and stores move to the vector".into())
+            }
+        };
+        // The slots are those of the stored record, and what Flux says while it works tells a user nothing.
+        let is_stored = self.view.stored.record.attempt.as_ref() == Some(attempt);
+        match is_stored.then(|| self.progress_of(attempt, &release)) {
+            Some(Progress::Retrying(why) | Progress::Failed(why)) => (reason, format!("{doing}: {why}")),
+            _ => (reason, doing),
+        }
+    }
+
+    /// Returns the verdict on a copy with a Deployment that has no ready pod.
+    fn outage(&self, running: &Running) -> Option<Verdict> {
+        let names = running.copy().deployments.keys().filter(|name| running.replicas(name) > 0);
+        let down = names.map(|name| running.copy().name_of(name)).find(|own| self.view.ready_replicas(own) == 0)?;
+        Some((Deploying, format!("Deployment {down} has no ready pod; check its pods, or push another vector")))
     }
 
     /// Returns the verdict on the installed vector. Flux reports `Unknown` during each routine check, which changes nothing.
@@ -108,7 +172,7 @@ impl Rules<'_> {
         let was_ready = installed.ready_at.is_some() && installed.ready_at == slot.and_then(Slot::stamp);
         let is_returning = installed.way == Way::Return && installed.ready_at.is_none();
         match slot.map_or(Progress::Working("it is being installed again".into()), Slot::progress) {
-            Progress::Ready | Progress::Working(_) if was_ready => {
+            Progress::Ready | Progress::Working(_) if was_ready || installed.way == Way::Adjust => {
                 (VectorDeployed, "the application runs this vector".into())
             }
             Progress::Failed(why) => (DeploymentStalled, format!("{why}; remove the cause, or push another vector")),

@@ -2,8 +2,10 @@
 //!
 //! ```text
 //!   vector ─► component of the type ARTIFACT ─┬─ config: a `Plan` for each stage
-//!                                             └─ layer:  STAGE/all, STAGE/stores and STAGE/migration-N, as rendered
+//!                                             └─ layer:  a folder for each stage and `Part`
 //! ```
+
+pub mod layout;
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -13,6 +15,7 @@ use konfidence_types::GoDuration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use self::layout::Layout;
 use super::vector::Content;
 use super::{Action, Descriptor, Digest, Failure, Logins, Reference, Registry, RegistryError, RegistryExt};
 
@@ -68,6 +71,9 @@ pub struct Plan {
     pub migrations: Vec<String>,
     /// The objects that are never pruned, as `KIND NAME`.
     pub kept: Vec<String>,
+    /// Which of its objects exist once for each vector, and how requests reach them.
+    #[serde(default, skip_serializing_if = "Layout::is_empty")]
+    pub layout: Layout,
 }
 
 /// A Helm release.
@@ -135,8 +141,12 @@ pub enum Part {
     All,
     /// What has to exist before the migrations.
     Stores,
-    /// The Job at this index of [`Plan::migrations`], with its config.
+    /// The Job at this index of [`Plan::jobs`], with its config.
     Migration(usize),
+    /// The Services of the copy, whose addresses its pods need.
+    CopyServices,
+    /// All objects of the copy.
+    Copy,
 }
 
 impl Application {
@@ -150,6 +160,34 @@ impl Plan {
     /// Returns one for manifests without pins and migrations.
     pub fn new(namespace: String, timeout: GoDuration) -> Self {
         Self { namespace, timeout, ..Self::default() }
+    }
+
+    /// Returns the migrations, and then the hooks that run as migrations.
+    pub fn jobs(&self) -> impl Iterator<Item = &String> {
+        self.migrations.iter().chain(self.layout.copy.iter().flat_map(|copy| &copy.hooks))
+    }
+
+    /// Returns an object that the copy needs, that `active` lacks, and that only an upgrade of Helm can create (D59).
+    pub fn needs_helm_for(&self, active: &Self) -> Option<&String> {
+        let mut needs = self.layout.copy.iter().flat_map(|copy| &copy.needs);
+        needs.find(|it| !active.layout.generated.contains(*it) && !active.kept.contains(it))
+    }
+
+    /// Returns what an approver has to know about a release that follows `active`, and cannot see in its objects.
+    pub fn remarks(&self, active: Option<&Self>) -> Vec<String> {
+        let Some(active) = active else { return Vec::new() };
+        let [before, after] = [active, self].map(|plan| plan.layout.copy.as_ref().map(layout::Copy::names));
+        let changed = (before != after).then(|| {
+            let [before, after] = [before, after].map(|names| names.unwrap_or_else(|| "nothing".into()));
+            format!("it changes what runs side by side from {before} to {after}, so versions can mix for a moment")
+        });
+        let early = self.needs_helm_for(active).map(|object| {
+            format!(
+                "it goes in place, because only Helm can create the new {object}; a step with less than all traffic \
+                 then needs an override of `steps`"
+            )
+        });
+        changed.into_iter().chain(early).collect()
     }
 }
 
@@ -188,6 +226,8 @@ impl Part {
             Self::All => format!("{stage}/all"),
             Self::Stores => format!("{stage}/stores"),
             Self::Migration(index) => format!("{stage}/migration-{}", index + 1),
+            Self::CopyServices => format!("{stage}/copy-services"),
+            Self::Copy => format!("{stage}/copy"),
         }
     }
 
@@ -262,16 +302,16 @@ pub async fn read(
     Ok((serde_json::from_slice(&registry.read_blob(&at, &config).await?).map_err(|error| invalid(&error))?, layer))
 }
 
-/// Returns all objects of one stage of the application at `reference`, with their images as they run. There are none if it
-/// lacks that stage.
+/// Returns the plan of one stage of the application at `reference`, and all its objects with their images as they run. There
+/// are none if it lacks that stage.
 pub async fn read_objects(
     registry: &dyn Registry,
     logins: &dyn Logins,
     reference: &Reference,
     stage: &str,
-) -> Result<Vec<Value>, Failure> {
+) -> Result<(Option<Plan>, Vec<Value>), Failure> {
     let ((application, layer), at) = (read(registry, logins, reference).await?, logins.location(reference));
-    let Some(plan) = application.stages.get(stage) else { return Ok(Vec::new()) };
+    let Some(plan) = application.stages.get(stage) else { return Ok((None, Vec::new())) };
     let packed = registry.read_blob_within(&at, &layer, MAX_BYTES as u64).await?;
     let files: Vec<_> =
         (0..plan.migrations.len()).map(Part::Migration).chain([Part::All]).map(|it| it.file(stage)).collect();
@@ -281,7 +321,7 @@ pub async fn read_objects(
     for object in &mut objects {
         pin_images(object, &plan.images);
     }
-    Ok(objects)
+    Ok((Some(plan.clone()), objects))
 }
 
 /// Returns each object as YAML, by `KIND NAME`, for showing a difference.

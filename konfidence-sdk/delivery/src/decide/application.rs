@@ -1,24 +1,36 @@
-//! A Stage whose application is updated in place. It has no route, so its deployer's reports say what serves (D40).
+//! A Stage with a pushed application. Without a route, its deployer's reports say what serves (D40).
 
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::stages::application_target;
 use konfidence_sdk_core::kernel::Notes;
-use konfidence_types::ServingReason::{self, BackendNotReady, InPlace, NeverActivated, Updating};
+use konfidence_types::ServingReason::{self, BackendNotReady, InPlace, NeverActivated, SideBySide, Updating};
 use konfidence_types::delivery::ActiveVector;
-use konfidence_types::delivery::condition_type::{IN_PLACE, VECTOR_DEPLOYED};
+use konfidence_types::delivery::condition_type::{IN_PLACE, SIDE_BY_SIDE, VECTOR_DEPLOYED};
 use konfidence_types::deployer::DeployerReason;
 
 use super::Rules;
+use super::side_by_side::step_of;
 use crate::snapshot::{Generation, reported};
 
 impl Rules<'_> {
-    pub(super) fn is_in_place(&self) -> bool {
+    pub(super) fn has_application(&self) -> bool {
         application_target(&self.view.targets).is_some()
     }
 
-    /// Sets or removes the condition by which policies know how the Stage is updated.
-    pub(super) fn note_in_place(&self, notes: &mut Notes) {
-        if self.is_in_place() {
+    /// Returns whether the current vector has users as soon as it is deployed.
+    pub(super) fn is_in_place(&self) -> bool {
+        self.has_application() && self.current.as_ref().and_then(step_of).is_none()
+    }
+
+    /// Sets or removes the conditions by which policies and users know how the Stage is updated.
+    pub(super) fn note_application(&self, notes: &mut Notes, record: Option<&ActiveVector>) {
+        if let Some((step, message)) = self.release_step(record) {
+            notes.set(IN_PLACE, false, SIDE_BY_SIDE, message);
+            notes.set(SIDE_BY_SIDE, true, step, message);
+            return;
+        }
+        notes.remove(SIDE_BY_SIDE);
+        if self.has_application() {
             notes.set(
                 IN_PLACE,
                 true,
@@ -31,12 +43,15 @@ impl Rules<'_> {
     }
 
     /// Returns the reason and the message of `Serving`.
-    pub(super) fn serving_in_place(&self, record: Option<&ActiveVector>) -> (ServingReason, String) {
+    pub(super) fn serving_without_route(&self, record: Option<&ActiveVector>) -> (ServingReason, String) {
         let Some(record) = record else { return (NeverActivated, "no vector has been active yet".into()) };
         let active = self.view.children(record.stage_generation, &record.vector);
         let (id, wanted) = (&active.id, self.current.as_ref().map_or("", |current| &current.id));
         let report = active.deployment.own().and_then(|it| reported(it, VECTOR_DEPLOYED));
         match report.and_then(|it| it.reason.parse().ok()) {
+            _ if !self.is_in_place() && self.is_settling() && self.abort().is_none() && wanted != id => {
+                (Updating, format!("users move to vector {wanted}; if it does not settle, {id} returns"))
+            }
             Some(DeployerReason::Replaced)
                 if self.current.as_ref().and_then(Generation::ready_deployment).is_some() =>
             {
@@ -50,6 +65,9 @@ impl Rules<'_> {
             }
             _ if let Some(outage) = self.outage.as_ref().filter(|_| self.is_recorded(id)) => {
                 (BackendNotReady, outage.message.clone())
+            }
+            _ if active.ready_deployment().is_some() && step_of(&active).is_some() => {
+                (SideBySide, format!("serving vector {id} through the application's own Services"))
             }
             _ if active.ready_deployment().is_some() => (InPlace, format!("serving vector {id} in place")),
             _ => {
