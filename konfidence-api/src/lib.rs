@@ -35,4 +35,4 @@ mod server;
 pub use arguments::Arguments;
 pub use development::Development;
 #[doc(hidden)]
-pub use read::manifests::difference;
+pub use read::manifests::{difference, remarks};

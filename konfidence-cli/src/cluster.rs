@@ -106,6 +106,21 @@ impl ClusterArgs {
         Ok(Cluster::new(retry::reads(client), namespace, url))
     }
 
+    /// Returns the options by which kubectl reaches the same cluster as the same user.
+    pub(crate) fn for_kubectl(&self) -> Vec<String> {
+        let kubeconfig = self.kubeconfig.as_ref().map(|path| path.display().to_string());
+        let single = [
+            ("kubeconfig", &kubeconfig),
+            ("context", &self.context),
+            ("cluster", &self.cluster),
+            ("user", &self.user),
+            ("server", &self.server),
+            ("as", &self.impersonated),
+        ];
+        let single = single.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value.as_ref()?)));
+        single.chain(self.impersonated_groups.iter().map(|group| format!("--as-group={group}"))).collect()
+    }
+
     /// Returns whether an option, a kubeconfig or a pod names a cluster, usable or not.
     pub(crate) fn names_a_cluster(&self) -> bool {
         self.server.is_some() || !matches!(Access::find(&self.choice()), Err(AccessError::NoCluster { .. }))

@@ -7,7 +7,7 @@ use konfidence_types::VectorPromotion;
 use kube::{Resource, ResourceExt};
 use serde::Serialize;
 
-use crate::application::is_in_place;
+use crate::application::has_application;
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
@@ -108,7 +108,8 @@ impl OutcomeArgs {
         }
         let written = cluster.policies().stage(&stage).await;
         // In place a release can fail without any policy, so a wait that ended here would report a wrong success.
-        if written.as_ref().is_ok_and(|it| is_in_place(it)) || (awaits_clearance(promotion) && has_rollout(&*written?))
+        if written.as_ref().is_ok_and(|it| has_application(it))
+            || (awaits_clearance(promotion) && has_rollout(&*written?))
         {
             self.follow(cluster, &stage, &promotion.spec.vector).await?;
         }

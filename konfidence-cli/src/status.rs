@@ -1,6 +1,8 @@
 //! `konfidence status`: the overview of a project, as a table of its stages and a line for each thing that waits.
 
 use clap::Args;
+use konfidence_sdk::delivery::release_steps;
+use konfidence_sdk::kernel::FactState;
 use konfidence_sdk::policy::StageGates;
 use konfidence_sdk::promotion::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, WaitOverview, split_vector,
@@ -100,6 +102,15 @@ impl Status {
             say("")?;
         }
         notes.iter().try_for_each(say)?;
+        for stage in overview.chains.iter().flat_map(|chain| &chain.stages) {
+            let Some(mut release) = stage.serving.as_ref().and_then(|it| release_steps(&it.conditions)) else {
+                continue;
+            };
+            if release.state == FactState::Done {
+                release.facts.clear();
+            }
+            say_lines(&format!("\n{}: {release}", stage_name(stage)))?;
+        }
         for gates in &policies {
             gates.facts().iter().try_for_each(|fact| say_lines(&format!("\n{}: {fact}", gates.stage)))?;
         }

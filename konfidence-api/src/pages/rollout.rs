@@ -1,11 +1,12 @@
 //! A rollout on a page: its steps, the shares, and a plot of each query against its limits.
 
 use konfidence_sdk::Timestamp;
+use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::policy::{Reading, RolloutState, StageGates};
 use konfidence_sdk::types::policy::{Outcome, PREVIEW_HEADER};
 use maud::{Markup, html};
 
-use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, NOTE, WAITING, card, meter};
+use super::parts::{ACTIVE, BLOCKED, DONE, FAILED, Look, NOTE, WAITING, card, meter};
 use super::policies::{self, stage_link};
 use super::text::{Marks, at, countdown, sentence, span};
 
@@ -18,7 +19,7 @@ pub(super) fn show(gates: &StageGates, marks: &Marks, now: Timestamp) -> Markup 
         @if let Some(rollout) = &gates.rollout { (card("Rollout", &gates.stage.to_string(), &html! {
             div.body.stack { (state(rollout, marks, now)) }
             footer {
-                @if rollout.ends.is_some() && !rollout.is_in_place && !rollout.is_watched { span.grow.dim.small { "Preview with " code { (PREVIEW_HEADER) ": " (rollout.preview.as_ref().unwrap_or(&rollout.id)) } } } @else { span.grow {} }
+                @if rollout.ends.is_some() && !rollout.is_in_place && !rollout.is_watched { span.grow.dim.small { "Preview with " code { (preview(gates, rollout)) } } } @else { span.grow {} }
                 @if rollout.is_aborted { a.button href=(dialog("retry")) { "Retry…" } }
                 @if rollout.failure.is_none() && !rollout.is_watched {
                     @if rollout.pause.is_none() && rollout.steps.len() >= usize::try_from(rollout.step).unwrap_or(0) {
@@ -30,6 +31,29 @@ pub(super) fn show(gates: &StageGates, marks: &Marks, now: Timestamp) -> Markup 
             }
         })) }
     }
+}
+
+fn preview(gates: &StageGates, rollout: &RolloutState) -> String {
+    if rollout.is_blue_green {
+        return format!("konfidence preview stage/{} -n {}", gates.stage, gates.stage.project);
+    }
+    format!("{PREVIEW_HEADER}: {}", rollout.preview.as_ref().unwrap_or(&rollout.id))
+}
+
+/// Shows the five steps of a release that runs side by side, and its workloads (D66).
+pub(super) fn release(release: &Fact) -> Markup {
+    let now = release.facts.iter().find(|step| matches!(step.state, FactState::Active | FactState::Failed));
+    card(
+        "Release",
+        &release.text,
+        &html! { div.body.stack {
+            ol.row.wrap aria-label="Steps of the release" { @for step in &release.facts {
+                @let name = step.details.get("name").and_then(|name| name.as_str()).unwrap_or_default();
+                li aria-current=[(Some(step) == now).then_some("step")] { (Look::of(step.state).badge(name)) }
+            } }
+            p { (sentence(&now.map_or("all steps are done".into(), |step| format!("step {}", step.text)))) }
+        } },
+    )
 }
 
 pub(super) fn state(rollout: &RolloutState, marks: &Marks, now: Timestamp) -> Markup {

@@ -94,6 +94,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                         div { (marks.vector(wanted)) " has not become active, and has no traffic." }
                     }))
                 }
+                @for release in explanation.about("side-by-side") { (rollout::release(release)) }
                 @if let Some(gates) = &gates { (policies::banner(gates)) (rollout::show(gates, &marks, now)) }
                 @if said.is_empty() && spared.is_none() {
                     (NOTE.callout(&html! {

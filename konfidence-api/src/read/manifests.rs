@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use konfidence_sdk::registry::application::Plan;
 use similar::TextDiff;
 
 /// Maximum number of lines of a difference in a dialog.
@@ -49,6 +50,11 @@ pub fn difference(
         }
     }
     lines
+}
+
+/// Returns a line for each thing that an approver has to know about the release of `after`, and cannot see in its objects.
+pub fn remarks(before: Option<&Plan>, after: Option<&Plan>) -> Vec<String> {
+    after.iter().flat_map(|plan| plan.remarks(before)).map(|remark| format!("Note: {remark}.")).collect()
 }
 
 #[cfg(test)]

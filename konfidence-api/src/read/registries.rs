@@ -238,13 +238,16 @@ impl Registries {
         }
         let (registry, logins, name) = (self.context.registry(), self.logins(&call.project), stage.to_owned());
         let read = async move {
-            let (logins, mut objects) = (logins()?, [BTreeMap::new(), BTreeMap::new()]);
+            let (logins, mut objects) = (logins()?, [(None, BTreeMap::new()), (None, BTreeMap::new())]);
             for (objects, reference) in objects.iter_mut().zip(sides) {
                 let Some(reference) = reference.transpose()? else { continue };
                 let read = application::read_objects(&*registry, &logins, &reference, &name).await;
-                *objects = application::texts(&read.map_err(|it| it.with_flag_remedy())?);
+                let (plan, read) = read.map_err(|it| it.with_flag_remedy())?;
+                *objects = (plan, application::texts(&read));
             }
-            Ok(manifests::difference(&objects[0], &objects[1], manifests::MAX_LINES))
+            let [before, after] = objects;
+            let remarks = manifests::remarks(before.0.as_ref(), after.0.as_ref());
+            Ok([remarks, manifests::difference(&before.1, &after.1, manifests::MAX_LINES)].concat())
         };
         self.manifests
             .get(call, (format!("{from} {to} {stage}"), Resource::of::<VectorPromotion>(), VECTOR_LIFETIME), read)

@@ -129,7 +129,7 @@ pub(crate) fn standing(stage: &Stage) -> (Standing, &'static str) {
         (Some("Active"), _) if active.is_none_or(|active| active.vector != stage.spec.vector) => {
             (Standing::Moving, "Deploying")
         }
-        (Some("Active"), Some("RouteProgrammed" | "InPlace") | None) => (Standing::Well, "Serving"),
+        (Some("Active"), Some("RouteProgrammed" | "InPlace" | "SideBySide") | None) => (Standing::Well, "Serving"),
         (Some("Active"), Some("NoExposedResults")) => (Standing::Well, "Active"),
         (Some("Activating"), _) if is_marked(stage) => (Standing::Moving, "Rolling out"),
         (Some("Active"), Some("RouteUpdating" | "Updating")) | (Some("Activating"), _) => {
@@ -145,7 +145,7 @@ pub(crate) fn standing(stage: &Stage) -> (Standing, &'static str) {
 pub(crate) fn is_served_after_failure(stage: &Stage) -> bool {
     let reason = |type_| Some(&*condition(&stage.status.as_ref()?.conditions, type_)?.reason);
     reason(condition_type::READY) == Some("ActivationFailed")
-        && matches!(reason(condition_type::SERVING), Some("RouteProgrammed" | "InPlace"))
+        && matches!(reason(condition_type::SERVING), Some("RouteProgrammed" | "InPlace" | "SideBySide"))
 }
 
 /// Returns the vector that a Stage serves, or the one that it asks for if nothing reports that.

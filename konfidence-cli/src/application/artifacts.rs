@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use jiff::Timestamp;
-use konfidence_sdk::registry::application::{self, Application, MAX_BYTES, MAX_LAYER_BYTES, MAX_PLAN_BYTES, Part};
+use konfidence_sdk::registry::application::{self, Application, MAX_BYTES, MAX_LAYER_BYTES, MAX_PLAN_BYTES};
 use konfidence_sdk::registry::vector::{Component, Content, Format, Vector};
 use konfidence_sdk::registry::{Artifact, Bytes, Descriptor, Digest, Manifest, Reference, canonical_json, media_type};
 use serde_json::{Value, json};
 
 use super::config::{Config, FILE};
-use super::objects::{Object, images_of};
+use super::objects::Object;
+use super::parts::parts;
 use super::source::Rendered;
 
 /// The contents of files, by their path.
@@ -126,7 +127,7 @@ fn application(config: &Config, stages: &[Rendered]) -> Result<Artifact, String>
 }
 
 /// Writes objects as JSON, in which no reader of YAML can take a string for a number. YAML refuses some raw characters.
-fn lines(objects: &[&Object]) -> Vec<u8> {
+fn lines(objects: &[Object]) -> Vec<u8> {
     let mut text = String::new();
     for character in objects.iter().flat_map(|object| format!("---\n{}\n", object.json).chars().collect::<Vec<_>>()) {
         match character {
@@ -137,49 +138,4 @@ fn lines(objects: &[&Object]) -> Vec<u8> {
         }
     }
     text.into_bytes()
-}
-
-/// Divides the objects of a stage among the phases of its update (D27).
-fn parts(stage: &Rendered) -> Vec<(Part, Vec<&Object>)> {
-    let find = |name: &String| stage.objects.iter().find(|it| it.is_job() && it.name() == name);
-    let jobs: Vec<_> = stage.plan.migrations.iter().filter_map(find).collect();
-    let is_migration = |object: &Object| jobs.iter().any(|job| std::ptr::eq(*job, object));
-    let mut parts = vec![(Part::All, stage.objects.iter().filter(|it| !is_migration(it)).collect())];
-    if jobs.is_empty() {
-        return parts;
-    }
-    // What only Helm can render is used as it exists in the cluster.
-    let is_known = |it: &&Object| !it.varies && (stage.plan.chart.is_none() || it.hook().is_none());
-    let known: Vec<_> = stage
-        .objects
-        .iter()
-        .filter(is_known)
-        .filter(|it| it.namespace().is_none_or(|it| it == stage.plan.namespace))
-        .collect();
-    for (index, job) in jobs.iter().enumerate() {
-        parts.push((Part::Migration(index), known.iter().copied().filter(|it| job.uses(it)).chain([*job]).collect()));
-    }
-    // A workload with a claim that shares its image with a migration is the application itself, and needs the schema first.
-    let runs_migration_image =
-        |it: &Object| jobs.iter().any(|job| !images_of(&job.json).is_disjoint(&images_of(&it.json)));
-    let stores: Vec<_> =
-        known.iter().filter(|it| it.is_store() && (it.runs_known_store() || !runs_migration_image(it))).collect();
-    let is_needed = |object: &&Object| match (object.group(), object.kind()) {
-        ("", "Service") => {
-            object.json["spec"]["selector"].is_null() || stores.iter().any(|store| object.selects(store))
-        }
-        ("", "PersistentVolumeClaim") => {
-            stores.iter().copied().chain(&jobs).any(|user| user.claims().any(|claim| claim == object.name()))
-        }
-        ("", "ConfigMap" | "Secret" | "ServiceAccount" | "PersistentVolume") | ("rbac.authorization.k8s.io", _) => true,
-        ("" | "apps" | "autoscaling" | "batch" | "networking.k8s.io" | "policy", _) => {
-            stores.iter().any(|it| std::ptr::eq(**it, *object))
-        }
-        // An operator's object may be a store, unless it is about a workload that does not run yet.
-        _ => ["scaleTargetRef", "targetRef", "parentRefs", "template"]
-            .iter()
-            .all(|field| object.json["spec"][field].is_null()),
-    };
-    parts.push((Part::Stores, known.iter().copied().filter(is_needed).collect()));
-    parts
 }

@@ -45,6 +45,9 @@ pub(super) struct Config {
     /// The names of the Jobs that have to succeed, one after the other, before new pods start.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) migrations: Vec<String>,
+    /// The names of the Deployments that exist once for each vector, so that a new version is verified beside the old one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) side_by_side: Vec<String>,
     /// How long each migration and the update may take, from `10s` to `24h`. Absent: `5m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
@@ -95,6 +98,32 @@ pub(super) struct Stage {
     /// For a chart: the values that come from Secrets of the stage's namespace, by their path, such as `db.password`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) secrets: BTreeMap<String, SecretKey>,
+    /// A route of the stage on a Gateway, which steps with a share of the traffic need.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) route: Option<Route>,
+}
+
+/// Where the requests of a stage arrive, and which Services get them.
+#[derive(Serialize, Deserialize, JsonSchema, Clone, Debug, Default)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Route {
+    /// The Gateway, as `NAMESPACE/NAME` or `NAMESPACE/NAME/LISTENER`.
+    pub(super) gateway: String,
+    /// The host names. Absent: those of the application's own Ingress or HTTPRoute.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) hosts: Vec<String>,
+    /// `SERVICE` or `SERVICE:PORT` for each path prefix. Absent: those of the application's own Ingress or HTTPRoute.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) paths: BTreeMap<String, String>,
+}
+
+impl Route {
+    /// Returns the namespace and the name of the Gateway, and its listener.
+    pub(super) fn gateway(&self) -> Option<(&str, &str, Option<&str>)> {
+        let parts: Vec<_> = self.gateway.split('/').collect();
+        let is_valid = (2..=3).contains(&parts.len()) && parts.iter().all(|part| name::object(part).is_ok());
+        is_valid.then(|| (parts[0], parts[1], parts.get(2).copied()))
+    }
 }
 
 /// A map that keeps its order.
@@ -212,6 +241,12 @@ impl Config {
             }
             if let Some(other) = owners.insert(namespace.clone(), format!("stage {name}")) {
                 return Err(format!("stage {name} and {other} both have the namespace {namespace}: {remedy}"));
+            }
+            if let Some(route) = stage.route.as_ref().filter(|route| route.gateway().is_none()) {
+                return Err(format!(
+                    "the Gateway {:?} of stage {name} is invalid: write NAMESPACE/NAME",
+                    route.gateway
+                ));
             }
             let is_for_chart = stage.values.is_some() || !stage.set.is_empty() || !stage.secrets.is_empty();
             match &self.chart {

@@ -3,16 +3,17 @@
 use std::time::Duration;
 
 use clap::Args;
-use konfidence_api::difference;
+use konfidence_api::{difference, remarks};
 use konfidence_sdk::policy::{StageName, has_gone_back};
-use konfidence_sdk::registry::application::{self, texts};
+use konfidence_sdk::registry::application::{self, Plan, texts};
 use konfidence_sdk::registry::{Reference, vector};
 use konfidence_sdk::store::{Key, ObjectStore};
-use konfidence_types::delivery::condition_type::IN_PLACE;
+use konfidence_types::delivery::condition_type::{IN_PLACE, SIDE_BY_SIDE};
 use konfidence_types::{Stage, VectorPromotion, condition};
 use serde_json::{Value, json};
 
 use super::objects::{Object, images_of};
+use super::source::Rendered;
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
@@ -57,7 +58,8 @@ impl Diff {
         let stage = cluster.policies().stage(&name).await?;
         let (from, to) = (active(&stage), &promotion.spec.vector);
         let (before, after) = tokio::try_join!(objects(&reader, from, &name.name), objects(&reader, to, &name.name))?;
-        let lines = difference(&texts(&before), &texts(&after), usize::MAX);
+        let mut lines = remarks(before.0.as_ref(), after.0.as_ref());
+        lines.extend(difference(&texts(&before.1), &texts(&after.1), usize::MAX));
         match self.output {
             Some(format) => format.print(&json!({"stage": name.to_string(), "from": from, "to": to, "lines": lines})),
             None if lines.is_empty() => say(format!("no object of {name} differs")),
@@ -70,10 +72,10 @@ fn active(stage: &Stage) -> &str {
     stage.status.as_ref().and_then(|status| status.active.as_ref()).map_or("", |active| &active.vector)
 }
 
-/// Returns the objects that `vector` has for a stage; none for an empty one.
-async fn objects(reader: &Reader, vector: &str, stage: &str) -> Result<Vec<Value>, Failure> {
+/// Returns the plan and the objects that `vector` has for a stage; none for an empty one.
+async fn objects(reader: &Reader, vector: &str, stage: &str) -> Result<(Option<Plan>, Vec<Value>), Failure> {
     if vector.is_empty() {
-        return Ok(Vec::new());
+        return Ok((None, Vec::new()));
     }
     let not_pushed =
         || Failure::Other(format!("{vector} has no application of `konfidence push`: use `konfidence vector diff`"));
@@ -85,9 +87,24 @@ async fn objects(reader: &Reader, vector: &str, stage: &str) -> Result<Vec<Value
     Ok(application::read_objects(&reader.registry, reader, &application, stage).await?)
 }
 
+/// Warns of what a push means for a stage, given the vector that it runs. What cannot be read gives no warning.
+pub(super) async fn warn_of_change(cluster: &Cluster, reader: &Reader, stage: &Rendered) {
+    let key = Key::<Stage>::new(&stage.plan.namespace, &stage.stage);
+    let Ok(Some(stored)) = cluster.store.get(&key).await else { return };
+    let is_side_by_side = stored.status.as_ref().is_some_and(|it| condition(&it.conditions, SIDE_BY_SIDE).is_some());
+    if is_side_by_side || stage.plan.layout.copy.is_some() {
+        let (plan, _) = objects(reader, active(&stored), &stage.stage).await.unwrap_or_default();
+        stage
+            .plan
+            .remarks(plan.as_ref())
+            .iter()
+            .for_each(|it| complain(format!("warning: in stage {}, {it}", stage.stage)));
+    }
+}
+
 /// Warns if a rollback of the Stage would give a workload with a claim another image, which may not read its data.
 pub(crate) async fn warn_of_stores(cluster: &Cluster, name: &StageName) {
-    let Some(stage) = cluster.policies().stage(name).await.ok().filter(|it| is_in_place(it)) else { return };
+    let Some(stage) = cluster.policies().stage(name).await.ok().filter(|it| has_application(it)) else { return };
     let mut earlier = stage.status.iter().flat_map(|status| &status.vector_history);
     let is_candidate = |it: &&String| **it != stage.spec.vector && !has_gone_back(&stage, it);
     let Some(to) = earlier.find(is_candidate).filter(|to| *to != active(&stage)) else { return };
@@ -96,7 +113,7 @@ pub(crate) async fn warn_of_stores(cluster: &Cluster, name: &StageName) {
         tokio::try_join!(objects(&reader, active(&stage), &name.name), objects(&reader, to, &name.name))
     };
     let read = tokio::time::timeout(ROLLBACK_PATIENCE, reading).await;
-    let (now, then) = match read.unwrap_or_else(|_| Err(Failure::other("the registry does not answer"))) {
+    let ((_, now), (_, then)) = match read.unwrap_or_else(|_| Err(Failure::other("the registry does not answer"))) {
         Ok(both) => both,
         Err(why) => return complain(format!("warning: it is not known whether the image of a store changes: {why}")),
     };
@@ -113,6 +130,6 @@ pub(crate) async fn warn_of_stores(cluster: &Cluster, name: &StageName) {
     }
 }
 
-pub(crate) fn is_in_place(stage: &Stage) -> bool {
+pub(crate) fn has_application(stage: &Stage) -> bool {
     stage.status.as_ref().is_some_and(|status| condition(&status.conditions, IN_PLACE).is_some())
 }

@@ -7,7 +7,8 @@ use konfidence_sdk::kernel::Remedy;
 use konfidence_sdk::policy::{GateKind, StageName};
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_types::condition_type::{READY, STALLED};
-use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::delivery::condition_type::SIDE_BY_SIDE;
+use konfidence_types::delivery::{DeliveredStage, ReleaseStep};
 use konfidence_types::{Conditions, GoDuration, StageReason};
 
 use super::source::Rendered;
@@ -95,22 +96,27 @@ async fn look(cluster: &Cluster, rendered: &Rendered, vector: &str) -> Result<St
         Ok(StageReason::Activating) => {
             let rollout =
                 cluster.policies().gates(&StageName::new(project, name, name)).await.ok().and_then(|it| it.rollout);
-            Ok(match rollout {
-                Some(rollout) if rollout.awaits_approval => State::Rests(format!(
-                    "step {} waits for `konfidence continue stage/{name} -n {project}`",
-                    rollout.step
-                )),
-                Some(rollout) => State::Moves(
-                    rollout
-                        .checks
-                        .iter()
-                        .filter(|it| it.measured.is_some())
-                        .map(ToString::to_string)
-                        .collect::<Vec<_>>()
-                        .join("; "),
-                ),
-                None => State::Moves(String::new()),
-            })
+            Ok(
+                match rollout.filter(|_| {
+                    stage.condition(SIDE_BY_SIDE).is_none_or(|it| it.reason != ReleaseStep::Settling.as_str())
+                }) {
+                    Some(rollout) if rollout.awaits_approval => State::Rests(format!(
+                        "step {} waits for `konfidence continue stage/{name} -n {project}`",
+                        rollout.step
+                    )),
+                    Some(rollout) => State::Moves(
+                        rollout
+                            .checks
+                            .iter()
+                            .filter(|it| it.measured.is_some())
+                            .map(ToString::to_string)
+                            .collect::<Vec<_>>()
+                            .join("; "),
+                    ),
+                    None if stage.condition(SIDE_BY_SIDE).is_some() => State::Moves(ready.message.clone()),
+                    None => State::Moves(String::new()),
+                },
+            )
         }
         _ => Ok(State::Moves(ready.message.clone())),
     }

@@ -66,6 +66,8 @@ pub(super) struct Object {
     pub(super) origin: String,
     /// Whether Helm gives it other content in the cluster: a generated value, or one from a Secret or a `lookup`.
     pub(super) varies: bool,
+    /// Whether that content is not merely generated, so that it cannot be told where the object differs.
+    pub(super) reads_cluster: bool,
 }
 
 pub(super) fn items(value: &Value) -> &[Value] {
@@ -79,6 +81,27 @@ pub(super) fn text(value: &Value) -> &str {
 /// Returns the text that a value of a Secret stands for.
 pub(super) fn decoded(value: &str) -> Option<String> {
     String::from_utf8(STANDARD.decode(value).ok()?).ok()
+}
+
+/// Calls `visit` with each name by which the spec of a pod refers to a ConfigMap or a Secret of this `kind`.
+pub(super) fn visit_references(value: &mut Value, kind: &str, visit: &mut dyn FnMut(&mut Value)) {
+    let fields = match kind {
+        "ConfigMap" => ["configMap", "configMapRef", "configMapKeyRef"],
+        "Secret" => ["secret", "secretRef", "secretKeyRef"],
+        _ => return,
+    };
+    match value {
+        Value::Object(members) => {
+            for (field, member) in members {
+                for key in ["name", "secretName"].into_iter().filter(|_| fields.contains(&&**field)) {
+                    member.get_mut(key).into_iter().for_each(&mut *visit);
+                }
+                visit_references(member, kind, visit);
+            }
+        }
+        Value::Array(all) => all.iter_mut().for_each(|item| visit_references(item, kind, visit)),
+        _ => {}
+    }
 }
 
 /// Returns the images of all containers below `value`.
@@ -96,7 +119,7 @@ pub(super) fn is_image_of_store(image: &str) -> bool {
 
 impl Object {
     pub(super) fn new(json: Value, origin: &str) -> Self {
-        Self { json, origin: origin.into(), varies: false }
+        Self { json, origin: origin.into(), varies: false, reads_cluster: false }
     }
 
     pub(super) fn kind(&self) -> &str {
@@ -185,12 +208,14 @@ impl Object {
         self.is_workload() && (self.kind() == "StatefulSet" || self.has_claim() || self.runs_known_store())
     }
 
+    pub(super) fn pod_labels(&self) -> &Value {
+        &self.json["spec"]["template"]["metadata"]["labels"]
+    }
+
     /// Returns whether this Service selects the pods of `workload`.
     pub(super) fn selects(&self, workload: &Self) -> bool {
-        let labels = &workload.json["spec"]["template"]["metadata"]["labels"];
-        self.json["spec"]["selector"]
-            .as_object()
-            .is_some_and(|all| all.iter().all(|(name, value)| labels[name] == *value))
+        let selector = self.json["spec"]["selector"].as_object().filter(|all| !all.is_empty());
+        selector.is_some_and(|all| all.iter().all(|(name, value)| workload.pod_labels()[name] == *value))
     }
 
     /// Returns whether one of `objects` is an autoscaler of this workload.
@@ -202,21 +227,8 @@ impl Object {
 
     /// Returns whether the pods of this object use `config`, which is a ConfigMap or a Secret.
     pub(super) fn uses(&self, config: &Self) -> bool {
-        fn refers(value: &Value, fields: &[&str], name: &str) -> bool {
-            match value {
-                Value::Object(members) => members.iter().any(|(field, member)| {
-                    (fields.contains(&&**field) && (member["name"] == name || member["secretName"] == name))
-                        || refers(member, fields, name)
-                }),
-                Value::Array(all) => all.iter().any(|item| refers(item, fields, name)),
-                _ => false,
-            }
-        }
-        let fields = match (config.group(), config.kind()) {
-            ("", "ConfigMap") => ["configMap", "configMapRef", "configMapKeyRef"],
-            ("", "Secret") => ["secret", "secretRef", "secretKeyRef"],
-            _ => return false,
-        };
-        refers(self.pod(), &fields, config.name())
+        let mut is_used = false;
+        visit_references(&mut self.pod().clone(), config.kind(), &mut |name| is_used |= name == config.name());
+        is_used && config.group().is_empty()
     }
 }

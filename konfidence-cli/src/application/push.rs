@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use konfidence_sdk::registry::{Logins, RegistryExt};
 use konfidence_sdk::store::Key;
 use serde_json::json;
@@ -12,7 +12,7 @@ use super::artifacts::{self, Upload, Uploads};
 use super::config::{Config, FileArgs};
 use super::images::ImageArgs;
 use super::source::{self, Rendered, values};
-use super::{follow, preflight};
+use super::{diff, follow, preflight};
 use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
@@ -86,7 +86,13 @@ impl Push {
         }
         let uploads = artifacts::build(&config, &stages, images, self.version.as_deref()).map_err(Failure::Other)?;
         let adoptions = match &cluster {
-            Some(cluster) => preflight::require(cluster, &stages, self.skip_adoption_check).await?,
+            Some(cluster) => {
+                let warning = join_all(stages.iter().map(|stage| diff::warn_of_change(cluster, &reader, stage)));
+                Box::pin(async {
+                    tokio::join!(preflight::require(cluster, &stages, self.skip_adoption_check), warning).0
+                })
+                .await?
+            }
             None => Vec::new(),
         };
 

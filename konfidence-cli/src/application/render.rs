@@ -1,19 +1,26 @@
 //! `konfidence render`.
 
 use clap::Args;
-use konfidence_sdk::registry::application::pin_images;
 
 use super::config::FileArgs;
 use super::images::ImageArgs;
+use super::layout::copy;
 use super::source;
 use crate::failure::Failure;
 use crate::format::{complain, data};
 use crate::name;
 use crate::vector::RegistryArgs;
 
+/// The comments before the two parts of an application with `sideBySide`.
+const PARTS: [&str; 2] = [
+    "# In place: these objects exist once, and change only after the vector has passed its steps.\n",
+    "# Side by side: these objects exist once for each vector. In the cluster, the pods also get hostAliases for these Services.\n",
+];
+
 /// Print the objects that a stage would run, from konfidence.yaml
 ///
-/// It needs no cluster, and without --pin no registry. What a chart generates is shown as `<generated>`.
+/// It needs no cluster, and without --pin no registry. What a chart generates is shown as `<generated>`. With `sideBySide`,
+/// the objects that exist once for each vector come last.
 #[derive(Args)]
 pub(crate) struct Render {
     /// The stage [default: the first]
@@ -49,15 +56,17 @@ impl Render {
         self.images.pin(&config, &mut stages, reader.as_ref()).await?;
         for stage in stages {
             stage.warnings.iter().for_each(|warning| complain(format!("warning: {warning}")));
-            for mut object in stage.objects {
-                pin_images(&mut object.json, &stage.plan.images);
-                data("---")?;
-                data(
-                    serde_saphyr::to_string(&object.json)
-                        .map_err(Failure::other)?
-                        .strip_suffix('\n')
-                        .unwrap_or_default(),
-                )?;
+            let copied = copy::objects(&stage);
+            let titles = if copied.is_empty() { ["", ""] } else { PARTS };
+            for (title, objects) in titles.into_iter().zip([copy::rest(&stage), copied]) {
+                for (index, object) in objects.iter().enumerate() {
+                    let text = serde_saphyr::to_string(&object.json).map_err(Failure::other)?;
+                    data(format!(
+                        "---\n{}{}",
+                        if index == 0 { title } else { "" },
+                        text.strip_suffix('\n').unwrap_or(&text)
+                    ))?;
+                }
             }
         }
         Ok(())

@@ -6,7 +6,7 @@ use konfidence_sdk::policy::{RolloutState, StageName, failed_watch, is_active, i
 use konfidence_types::condition_type::STALLED;
 use konfidence_types::{GoDuration, Stage, StageReason, condition};
 
-use crate::application::is_in_place;
+use crate::application::has_application;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
@@ -87,7 +87,7 @@ fn is_serving(stage: &Stage, vector: &str) -> bool {
 
 /// Returns why the present vector of a Stage that is updated in place goes no further, which needs no rollout.
 fn stalled_in_place(stage: &Stage) -> Option<&str> {
-    let stalled = condition(&stage.status.as_ref()?.conditions, STALLED).filter(|_| is_in_place(stage))?;
+    let stalled = condition(&stage.status.as_ref()?.conditions, STALLED).filter(|_| has_application(stage))?;
     // The rollout reports an abort. After a retry, this condition outlasts that for a moment.
     let is_abort = stalled.reason == StageReason::ActivationFailed.as_str();
     (stalled.status == "True" && stalled.observed_generation == stage.metadata.generation && !is_abort)

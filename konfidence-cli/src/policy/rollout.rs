@@ -147,7 +147,7 @@ impl Rollback {
         // A rollback is over when the traffic is back. One on a Stage with steps, or in place, has been followed already.
         let written = cluster.policies().stage(&stage).await?;
         if !konfidence_sdk::policy::has_rollout(&written)
-            && !crate::application::is_in_place(&written)
+            && !crate::application::has_application(&written)
             && written.status.as_ref().is_some_and(|it| it.active.is_some())
         {
             self.outcome.follow(&cluster, &stage, &promotion.spec.vector).await?;

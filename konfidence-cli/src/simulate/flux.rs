@@ -2,7 +2,7 @@
 //!
 //! So the real domain `application` takes a vector through its phases.
 
-use konfidence_types::deployer::{APPLICATION_MANAGER, HelmRelease, Kustomization, OciRepository};
+use konfidence_types::deployer::{APPLICATION_MANAGER, APPLICATION_OBJECT, HelmRelease, Kustomization, OciRepository};
 use konfidence_types::label::MANAGED_BY;
 use kube::ResourceExt;
 use kube::api::ApiResource;
@@ -10,6 +10,9 @@ use serde_json::{Value, json};
 
 use super::Simulated;
 use crate::failure::Failure;
+
+const NO_PODS: &str =
+    "Flux is simulated and runs no pods, so remove `sideBySide` from konfidence.yaml, or use a cluster";
 
 pub(super) fn watched() -> [ApiResource; 3] {
     [
@@ -47,8 +50,15 @@ pub(super) async fn pass(cluster: &Simulated) -> Result<(), Failure> {
             let source = sources.iter().find(|it| it.namespace() == object.namespace() && is_named(it.name_any()));
             let digest = &source.unwrap_or(&object).data["spec"]["ref"]["digest"];
             if is_ours && !digest.is_null() && object.data["status"]["observedGeneration"] != generation {
+                let mut conditions =
+                    cluster.conditions(&object, &Value::Null, ["Ready", "Healthy"], "Flux is simulated");
+                if object.name_any().starts_with(&format!("{APPLICATION_OBJECT}-copy-")) {
+                    let ready = &mut conditions[0];
+                    (ready["status"], ready["reason"], ready["message"]) =
+                        ("False".into(), "BuildFailed".into(), NO_PODS.into());
+                }
                 let status = json!({
-                    "conditions": cluster.conditions(&object, &Value::Null, ["Ready", "Healthy"], "Flux is simulated"),
+                    "conditions": conditions,
                     "observedGeneration": generation,
                     "artifact": {"revision": digest},
                     "lastAttemptedRevision": digest,

@@ -5,7 +5,8 @@ use std::path::Path;
 use konfidence_sdk::registry::application::SecretKey;
 
 use super::Init;
-use crate::application::config::{ChartSource, Config, Paths, Stage, Stages};
+use crate::application::config::{ChartSource, Config, Paths, Route, Stage, Stages};
+use crate::application::layout::fitness;
 use crate::application::objects::{Object, items};
 use crate::application::source::{self, Rendered, has_kustomization, unread_folders, values};
 use crate::failure::Failure;
@@ -27,6 +28,15 @@ pub(super) fn application_name(registry: &str) -> &str {
     registry.trim_end_matches('/').rsplit('/').next().unwrap_or_default()
 }
 
+/// Returns the names of the Deployments that can run side by side in every stage that has them.
+pub(super) fn proposal(stages: &[Rendered]) -> Vec<String> {
+    let judged: Vec<_> =
+        stages.iter().flat_map(fitness::propose).filter(|(it, ..)| it.kind() == "Deployment").collect();
+    let names: std::collections::BTreeSet<_> = judged.iter().map(|(it, ..)| it.name()).collect();
+    let is_fit = |name: &&str| judged.iter().all(|(it, is_fit, _)| *is_fit || it.name() != *name);
+    names.into_iter().filter(is_fit).map(str::to_owned).collect()
+}
+
 impl Init {
     pub(super) fn detect(&self) -> Result<(Config, Vec<Rendered>), Failure> {
         let mut config = self.describe()?;
@@ -45,6 +55,12 @@ impl Init {
         }
         let (stages, before) = (source::render(&config, None)?, serde_json::json!(config));
         self.follow_manifests(&mut config, &stages);
+        if let Some(named) = &self.side_by_side {
+            config.side_by_side = if named.is_empty() { proposal(&stages) } else { named.clone() };
+            if config.side_by_side.is_empty() {
+                complain("warning: no Deployment is proposed to run side by side, so all is updated in place");
+            }
+        }
         if before == serde_json::json!(config) {
             return Ok((config, stages));
         }
@@ -65,7 +81,10 @@ impl Init {
         let named = self.namespace.iter().chain(&self.overlay).map(|(stage, _)| stage.as_str());
         let of_values =
             self.values.iter().filter(|it| !Path::new(it).exists()).filter_map(|it| Some(it.split_once('=')?.0));
-        if let Some(unknown) = named.chain(of_values).find(|name| self.stages.iter().all(|stage| stage != name)) {
+        let of_gateways = self.gateway.iter().filter_map(|it| Some(it.split_once('=')?.0));
+        if let Some(unknown) =
+            named.chain(of_values).chain(of_gateways).find(|name| self.stages.iter().all(|stage| stage != name))
+        {
             return Err(Failure::Usage(format!("there is no stage {unknown}: add it to --stages")));
         }
         let (registry, root) = (self.registry.clone().unwrap_or_default(), Path::new(&paths[0]));
@@ -95,9 +114,12 @@ impl Init {
             let path = given(&self.overlay).or_else(|| overlay(root, name).filter(|_| !is_chart && paths.len() == 1));
             let (namespace, values) = (given(&self.namespace), Paths::of(self.values_of(root, name, is_chart)));
             let secrets = self.secret.iter().map(secret).collect();
+            let own = self.gateway.iter().rev().find_map(|it| it.strip_prefix(name.as_str())?.strip_prefix('='));
+            let gateway = own.or(self.gateway.iter().rfind(|it| !it.contains('=')).map(String::as_str));
+            let route = gateway.map(|gateway| Route { gateway: gateway.into(), ..Route::default() });
             stages.push((
                 name.clone(),
-                Stage { namespace, path: path.map(Paths::One), values, secrets, ..Stage::default() },
+                Stage { namespace, path: path.map(Paths::One), values, secrets, route, ..Stage::default() },
             ));
         }
         if !is_chart && paths.len() == 1 && root.is_dir() && !has_kustomization(root) {

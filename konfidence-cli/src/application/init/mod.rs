@@ -17,6 +17,11 @@ use crate::{logins, name};
 const HEADER: &str =
     "# How Konfidence releases this application. `konfidence schema` prints the schema of this file, for editors.\n";
 
+const PROPOSAL: &str = "\
+# To verify each version beside the old one, remove the # of the last line. Leave out a Deployment that also takes work from a
+# queue or a timer, because a new version would do that before it is verified.
+";
+
 /// Describe an application for Konfidence: write konfidence.yaml, and the setup.yaml that an admin applies once
 ///
 /// It renders every stage and prints what it has found. It contacts no cluster and no registry.
@@ -71,12 +76,20 @@ pub(crate) struct Init {
     #[arg(long, value_name = "JOB", value_parser = name::object)]
     migration: Vec<String>,
 
+    /// Run Deployments once for each vector, so that a new version is verified beside the old one [default: those proposed]
+    #[arg(long, value_name = "NAMES", num_args = 0.., require_equals = true, value_delimiter = ',', value_parser = name::object)]
+    side_by_side: Option<Vec<String>>,
+
+    /// Give all stages, or one, a route on this Gateway, with the hosts and paths of the application's Ingress or HTTPRoute
+    #[arg(long, value_name = "[STAGE=]NAMESPACE/NAME", value_parser = name::text)]
+    gateway: Vec<String>,
+
     /// A PEM file with the private authority of the registry, which Flux is to trust
     #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::FilePath)]
     ca_file: Option<PathBuf>,
 
     /// Write only setup.yaml again, from the present konfidence.yaml, as after a new stage or a new kind of object
-    #[arg(long, conflicts_with_all = ["paths", "registry", "stages", "project", "namespace", "overlay", "release", "values", "set", "set_string", "secret", "migration"])]
+    #[arg(long, conflicts_with_all = ["paths", "registry", "stages", "project", "namespace", "overlay", "release", "values", "set", "set_string", "secret", "migration", "side_by_side", "gateway"])]
     setup_only: bool,
 
     /// Replace files that exist
@@ -114,7 +127,11 @@ impl Init {
         }
 
         let setup = setup::text(&config, &stages, authority.as_deref())?;
-        let described = format!("{HEADER}{}", serde_saphyr::to_string(&config).map_err(Failure::other)?);
+        let mut described = format!("{HEADER}{}", serde_saphyr::to_string(&config).map_err(Failure::other)?);
+        let proposed = detect::proposal(&stages).join(", ");
+        if config.side_by_side.is_empty() && !proposed.is_empty() {
+            described = format!("{described}{PROPOSAL}# sideBySide: [{proposed}]\n");
+        }
         let files = &[(FILE, described), (SETUP, setup)][usize::from(self.setup_only)..];
         for (file, text) in files {
             std::fs::write(file, text).map_err(|error| Failure::Other(format!("cannot write {file}: {error}")))?;

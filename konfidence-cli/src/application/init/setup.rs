@@ -5,13 +5,14 @@ use std::path::Path;
 
 use konfidence_sdk::registry::application::PRUNED;
 use konfidence_types::delivery::APPLICATION_TYPE;
+use konfidence_types::delivery::annotation::{ALLOWED_HOSTS, HOSTS};
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use konfidence_types::{annotation, label};
 use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::{Value, json};
 
 use super::detect::application_name;
-use crate::application::config::{Config, SETUP};
+use crate::application::config::{Config, Route, SETUP};
 use crate::application::push::TEMPLATE;
 use crate::application::source::Rendered;
 use crate::failure::Failure;
@@ -71,7 +72,7 @@ impl Setup {
         self.add("", (&format!("{RBAC}/v1"), "RoleBinding"), place, binding);
     }
 
-    fn landscape(&mut self, project: &str, stage: &Rendered, authority: Option<&str>) {
+    fn landscape(&mut self, project: &str, stage: &Rendered, route: Option<&Route>, authority: Option<&str>) {
         let (name, namespace) = (&*stage.stage, &*stage.plan.namespace);
         let mut metadata = json!({"labels": {}, "annotations": {}});
         for field in ["labels", "annotations"] {
@@ -101,6 +102,7 @@ impl Setup {
         let rules = [
             rule("konfidence.cloud", &["stages", "vectoractivations"], &["get", "list", "watch"]),
             rule("", &["namespaces"], &["get"]),
+            rule("", &["resourcequotas"], &["list"]),
             rule("helm.toolkit.fluxcd.io", &["helmreleases"], &["get"]),
             rule("kustomize.toolkit.fluxcd.io", &["kustomizations"], &["get"]),
             rule("authorization.k8s.io", &["localsubjectaccessreviews"], &["create"]),
@@ -111,6 +113,12 @@ impl Setup {
         if let Some(authority) = authority {
             self.add("", ("v1", "Secret"), (namespace, AUTHORITY), json!({"stringData": {"ca.crt": authority}}));
             target["registryCaSecret"] = AUTHORITY.into();
+        }
+        if let Some((namespace, name, listener)) = route.and_then(Route::gateway) {
+            target["ingress"] = json!({"gatewayRef": {"namespace": namespace, "name": name}, "hostsOnly": true});
+            if let Some(listener) = listener {
+                target["ingress"]["gatewayRef"]["sectionName"] = listener.into();
+            }
         }
         self.add("", (OURS, "DeploymentTarget"), (namespace, TEMPLATE), json!({"spec": target}));
     }
@@ -129,7 +137,11 @@ impl Setup {
             );
         }
         for stage in stages {
-            self.add("", (OURS, "Stage"), (&stage.plan.namespace, &stage.stage), json!({"spec": {}}));
+            let mut object = json!({"spec": {}});
+            if !stage.hosts.is_empty() {
+                object["metadata"] = json!({"annotations": {HOSTS: stage.hosts.join(",")}});
+            }
+            self.add("", (OURS, "Stage"), (&stage.plan.namespace, &stage.stage), object);
         }
         let mut source = json!({"kind": "VectorTemplate", "name": TEMPLATE});
         for (index, stage) in stages.iter().enumerate() {
@@ -179,11 +191,15 @@ fn deployer_rules(stage: &Rendered) -> Vec<Value> {
 pub(super) fn text(config: &Config, stages: &[Rendered], authority: Option<&str>) -> Result<String, Failure> {
     let (mut setup, project, name) = (Setup::default(), &*config.project, application_name(&config.registry));
     // The controllers read vectors only below the name of their project.
-    let named = if project.strip_suffix("-releases") == Some(name) {
+    let mut named = if project.strip_suffix("-releases") == Some(name) {
         json!({"metadata": {"labels": {label::PROJECT: name}}})
     } else {
         json!({})
     };
+    let hosts: Vec<_> = stages.iter().flat_map(|stage| &stage.hosts).map(String::as_str).collect();
+    if !hosts.is_empty() {
+        named["metadata"]["annotations"] = json!({ALLOWED_HOSTS: hosts.join(",")});
+    }
     setup.add("The project.", ("v1", "Namespace"), ("", project), named);
     let repository = |name| config.repository(name).map_err(Failure::Other);
     let spec = json!({"uploadTarget": repository("vector")?.to_string(), "components": [{"name": format!("{}:*", repository("application")?)}]});
@@ -210,8 +226,8 @@ pub(super) fn text(config: &Config, stages: &[Rendered], authority: Option<&str>
         rule("", &["namespaces"], &["get"]),
     ];
     setup.grant("", (project, PUSHER), project, &rules);
-    for stage in stages {
-        setup.landscape(project, stage, authority);
+    for (stage, (_, described)) in stages.iter().zip(&config.stages.0) {
+        setup.landscape(project, stage, described.route.as_ref(), authority);
     }
     setup.flows(project, stages);
     setup.0.iter().try_fold(HEADER.to_owned(), |text, (comment, object)| {

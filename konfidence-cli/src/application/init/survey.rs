@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::application::config::{Config, Paths};
 use crate::application::images::images_in;
+use crate::application::layout::fitness;
 use crate::application::objects::{Object, items, text};
 use crate::application::source::Rendered;
 
@@ -24,10 +25,16 @@ pub(super) fn lines(config: &Config, stages: &[Rendered]) -> Vec<String> {
     let all = |describe: &dyn Fn(&Rendered, &Object) -> Option<String>| -> BTreeSet<String> {
         stages.iter().flat_map(|stage| stage.objects.iter().filter_map(|object| describe(stage, object))).collect()
     };
-    let titled = |is_it: &dyn Fn(&Object) -> bool| all(&|_, object| is_it(object).then(|| object.title()));
+    let (proposed, in_place) = split(config, stages);
+    let side_by_side = if config.side_by_side.is_empty() {
+        "workloads that can run side by side, if you confirm it with --side-by-side or in konfidence.yaml"
+    } else {
+        "workloads that run side by side; take any out of konfidence.yaml that also takes work from a queue or a timer"
+    };
     let secrets = config.stages.0.iter().flat_map(|(_, stage)| &stage.secrets);
     let sections = [
-        ("workloads", titled(&|it| it.is_workload() || it.is("batch", &["CronJob"])), ""),
+        (side_by_side, proposed, ""),
+        ("workloads that are updated in place", in_place, ""),
         ("images", stages.iter().flat_map(images_in).collect(), ""),
         (
             "stores",
@@ -40,6 +47,7 @@ pub(super) fn lines(config: &Config, stages: &[Rendered]) -> Vec<String> {
         ),
         ("migrations", all(&migration), "none; name a Job with --migration"),
         ("exposure", all(&|_, object| exposure(object)), "none"),
+        ("routes", stages.iter().flat_map(route).collect(), ""),
         (
             "no readiness probe, so a release may fail requests",
             all(&|stage, it| lacks_probe(stage, it).then(|| it.title())),
@@ -65,9 +73,36 @@ pub(super) fn lines(config: &Config, stages: &[Rendered]) -> Vec<String> {
     lines
 }
 
+/// Returns the workloads that run side by side or are proposed for it, and the others, each with its reason.
+fn split(config: &Config, stages: &[Rendered]) -> (BTreeSet<String>, BTreeSet<String>) {
+    let (mut side_by_side, mut in_place) = (BTreeSet::new(), BTreeSet::new());
+    for (workload, is_fit, reason) in stages.iter().flat_map(fitness::propose) {
+        let is_named =
+            workload.kind() == "Deployment" && config.side_by_side.iter().any(|name| name == workload.name());
+        let (part, reason) = match (is_fit, is_named) {
+            (true, false) if !config.side_by_side.is_empty() => (&mut in_place, "`sideBySide` does not name it".into()),
+            (true, _) => (&mut side_by_side, reason),
+            (false, true) => (&mut side_by_side, "`sideBySide` names it".into()),
+            (false, false) => (&mut in_place, reason),
+        };
+        part.insert(format!("{} ({reason})", workload.title()));
+    }
+    (side_by_side, in_place)
+}
+
+fn route(stage: &Rendered) -> impl Iterator<Item = String> {
+    let paths = stage.plan.layout.paths.iter();
+    paths.map(|(path, (service, port))| {
+        format!("stage {}: {path} on {} leads to {service}:{port}", stage.stage, stage.hosts.join(", "))
+    })
+}
+
 fn migration(stage: &Rendered, job: &Object) -> Option<String> {
     let when = match job.hook().filter(|_| stage.plan.chart.is_some()) {
         _ if !job.is_job() => return None,
+        Some(phases) if stage.plan.layout.copy.is_some() && phases.contains("pre-upgrade") => {
+            format!("a hook of Helm: {phases}; it runs before the new pods")
+        }
         Some(phases) => format!("a hook of Helm: {phases}"),
         None if stage.plan.migrations.iter().any(|name| name == job.name()) => "before the new pods".into(),
         None => "no migration: it runs beside the new pods, whenever it changes".into(),

@@ -1,12 +1,14 @@
 //! What a cluster must have before a release (D12). `push` refuses on a lack, and `doctor` lists them all.
 
 mod adoption;
+mod quota;
 mod rights;
 
 use std::fmt::Display;
 
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::{Namespace, Secret};
+use konfidence_types::delivery::annotation::HOSTS;
 use konfidence_types::{Stage, VectorTemplate, label};
 use kube::api::{ApiResource, DynamicObject};
 use kube::{Api, ResourceExt};
@@ -145,16 +147,28 @@ pub(super) async fn examine(cluster: &Cluster, stage: &Rendered) -> (Vec<Finding
         Ok((_, None)) => {
             format!("there is no Stage {name} in {namespace}: run `konfidence init --setup-only`, and {APPLY_SETUP}")
         }
+        Ok((_, Some(ref found))) if let Some(host) = lacking_host(stage, found) => {
+            format!(
+                "Stage {name} lacks the host {host} of its route: run `konfidence init --setup-only`, and {APPLY_SETUP}"
+            )
+        }
         Ok((_, Some(found))) => {
             let is_released = !found.data["status"]["active"].is_null();
-            let (mut findings, adoption) = tokio::join!(rights::lacks(cluster, stage), async {
-                if is_released { None } else { Adoption::of(cluster, stage).await }
-            });
+            let (mut findings, room, adoption) =
+                tokio::join!(rights::lacks(cluster, stage), quota::room(cluster, stage), async {
+                    if is_released { None } else { Adoption::of(cluster, stage).await }
+                });
             findings.insert(0, Finding::new(State::Ok, format!("stage {name} has the namespace {namespace}")));
+            findings.extend(room);
             return (findings, adoption);
         }
     };
     (vec![Finding::new(State::Missing, lack)], None)
+}
+
+fn lacking_host<'a>(stage: &'a Rendered, stored: &DynamicObject) -> Option<&'a String> {
+    let hosts = stored.annotations().get(HOSTS).map_or("", String::as_str);
+    stage.hosts.iter().find(|host| !hosts.split(',').any(|it| it.trim().eq_ignore_ascii_case(host)))
 }
 
 /// Checks that each value that comes from a Secret exists.

@@ -120,7 +120,8 @@ fn compare(package: &Package, second: &[Object], rendered: &mut Rendered) -> Res
         let file = object.origin.rsplit_once("templates/").map_or("", |(_, file)| file);
         let mut sources = package.templates.iter().filter(|(path, _)| path.ends_with(&format!("templates/{file}")));
         let looks_up = sources.any(|(_, source)| lookups.iter().any(|word| source.contains(word)));
-        object.varies = comparison.is_generated || comparison.has_secret || looks_up;
+        object.reads_cluster = comparison.has_secret || looks_up;
+        object.varies = comparison.is_generated || object.reads_cluster;
         if !comparison.restored.is_empty() {
             patch(rendered.plan.chart.as_mut(), object, &comparison.restored.into());
         }

@@ -9,7 +9,7 @@ pub(super) const PLACEHOLDERS: [&str; 2] =
     ["placeholder-for-a-value-from-a-secret", "placeholder-for-a-value-from-b-secret"];
 /// The build metadata of the chart's version in the second render.
 pub(super) const BUILD: &str = "f1c5d16e57ab";
-const GENERATED: &str = "<generated>";
+pub(in crate::application) const GENERATED: &str = "<generated>";
 
 #[derive(Debug, Default)]
 pub(super) struct Comparison {

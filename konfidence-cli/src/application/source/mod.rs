@@ -16,9 +16,11 @@ use konfidence_sdk::registry::Artifact;
 use konfidence_sdk::registry::application::{Chart, MAX_BYTES, Patch, Pin, Plan, pin_images};
 use serde_json::{Value, json};
 
+pub(super) use self::generated::GENERATED;
 pub(super) use self::manifests::{has_kustomization, unread_folders};
 use self::package::Package;
 use super::config::{Config, Stage};
+use super::layout;
 use super::objects::{HOOK_DELETION, Object, items, text};
 use crate::failure::Failure;
 use crate::manifest;
@@ -42,6 +44,8 @@ pub(super) struct Rendered {
     pub(super) moved_from: Option<String>,
     /// The Secrets that the chart fills anew with every upgrade.
     pub(super) regenerated: Vec<String>,
+    /// The host names of the stage's route.
+    pub(super) hosts: Vec<String>,
     pub(super) warnings: Vec<String>,
 }
 
@@ -54,6 +58,9 @@ pub(super) fn render(config: &Config, only: Option<&str>) -> Result<Vec<Rendered
         rendered.map_err(|why| Failure::Other(format!("stage {name}: {why}")))
     });
     let rendered = rendered.into_iter().collect::<Result<Vec<_>, _>>()?;
+    if only.is_none() {
+        layout::check_together(config, &rendered).map_err(Failure::Other)?;
+    }
     let lacking = |name: &&String| rendered.iter().all(|stage| !stage.plan.migrations.contains(name));
     match config.migrations.iter().find(lacking).filter(|_| only.is_none()) {
         Some(name) => Err(Failure::Other(format!(
@@ -84,6 +91,7 @@ fn render_stage(config: &Config, package: Option<&Package>, name: &str, stage: &
     rendered.keep_hooks();
     let kept = rendered.objects.iter().filter(|it| !it.is_pruned() && it.hook().is_none());
     rendered.plan.kept = kept.map(Object::title).collect();
+    layout::lay_out(&config.side_by_side, stage.route.as_ref(), &mut rendered)?;
     Ok(rendered)
 }
 
@@ -228,6 +236,7 @@ impl Rendered {
     /// Sets the images. Helm cannot change the pods of a Job, so a chart's other Jobs are named after their content (D6).
     pub(super) fn pin(&mut self, pins: Vec<Pin>) {
         self.plan.images = pins;
+        layout::name_copy(self);
         let Plan { chart: Some(chart), migrations, images, .. } = &mut self.plan else { return };
         let jobs = self.objects.iter().filter(|it| it.is_job() && it.hook().is_none());
         for job in jobs.filter(|job| !migrations.iter().any(|name| name == job.name())) {
@@ -242,14 +251,19 @@ impl Rendered {
 /// D5: a Job that is named after the release's revision has a 1 here, and another number in the cluster. It gets this name
 /// there too, or Helm would run it a second time.
 fn follow_revision(chart: Option<&mut Chart>, job: &Object, all: &[Object]) {
-    let parts = job.name().split('-').map(|part| if part == "1" { "[0-9]+".into() } else { regex::escape(part) });
-    let name = parts.collect::<Vec<_>>().join("-");
-    let Ok(any_revision) = regex::Regex::new(&format!("^{name}$")) else { return };
-    let is_alone = all.iter().filter(|it| it.is_job() && any_revision.is_match(it.name())).count() == 1;
-    if let Some(chart) = chart.filter(|_| is_alone && name.contains('[')) {
+    if let Some((chart, name)) = chart.zip(in_any_revision(job, all)) {
         let patch = json!([{"op": "replace", "path": "/metadata/name", "value": job.name()}]);
         chart.patches.push(Patch::new("Job", &name, &patch));
     }
+}
+
+/// Returns the pattern of the names that such a Job has in the cluster.
+pub(super) fn in_any_revision(job: &Object, all: &[Object]) -> Option<String> {
+    let parts = job.name().split('-').map(|part| if part == "1" { "[0-9]+".into() } else { regex::escape(part) });
+    let name = parts.collect::<Vec<_>>().join("-");
+    let any_revision = regex::Regex::new(&format!("^{name}$")).ok()?;
+    let is_alone = all.iter().filter(|it| it.is_job() && any_revision.is_match(it.name())).count() == 1;
+    (is_alone && name.contains('[')).then_some(name)
 }
 
 /// Has Flux make a change to what Helm renders in the cluster. Manifests are stored as they were changed.

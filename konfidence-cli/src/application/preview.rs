@@ -1,0 +1,115 @@
+//! `konfidence preview` (D56).
+
+use std::process::Command;
+
+use clap::Args;
+use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_types::Conditions;
+use konfidence_types::delivery::condition_type::{SIDE_BY_SIDE, VECTOR_DEPLOYED};
+use konfidence_types::delivery::{DeploymentResult, DeploymentResults, VectorDeployment};
+use kube::ResourceExt;
+
+use super::objects::{items, text};
+use crate::cluster::ClusterArgs;
+use crate::failure::Failure;
+use crate::format::complain;
+use crate::kind::Kind;
+use crate::name;
+use crate::policy::Subject;
+
+/// Words in the name of a Service that users call.
+const FRONTS: [&str; 6] = ["web", "frontend", "front", "ui", "www", "gateway"];
+
+/// Open the newest vector of a stage on a local port, while it runs side by side
+///
+/// Requests reach that vector's own Service, and its pods call each other, so you see the new version before any user does. It
+/// runs `kubectl port-forward`, until you interrupt it.
+#[derive(Args)]
+pub(crate) struct Preview {
+    /// The stage, as stage/NAME or stage/LANDSCAPE/NAME
+    #[arg(value_parser = Subject::of(&[Kind::Stages]))]
+    stage: Subject,
+
+    /// The Service, as the application names it [default: that of the path /, or the one that looks like a front end]
+    #[arg(long, value_name = "NAME[:PORT]", value_parser = name::text)]
+    service: Option<String>,
+
+    /// The local port [default: a free one]
+    #[arg(long, value_name = "PORT")]
+    port: Option<u16>,
+
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+impl Preview {
+    /// Runs the command.
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let cluster = self.cluster.connect().await?;
+        let name = self.stage.stage(&cluster).await?;
+        let stage = cluster.policies().stage(&name).await?;
+        let (namespace, latest) = (stage.namespace().unwrap_or_default(), stage.status.as_ref());
+        let id = latest.and_then(|it| it.latest_vector_deployment_ref.as_ref()).map(|it| &it.name);
+        let deployment = match id {
+            Some(id) => cluster.store.get(&Key::<VectorDeployment>::new(&namespace, id)).await?,
+            None => None,
+        };
+        let Some(deployment) = deployment.filter(|it| it.is(SIDE_BY_SIDE)) else {
+            return Err(Failure::Refused(format!(
+                "{name} has no vector that runs side by side: write `sideBySide` in konfidence.yaml, and push"
+            )));
+        };
+        let report = deployment.condition(VECTOR_DEPLOYED).filter(|it| it.status != "True").map(|it| &it.message);
+        let Some(results) = deployment.status.as_ref().and_then(|it| it.deployment_results.as_ref()) else {
+            let why = report.map_or("it has no Service", String::as_str);
+            return Err(Failure::Refused(format!("{} cannot be opened yet: {why}", deployment.spec.vector)));
+        };
+        if let Some(why) = report {
+            complain(format!("warning: {why}"));
+        }
+        let (service, port) = choose(results, self.service.as_deref()).map_err(Failure::Usage)?;
+        complain(format!("opening port {port} of Service {service} of {}", deployment.spec.vector));
+
+        let mut kubectl = Command::new("kubectl");
+        kubectl.args(self.cluster.for_kubectl()).args(["port-forward", "--namespace", &namespace, "--"]);
+        kubectl
+            .arg(format!("service/{service}"))
+            .arg(format!("{}:{port}", self.port.map(|it| it.to_string()).unwrap_or_default()));
+        hand_over(&mut kubectl)
+            .map_err(|why| Failure::Other(format!("cannot run kubectl ({why}): install it, and put it into $PATH")))
+    }
+}
+
+/// Lets kubectl take the place of this process where that is possible, so that a signal ends it.
+fn hand_over(command: &mut Command) -> std::io::Result<()> {
+    #[cfg(unix)]
+    return Err(std::os::unix::process::CommandExt::exec(command));
+    #[cfg(not(unix))]
+    command.status().map(drop)
+}
+
+/// Returns the vector's own Service and its port.
+fn choose<'a>(results: &'a DeploymentResults, wanted: Option<&str>) -> Result<(&'a str, i64), String> {
+    let is_own = |(name, result): &(&String, &DeploymentResult)| result.spec["K8sName"] != **name;
+    let all: Vec<_> =
+        results.iter().flat_map(|(name, all)| all.iter().map(move |it| (name, it))).filter(is_own).collect();
+    let (name, port) = wanted.map(|it| it.split_once(':').unwrap_or((it, ""))).unzip();
+    let found = match name {
+        Some(wanted) => all.iter().find(|(name, _)| *name == wanted),
+        None => (all.iter().find(|(_, it)| it.spec["Ingress"]["Path"] == "/"))
+            .or_else(|| all.iter().find(|(name, _)| name.split('-').any(|word| FRONTS.contains(&word))))
+            .or_else(|| all.first().filter(|_| results.len() == 1)),
+    };
+    let mut names: Vec<_> = all.iter().map(|(name, _)| name.as_str()).collect();
+    names.dedup();
+    let (name, result) =
+        found.ok_or_else(|| format!("name one of the vector's Services with --service: {}", names.join(", ")))?;
+    let port = match port.filter(|port| !port.is_empty()) {
+        Some(port) => port.parse().ok(),
+        None => items(&result.spec["ServicePorts"]).first().and_then(|it| it["port"].as_i64()),
+    };
+    Ok((
+        text(&result.spec["K8sName"]),
+        port.ok_or_else(|| format!("write the number of a TCP port, as in --service {name}:80"))?,
+    ))
+}
