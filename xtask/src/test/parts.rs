@@ -28,10 +28,12 @@ pub(crate) enum Part {
     Simulations,
     /// The fault tests at their full sizes
     Faults,
-    /// The rollouts of `cluster` again, with a kill of the controllers between any two writes
+    /// The rollouts of `cluster` and `side-by-side` again, with a kill of the controllers between any two writes
     Kills,
     /// Host names and both splits: with Traefik on a real node, and with the real Envoy Gateway
     Gateways,
+    /// The sample application as a chart and as overlays, from in place to weighted steps and back, on a real node
+    SideBySide,
     /// Pipelines with the real Argo CD, without pods
     Argocd,
     /// The real image on a real node: an upgrade under traffic, the console, and Argo CD with pods
@@ -49,6 +51,7 @@ impl Part {
             Self::Faults => faults(root),
             Self::Kills => succeed(&mut on_a_node(root, "rollouts_survive_kills_on_real_pods")?),
             Self::Gateways => gateways(root),
+            Self::SideBySide => succeed(&mut on_a_node(root, "applications_run_side_by_side_on_real_pods")?),
             Self::Argocd => argocd(root),
             Self::Image => image(root),
             Self::Packages => packages::install(root),

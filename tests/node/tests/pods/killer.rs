@@ -1,4 +1,4 @@
-//! Runs the domains `delivery` and `policy` outside of their pods, and kills the process whenever it tries a second write.
+//! Runs some domains outside of their pods, and kills the process whenever it tries a second write.
 //!
 //! ```text
 //!   konfidence-controllers ──► a relay that counts writes ──► kubectl proxy, as the chart's service account
@@ -19,11 +19,14 @@ use crate::shell::{run, until};
 const PROXY: &str = "127.0.0.1:8101";
 
 /// Returns the number of kills so far. They go on until the node ends.
-pub(crate) fn take_over() -> Arc<AtomicUsize> {
-    run("k='kubectl -n konfidence-system'
-        $k get deployment konfidence-controllers -o yaml | sed '/--domains=delivery/d; /--domains=policy/d' | $k replace -f -
+pub(crate) fn take_over(domains: &'static str) -> Arc<AtomicUsize> {
+    let pattern = domains.replace(',', "|");
+    run(&format!(
+        "k='kubectl -n konfidence-system'
+        $k get deployment konfidence-controllers -o yaml | sed -E '/--domains=({pattern})/d' | $k replace -f -
         $k rollout status deployment konfidence-controllers
-        setsid kubectl --token $($k create token konfidence-controllers) proxy --port 8101 >/dev/null 2>&1 &");
+        setsid kubectl --token $($k create token konfidence-controllers) proxy --port 8101 >/dev/null 2>&1 &"
+    ));
     until(
         "kubectl -n konfidence-system get pods -o yaml | sed -n /--domains=policy/p | wc -l | sed s/^/left=/",
         "left=0",
@@ -33,14 +36,14 @@ pub(crate) fn take_over() -> Arc<AtomicUsize> {
     let counted = kills.clone();
     thread::spawn(move || {
         loop {
-            run_for_one_write();
+            run_for_one_write(domains);
             counted.fetch_add(1, SeqCst);
         }
     });
     kills
 }
 
-fn run_for_one_write() {
+fn run_for_one_write(domains: &str) {
     let (node, listener) =
         (PathBuf::from(env::var("KONFIDENCE_NODE").unwrap()), TcpListener::bind("127.0.0.1:0").unwrap());
     let (kubeconfig, address) = (node.join("killed.kubeconfig"), listener.local_addr().unwrap());
@@ -51,12 +54,24 @@ fn run_for_one_write() {
     let mut command =
         Command::new(env::current_exe().unwrap().parent().unwrap().with_file_name("konfidence-controllers"));
     command.args([
-        "--domains=delivery,policy",
+        &format!("--domains={domains}"),
         "--leader-elect=false",
         "--listen=127.0.0.1:0",
         "--check-namespace=konfidence-system",
     ]);
     command.arg("--check-servers=main=http://10.99.0.1:9090,gateway=http://10.99.0.1:8009");
+    if domains.contains("application") {
+        command.args([
+            "--check-services",
+            "--application-namespace=konfidence-system",
+            "--registry=registry.test/{project}",
+        ]);
+        command
+            .arg("--registry-config")
+            .arg(node.join("docker/config.json"))
+            .arg("--registry-ca-file")
+            .arg(node.join("ca.crt"));
+    }
     let mut process =
         command.env("KUBECONFIG", kubeconfig).stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap();
 

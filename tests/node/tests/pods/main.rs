@@ -40,6 +40,12 @@ fn stages_share_a_gateway_on_real_pods() {
 }
 
 #[test]
+#[ignore = "needs root; `cargo xtask test --only side-by-side` runs it"]
+fn applications_run_side_by_side_on_real_pods() {
+    on_a_node(&["applications::side_by_side::a_"]);
+}
+
+#[test]
 #[ignore = "needs root and the image; `cargo xtask test --only image` runs it"]
 fn the_image_runs_on_real_pods() {
     on_a_node(&["image::"]);
@@ -49,6 +55,7 @@ fn the_image_runs_on_real_pods() {
 #[ignore = "needs root; `cargo xtask test --only kills` runs it"]
 fn rollouts_survive_kills_on_real_pods() {
     on_a_node(&["rollouts::they_end"]);
+    on_a_node(&["applications::side_by_side::it_ends"]);
 }
 
 #[test]
@@ -60,7 +67,13 @@ fn the_time_of_a_rollback() {
 #[test]
 #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
 fn the_times_of_a_push() {
-    on_a_node(&["applications::figures::"]);
+    on_a_node(&["applications::figures::measure_pushes"]);
+}
+
+#[test]
+#[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+fn the_times_side_by_side() {
+    on_a_node(&["applications::figures::measure_side_by_side"]);
 }
 
 /// Runs the tests that each filter selects, side by side, and checks that the node leaves the machine as it was.

@@ -32,7 +32,7 @@ fn enforce(edit: &str) {
 }
 
 /// It ends with the node.
-fn start_prometheus() {
+pub(crate) fn start_prometheus() {
     run("cd $(mktemp -d)
         echo 'scrape_configs: [{job_name: traefik, scrape_interval: 2s, static_configs: [{targets: [node:8082]}]}]' >config
         setsid prometheus --config.file config --storage.tsdb.path data >log 2>&1 &");
@@ -49,7 +49,7 @@ fn a_good_vector_earns_the_traffic_and_a_bad_one_loses_it() {
 #[ignore = "runs on a node"]
 fn they_end_the_same_way_with_a_kill_between_any_two_writes() {
     let it = serving_project();
-    let kills = killer::take_over();
+    let kills = killer::take_over("delivery,policy");
     release_good_and_bad(&it);
     let kills = kills.load(Ordering::SeqCst);
     eprintln!("the controllers were killed {kills} times");

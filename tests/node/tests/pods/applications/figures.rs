@@ -3,7 +3,8 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::sample::{Sample, request};
+use super::sample::{Sample, request, request_at};
+use super::side_by_side::{self, PORT, ROUTE, SPLIT, routed};
 use crate::shell::{run, until};
 
 const ROUNDS: u32 = 3;
@@ -63,7 +64,7 @@ fn prepared(sample: &Sample, version: u32) -> String {
 
 #[test]
 #[ignore = "a benchmark that runs on a node"]
-fn measure() {
+fn measure_pushes() {
     for (sample, alone) in
         [(Sample::chart("quick"), FLUX_WITH_A_CHART), (Sample::overlays("swift"), FLUX_WITH_OVERLAYS)]
     {
@@ -109,5 +110,71 @@ fn measure() {
                 timed(|| drop(run(&(go + script))))
             })
         });
+    }
+}
+
+fn until_it_answers(version: u32, ask: impl Fn() -> Result<String, String>) {
+    while !ask().is_ok_and(|body| body.starts_with(&format!("web {version},"))) {
+        thread::sleep(Duration::from_millis(50));
+    }
+}
+
+#[test]
+#[ignore = "a benchmark that runs on a node"]
+fn measure_side_by_side() {
+    side_by_side::equip();
+    for samples in [["beside", "instead"].map(Sample::chart), ["along", "over"].map(Sample::overlays)] {
+        let edit = |side: usize| [["", SPLIT][1 - side], &routed(&samples[side]), ["", ROUTE][1 - side]].concat();
+        let through_gateway = |side: usize| request_at(("node", PORT), &format!("{}.example", samples[side].name));
+        let rest = |side: usize, version: u32| {
+            let active =
+                "get stage dev -o 'jsonpath={.status.active.vector} {.status.conditions[?(@.type==\"Ready\")].reason}'";
+            until(&samples[side].kubectl(active), &format!(":{version}.0.0 Active"));
+            thread::sleep(Duration::from_secs(6));
+        };
+        thread::scope(|scope| {
+            for (side, sample) in samples.iter().enumerate() {
+                scope.spawn(move || {
+                    side_by_side::set_up(sample);
+                    if side == 0 {
+                        side_by_side::set_up_route(sample);
+                    }
+                    sample.release(1, &edit(side)).unwrap();
+                });
+            }
+        });
+        run(&format!(
+            "kubectl -n {} create -f - <<<'---
+{{apiVersion: konfidence.cloud/v1alpha1, kind: StagePolicy, metadata: {{name: dev}}, spec: {{target: {{landscape: dev}}, rollout: {{keepPrevious: 1m}}}}}}'",
+            samples[0].name
+        ));
+        let (form, mut rollbacks) = (if samples[0].is_chart { "chart" } else { "overlays" }, Vec::new());
+        compare(&format!("first response side by side, {form}"), |version| {
+            let both = [0, 1].map(|side| {
+                let sample = &samples[side];
+                let go = format!("cd {}\n", run(&format!("{}printf $top", sample.checkout(version, &edit(side)))));
+                let service =
+                    run(&format!("{go}konfidence render --pin | grep -oP '^  name: \\Kweb(-.*)?$' | tail -n 1"));
+                let address = format!(
+                    "wait service/{} --for create -o jsonpath={{.spec.clusterIP}} --timeout 2m",
+                    service.trim()
+                );
+                let first = timed(|| {
+                    run(&format!("{go}konfidence push --version {version}.0.0"));
+                    let address = run(&sample.kubectl(&address));
+                    until_it_answers(version, || request(&address));
+                });
+                rest(side, version);
+                let back = timed(|| {
+                    run(&format!("konfidence rollback stage/dev -n {} --reason 'to measure it'", sample.name));
+                    until_it_answers(1, || through_gateway(side));
+                });
+                rest(side, 1);
+                [first, back]
+            });
+            rollbacks.push(both.map(|[_, back]| back));
+            both.map(|[first, _]| first)
+        });
+        compare(&format!("rollback side by side, {form}"), |version| rollbacks[version as usize - 2]);
     }
 }

@@ -2,6 +2,7 @@
 
 mod figures;
 mod sample;
+mod side_by_side;
 mod tenant;
 
 use std::sync::LazyLock;
@@ -33,7 +34,7 @@ fn create_namespace(name: &str) {
     ));
 }
 
-/// D13, D14, D17, D18
+/// D13, D14, D17, D18, D56
 #[test]
 #[ignore = "runs on a node"]
 fn a_new_user_follows_the_guide() {
@@ -47,7 +48,15 @@ fn a_new_user_follows_the_guide() {
         kubectl config set-credentials ci --token "$(kubectl -n shop create token konfidence-push)"
         kubectl config set-context --current --user ci
         "#;
-    let script = [commands("2."), commands("3."), commands("4."), as_ci.into(), commands("5.")].concat();
+    let script = [
+        commands("2."),
+        commands("3."),
+        commands("4."),
+        "echo $PWD >$TMPDIR/guide\n".into(),
+        as_ci.into(),
+        commands("5."),
+    ]
+    .concat();
     let printed = run(&(script + "! konfidence approve to-prod-2 -n shop 2>&1"));
     for line in [
         "web 1, cart 1",
@@ -59,6 +68,7 @@ fn a_new_user_follows_the_guide() {
         assert!(printed.contains(line), "{line}\n{printed}");
     }
     assert_eq!(run("kubectl get --raw /api/v1/namespaces/shop-prod/services/web:80/proxy/"), "web 1, cart 1\n");
+    side_by_side::follow_the_guide("cd $(cat $TMPDIR/guide)\n");
 }
 
 /// D12, D24, D27, D30, D33, D34, D35, D41

@@ -1,5 +1,6 @@
 //! One copy of the sample as a project of its own, and a client that keeps asking it.
 
+use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -118,10 +119,14 @@ impl Sample {
 
 /// Returns the body of the front end's answer, or what went wrong.
 pub(super) fn request(address: &str) -> Result<String, String> {
+    request_at((address, 80), address)
+}
+
+pub(super) fn request_at(place: (&str, u16), host: &str) -> Result<String, String> {
     let mut response = String::new();
-    let exchange = TcpStream::connect((address, 80)).and_then(|mut stream| {
+    let exchange = TcpStream::connect(place).and_then(|mut stream| {
         stream.set_read_timeout(Some(Duration::from_secs(30)))?;
-        stream.write_all(b"GET / HTTP/1.0\r\n\r\n")?;
+        stream.write_all(format!("GET / HTTP/1.0\r\nHost: {host}\r\n\r\n").as_bytes())?;
         stream.read_to_string(&mut response)
     });
     exchange.map_err(|error| error.to_string())?;
@@ -131,35 +136,60 @@ pub(super) fn request(address: &str) -> Result<String, String> {
     }
 }
 
-/// Five requests a second.
+/// Clients that keep asking.
 pub(super) struct Requests {
-    failures: Arc<Mutex<Vec<String>>>,
+    responses: Arc<Mutex<Vec<Result<String, String>>>>,
     stop: Arc<AtomicBool>,
-    client: JoinHandle<usize>,
+    clients: Vec<JoinHandle<usize>>,
 }
 
 impl Requests {
     pub(super) fn start(sample: &Sample) -> Self {
-        let (address, failures, stop) =
-            (sample.address(), Arc::<Mutex<Vec<_>>>::default(), Arc::<AtomicBool>::default());
-        let (seen, stopped) = (failures.clone(), stop.clone());
-        let ask = move |_: &usize| {
-            let failure = request(&address).err();
-            seen.lock().unwrap().extend(failure);
-            thread::sleep(Duration::from_millis(200));
-            !stopped.load(Ordering::Relaxed)
+        let address = sample.address();
+        Self::of(1, Duration::from_millis(200), move || request(&address))
+    }
+
+    pub(super) fn of(
+        clients: usize,
+        pause: Duration,
+        ask: impl Fn() -> Result<String, String> + Clone + Send + 'static,
+    ) -> Self {
+        let (responses, stop) = (Arc::<Mutex<Vec<_>>>::default(), Arc::<AtomicBool>::default());
+        let client = |_| {
+            let (seen, stopped, ask) = (responses.clone(), stop.clone(), ask.clone());
+            let ask = move |_: &usize| {
+                let response = ask();
+                seen.lock().unwrap().push(response);
+                thread::sleep(pause);
+                !stopped.load(Ordering::Relaxed)
+            };
+            thread::spawn(move || (0..usize::MAX).take_while(ask).count())
         };
-        Self { failures, stop, client: thread::spawn(move || (0..usize::MAX).take_while(ask).count()) }
+        Self { clients: (0..clients).map(client).collect(), responses, stop }
+    }
+
+    /// Returns the different bodies and the failures so far, and forgets them.
+    pub(super) fn take(&self) -> (BTreeSet<String>, Vec<String>) {
+        let all = std::mem::take(&mut *self.responses.lock().unwrap());
+        (
+            all.iter().flatten().map(|body| body.trim().to_owned()).collect(),
+            all.into_iter().filter_map(Result::err).collect(),
+        )
     }
 
     pub(super) fn take_failures(&self) -> Vec<String> {
-        std::mem::take(&mut self.failures.lock().unwrap())
+        self.take().1
     }
 
-    pub(super) fn finish(self) -> Vec<String> {
+    pub(super) fn finish(mut self) -> Vec<String> {
         self.stop.store(true, Ordering::Relaxed);
-        let failures = self.take_failures();
-        eprintln!("{} requests", self.client.join().unwrap());
-        failures
+        eprintln!("{} requests", self.clients.drain(..).map(|client| client.join().unwrap()).sum::<usize>());
+        self.take_failures()
+    }
+}
+
+impl Drop for Requests {
+    fn drop(&mut self) {
+        self.stop.store(true, Ordering::Relaxed);
     }
 }
