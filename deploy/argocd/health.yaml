@@ -76,6 +76,7 @@ data:
   resource.customizations.health.konfidence.cloud_VectorPromotion: *health
   resource.customizations.health.konfidence.cloud_VectorPromotionConfig: *health
   resource.customizations.health.konfidence.cloud_VectorTemplate: *health
+  resource.customizations.health.agent.konfidence.cloud_Anchor: *health
   resource.customizations.health.platform.syntasso.io_UpgradePlan: *health
   resource.customizations.health.platform.syntasso.io_UpgradeRun: *health
   resource.customizations.health.delivery.kokumi.dev_Approval: *health

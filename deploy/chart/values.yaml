@@ -61,6 +61,25 @@ domains:
     credentialsSecret: ""
     # The rule of the NetworkPolicy for those hosts, with `to` and `ports`. Empty: all, while there are any hosts.
     egress: {}
+  cluster:
+    # Makes this release a hub, which the agents of other clusters can join: see docs/clusters/guide.md. Needs delivery.
+    enabled: false
+  agent:
+    # Makes this release the agent of a hub. `konfidence cluster join` writes these values. Beside it only delivery, the
+    # deployer and application can run, and promotion and landscape are off.
+    enabled: false
+    cluster: ""
+    # The namespaces that the hub may fill.
+    namespaces: []
+    # The hub's `url`, its authority `ca` as PEM, the `namespace` of its controllers, and the agent's `token`.
+    hub: {}
+    # In place of `hub`: a Secret in the release's namespace whose key `kubeconfig` has all of that.
+    hubSecret: ""
+    # The servers that checks may name in this cluster, and their credentials, as for policy.
+    servers: {}
+    credentialsSecret: ""
+    # The rule of the NetworkPolicy for the hub and those servers, with `to` and `ports`. Empty: all.
+    egress: {}
   pipeline:
     # Needs Argo CD and an image with Helm: see docs/pipeline/guide.md. Leave it off where Kokumi runs.
     enabled: false

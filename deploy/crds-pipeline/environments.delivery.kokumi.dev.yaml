@@ -351,7 +351,7 @@ spec:
                               pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                               type: string
                             service:
-                              description: "In place of a server: a Service of an application that is updated in place."
+                              description: "In place of a server: a Service of a pushed application."
                               maxLength: 63
                               pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                               type: string

@@ -43,6 +43,11 @@ spec:
               connection:
                 description: The cluster that is deployed to.
                 properties:
+                  cluster:
+                    description: "With the type `agent`: the name under which the cluster has joined."
+                    maxLength: 40
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
                   ref:
                     description: An object that describes the connection. Konfidence does not read it.
                     properties:
@@ -60,7 +65,9 @@ spec:
                     - name
                     type: object
                   type:
-                    description: "`local` for this cluster. While a target has any other type, no vector of the landscape is activated."
+                    description: |-
+                      `local` for this cluster, or `agent` for the one that `cluster` names. While a target has any other type, no vector of
+                      the landscape is activated.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -120,7 +127,7 @@ spec:
               type:
                 description: |-
                   The kind of deployer, as `<domain>/<name>`. With `konfidence.cloud/services`, Konfidence finds the results among
-                  the Services of the namespace. With `konfidence.cloud/application`, it updates a pushed application in place.
+                  the Services of the namespace. With `konfidence.cloud/application`, it releases a pushed application.
                 maxLength: 253
                 pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?/[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$
                 type: string

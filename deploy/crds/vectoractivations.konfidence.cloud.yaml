@@ -194,6 +194,10 @@ spec:
                 - stageGeneration
                 - vectorDeployment
                 type: object
+              readings:
+                description: "For a Stage in another cluster: the readings that its agent has taken of the running checks, as JSON."
+                maxLength: 262144
+                type: string
               routed:
                 description: The step of a rollout that the Gateway has programmed last.
                 properties:

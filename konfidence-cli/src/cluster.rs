@@ -144,7 +144,7 @@ impl ClusterArgs {
         Ok(())
     }
 
-    fn access(&self) -> Result<Access, Failure> {
+    pub(crate) fn access(&self) -> Result<Access, Failure> {
         if let Some(server) = &self.server {
             let wrong = |why: &str| Failure::Usage(format!("--server {server}: {why}; name it as http://HOST:PORT"));
             let url: Uri = server.parse().map_err(|_| wrong("it is not a URL"))?;

@@ -3,6 +3,7 @@
 //! Each command has a file, except that [`promotions`] and [`configs`] have the operations of a kind together. Commands
 //! on a cluster share [`cluster`]; all commands fail with a [`failure::Failure`], whose variants are the exit codes.
 
+mod agents;
 mod application;
 mod arguments;
 mod clock;
@@ -131,6 +132,7 @@ enum Command {
     Upgrade(upgrade::Upgrade),
     Pipeline(pipeline::Pipeline),
     Notify(notify::Notify),
+    Cluster(agents::Agents),
     Crds(crds::Crds),
     Schema(application::Schema),
     Version(version::Version),
@@ -169,6 +171,7 @@ impl Command {
             Self::Report(command) => command.run().await,
             Self::Lift(command) => command.run().await,
             Self::History(command) => command.run().await,
+            Self::Cluster(command) => command.run().await,
             Self::Notify(command) => command.run().await,
             Self::Release(command) => command.release().await,
             Self::Suspend(command) => command.run(true).await,

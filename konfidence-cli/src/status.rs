@@ -8,6 +8,7 @@ use konfidence_sdk::promotion::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, WaitOverview, split_vector,
 };
 use konfidence_sdk::store::{ObjectStore, Query, StoreError};
+use konfidence_types::cluster::CONNECTED;
 use konfidence_types::delivery::condition_type::GATEWAY_PENDING;
 use konfidence_types::policy::{PolicyReason, StagePolicy};
 use konfidence_types::{Condition, Conditions, ServingReason, SourceRef, StageReason, condition, condition_type};
@@ -234,7 +235,10 @@ fn serving_notes(overview: &ServingOverview) -> Vec<String> {
         let is_repeated = ready.is_some_and(|ready| ready.message.contains(&serving.message));
         (!is_repeated && serving.reason != ServingReason::NeverActivated.as_str()).then(|| line(serving))
     });
-    ready.map(line).into_iter().chain(serving).collect()
+    // Without contact, `Ready` has that message.
+    let contact =
+        condition(&overview.conditions, CONNECTED).filter(|it| it.status == "True").map(|it| it.message.clone());
+    contact.into_iter().chain(ready.map(line)).chain(serving).collect()
 }
 
 /// Returns the condition of `type_` unless it is true.
@@ -315,6 +319,16 @@ mod tests {
             serving.vector = None;
             assert_eq!(is_unused(&serving), expected);
         }
+    }
+
+    /// D66, L23
+    #[tokio::test]
+    async fn the_overview_has_the_step_of_a_release_and_the_contact() {
+        let stage = [("SideBySide", "True Verifying web"), ("Connected", "True InContact eu was in contact")];
+        let chain = overview(&stage).await.chains.remove(0);
+        let steps = release_steps(&chain.stages[0].serving.as_ref().expect("conditions").conditions).expect("steps");
+        assert!(steps.to_string().contains("2 start: done\n  3 verify: now"), "{steps}");
+        assert_eq!(notes(&chain), ["eu/dev: eu was in contact"]);
     }
 
     #[tokio::test]

@@ -22,9 +22,9 @@ use tracing::info;
 use tracing_subscriber::EnvFilter;
 
 use crate::domains::{self, Context, Entry, Flags};
-use crate::http;
 use crate::metrics::Metrics;
 use crate::text::OneLineFields;
+use crate::{agent, http};
 
 /// The domains that have a binary of their own. The [registry](domains) has all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -60,7 +60,7 @@ pub struct Arguments {
     #[arg(long, env = "KONFIDENCE_LEASE_SECONDS", default_value_t = Election::DEFAULT_SECONDS, value_parser = clap::value_parser!(u16).range(i64::from(Election::MIN_SECONDS)..=i64::from(Election::MAX_SECONDS)))]
     pub lease_seconds: u16,
 
-    /// Work only in these namespaces: those of the projects and of their Landscapes. For promotion, assembly and pipelines only. Default: all.
+    /// Work only in these namespaces: those of the projects and of their Landscapes. For promotion, assembly, pipelines and agents only. Default: all.
     #[arg(long, env = "KONFIDENCE_NAMESPACES", value_delimiter = ',', value_parser = namespace_name)]
     pub namespaces: Vec<String>,
 
@@ -144,7 +144,8 @@ impl Arguments {
 
     async fn try_run(self, domains: Vec<Entry>, flags: Flags, clock: Arc<dyn Clock>) -> Result<(), StartError> {
         let global: Vec<_> = domains.iter().filter(|it| !it.accepts_namespaces).map(|it| it.name).collect();
-        if !self.namespaces.is_empty() && !global.is_empty() {
+        let hub = agent::Hub::of(&domains, &flags, &self.namespaces).map_err(StartError::Domain)?;
+        if !self.namespaces.is_empty() && !global.is_empty() && hub.is_none() {
             return Err(StartError::Confined(global.join(", ")));
         }
         let access = Access::find(&Choice::default())?;
@@ -168,6 +169,11 @@ impl Arguments {
             metrics: metrics.clone(),
             ..Context::default()
         };
+        let election = Election::new(namespace, identity(&self.name)).with_lease_seconds(self.lease_seconds);
+        if let Some(hub) = hub {
+            let setup = agent::Setup { hub, own: client, domains, flags, context, tuning, election };
+            return setup.run(self.leader_elect, listener, &stop).await.map_err(StartError::Domain);
+        }
         let process =
             Process::new(client).with_clock(clock).with_tuning(tuning).with_telemetry(Arc::new(metrics.clone()));
         let parts = flags.assemble(domains, &context);
@@ -179,8 +185,7 @@ impl Arguments {
             process = process.with_namespaces(self.namespaces);
         }
         if self.leader_elect {
-            let election = Election::new(namespace, identity(&self.name));
-            process = process.with_election(election.with_lease_seconds(self.lease_seconds));
+            process = process.with_election(election);
         }
         // Health endpoints stay up while the process drains.
         let _endpoints = http::serve(listener, process.health().clone(), metrics);

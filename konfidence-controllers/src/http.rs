@@ -13,6 +13,7 @@ use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
 use konfidence_kube::health;
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::metrics::Metrics;
@@ -25,18 +26,24 @@ const MAX_CONNECTIONS: usize = 128;
 
 /// Returns the router of the endpoints.
 fn router(health: health::Health, metrics: Metrics) -> Router {
+    changing_router(watch::channel((health, metrics)).1)
+}
+
+/// Returns the router of a program that replaces its process, and with it the checks and the metrics.
+pub(crate) fn changing_router(current: watch::Receiver<(health::Health, Metrics)>) -> Router {
+    type Current = State<watch::Receiver<(health::Health, Metrics)>>;
     Router::new()
-        .route("/healthz", get(|State(health): State<health::Health>| async move { checked(health.is_alive()) }))
-        .route("/readyz", get(|State(health): State<health::Health>| async move { checked(health.is_ready()) }))
-        .route("/metrics", get(move |State(health): State<health::Health>| async move { exposed(&metrics, &health) }))
-        .with_state(health)
+        .route("/healthz", get(async |State(current): Current| checked(current.borrow().0.is_alive())))
+        .route("/readyz", get(async |State(current): Current| checked(current.borrow().0.is_ready())))
+        .route("/metrics", get(async |State(current): Current| exposed(&current.borrow())))
+        .with_state(current)
 }
 
 fn checked((passes, text): (bool, String)) -> (StatusCode, String) {
     (if passes { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, text)
 }
 
-fn exposed(metrics: &Metrics, health: &health::Health) -> Response {
+fn exposed((health, metrics): &(health::Health, Metrics)) -> Response {
     metrics.sample(health);
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     match metrics.text() {

@@ -6,10 +6,11 @@
 //!   arguments, usage   flags and their errors          http     /healthz /readyz /metrics
 //!     |                                                metrics  telemetry as OpenMetrics
 //!   domains            the registry of domains         text     escaping of logs
-//!     |
+//!     |                                                agent    the contact with a hub
 //!   konfidence-kube    runs the chosen domains
 //! ```
 
+mod agent;
 pub mod arguments;
 mod deprecated;
 pub mod domains;

@@ -47,6 +47,13 @@ impl Health {
         if text.is_empty() { (false, "[-] no controller has started yet\n".into()) } else { (passes, text) }
     }
 
+    /// Returns the name and the message of each readiness check that fails.
+    #[doc(hidden)]
+    pub fn failing(&self) -> Vec<(String, String)> {
+        let gates = self.0.gates.lock().unwrap_or_else(PoisonError::into_inner);
+        gates.iter().filter_map(|(name, check)| Some((name.clone(), check().err()?))).collect()
+    }
+
     /// Runs every check, and calls `visit` with its probe (`healthz` or `readyz`), its name and whether it passes.
     pub fn for_each(&self, mut visit: impl FnMut(&'static str, &str, bool)) {
         for (probe, checks) in [("healthz", &self.0.progress), ("readyz", &self.0.gates)] {

@@ -33,6 +33,7 @@ const DOMAINS: &[fn() -> Vec<Kind>] = &[
     crate::policy::kinds,
     crate::history::kinds,
     crate::notification::kinds,
+    crate::cluster::kinds,
 ];
 
 fn promotion() -> Vec<Kind> {

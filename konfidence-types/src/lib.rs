@@ -54,6 +54,7 @@ mod vocabulary;
 
 pub mod annotation;
 pub mod catalogue;
+pub mod cluster;
 pub mod crds;
 pub mod delivery;
 pub mod deployer;

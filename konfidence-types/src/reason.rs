@@ -120,6 +120,8 @@ vocabulary! {
         NewerRecord,
         /// `False`: the API server refuses a write for good; it is tried again after a delay (R76).
         WriteRefused,
+        /// `False`: the landscape is in another cluster, and the Stage has not been given to its agent yet (L2).
+        AwaitingAgent,
     }
 }
 

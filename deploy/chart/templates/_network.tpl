@@ -21,12 +21,20 @@ What one process needs because of its domains' `flags`, `switches`, `reaches`, `
     {{- with .reaches }}{{ $_ := set $network "outgoing" (concat ($network.outgoing | default list) .) }}{{ end }}
     {{- /* With --reuse-values, a release has none of the newer defaults. */}}
     {{- if .usesRegistries }}{{ $_ := set $network "registries" (merge dict ((first $).Values.registries | default dict) (dict "ports" (list 443))) }}{{ end }}
-    {{- if or .servers .hosts }}{{ $_ := set $network "outgoing" (append ($network.outgoing | default list) (.egress | default dict)) }}{{ end }}
+    {{- if or .servers .hosts .hubGroup }}{{ $_ := set $network "outgoing" (append ($network.outgoing | default list) (.egress | default dict)) }}{{ end }}
     {{- if .credentialsSecret }}
       {{- $name := trimPrefix "--" .credentialsFlag }}
       {{- $arguments = append $arguments (printf "--%s=/var/run/konfidence/%s" $name $name) }}
       {{- $_ := set $network "volumes" (append $network.volumes (dict "name" $name "secret" (dict "secretName" .credentialsSecret))) }}
       {{- $_ := set $network "mounts" (append $network.mounts (dict "name" $name "mountPath" (printf "/var/run/konfidence/%s" $name) "readOnly" true)) }}
+    {{- end }}
+    {{- if .hubGroup }}
+      {{- $arguments = append $arguments "--hub-kubeconfig=/var/run/konfidence/hub/kubeconfig" }}
+      {{- $secret := .hubSecret | default (printf "%s-hub" (first $).Release.Name) }}
+      {{- $_ := set $network "volumes" (append $network.volumes (dict "name" "hub" "secret" (dict "secretName" $secret))) }}
+      {{- $_ := set $network "mounts" (append $network.mounts (dict "name" "hub" "mountPath" "/var/run/konfidence/hub" "readOnly" true)) }}
+      {{- /* A new token then takes effect at once, and not when the kubelet next updates the volume. */}}
+      {{- $_ := set $network "annotations" (dict "konfidence.cloud/hub-checksum" (toJson .hub | sha256sum)) }}
     {{- end }}
     {{- if .usesScratch }}{{ $_ := set $network "scratch" true }}{{ end }}
     {{- if dig "hook" "tokenSecret" "" . }}{{ $_ := set $network "hook" .hook }}{{ end }}

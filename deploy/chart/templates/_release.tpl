@@ -8,12 +8,24 @@ The release as JSON, joined from the values and the tables:
 {{- $domains := dict }}
 {{- $processes := dict }}
 {{- $wanted := deepCopy .Values.domains }}
+{{- $agent := dict }}
 {{- range $name, $values := .Values.domains }}
   {{- if $values.enabled }}
     {{- $table := $.Files.Get (printf "domains/%s/domain.yaml" $name) | fromYaml }}
+    {{- if $table.runs }}{{ $agent = $table }}{{ end }}
     {{- range $table.implies }}{{ $_ := set $wanted . (set (get $wanted . | default dict) "enabled" true) }}{{ end }}
     {{- range $value, $meaning := $table.requires }}
       {{- if not (get $values $value) }}{{ fail (printf "domains.%s.%s is missing: set it to %s" $name $value $meaning) }}{{ end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- if $agent.runs }}
+  {{- range $name, $values := $wanted }}
+    {{- if not (has $name $agent.runs) }}
+      {{- if and (dig $name "enabled" false $.Values.domains) (not (has $name $agent.replaces)) }}
+        {{- fail (printf "the domain %s runs on the hub, and not beside an agent: set domains.%s.enabled=false" $name $name) }}
+      {{- end }}
+      {{- $_ := set $values "enabled" false }}
     {{- end }}
   {{- end }}
 {{- end }}
@@ -33,6 +45,7 @@ The release as JSON, joined from the values and the tables:
       {{- $domain = merge $domain ($.Files.Get $path | fromYaml) }}
       {{- with $domain.Error }}{{ fail (printf "%s: %s" $path .) }}{{ end }}
     {{- end }}
+    {{- if $agent.runs }}{{ include "konfidence.leaveToHub" (list $domain $agent) }}{{ end }}
     {{- range $domain.needs }}
       {{- if not (dig . "enabled" false $wanted) }}
         {{- fail (printf "the domain %s needs %s: set domains.%s.enabled=true" $name . .) }}
@@ -60,6 +73,19 @@ The release as JSON, joined from the values and the tables:
 {{- /* Namespaced releases may all have the same name. */}}
 {{- $prefix := empty .Values.namespaces | ternary .Release.Name (printf "%s-%s" .Release.Name .Release.Namespace) }}
 {{- dict "prefix" $prefix "domains" $domains "processes" $processes | toJson }}
+{{- end }}
+
+{{/* Removes from a domain of an agent all that concerns the kinds of the hub. Takes (list domain agentTable). */}}
+{{- define "konfidence.leaveToHub" }}
+{{- $domain := first . }}
+{{- $rules := list }}
+{{- range $domain.rules }}
+  {{- if not (has (last $).hubGroup .apiGroups) }}{{ $rules = append $rules . }}{{ end }}
+{{- end }}
+{{- range $key, $policy := $domain.policies }}
+  {{- if not .limitsControllers }}{{ $_ := unset $domain.policies $key }}{{ end }}
+{{- end }}
+{{- $_ := set (set (unset $domain "roles") "rules" $rules) "group" (last .).group }}
 {{- end }}
 
 {{- define "konfidence.labels" -}}

@@ -8,6 +8,10 @@
   {{- end }}
 {{- end }}
 {{- $installed := (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" "").items }}
+{{- $isAgent := "" }}
+{{- range $release.domains }}
+  {{- with .agents }}{{ $isAgent = printf "request.userInfo.username.startsWith('system:serviceaccount:%s:%s')" $.Release.Namespace .prefix }}{{ end }}
+{{- end }}
 {{- range $domain := $release.domains }}
 {{- $account := printf "system:serviceaccount:%s:%s" $.Release.Namespace .account }}
 {{- range $key, $policy := .policies }}
@@ -51,7 +55,14 @@ spec:
     expression: {{ printf "!(%s)" $expression | quote }}
   {{- end }}
   {{- end }}
+  {{- else if .limitsAgents }}
+  - name: by-an-agent
+    expression: {{ $isAgent }}
   {{- else }}
+  {{- if and .admitsAgents $isAgent }}
+  - name: not-by-an-agent
+    expression: "!{{ $isAgent }}"
+  {{- end }}
   - name: by-a-user
     expression: >-
       !(request.userInfo.username in ['{{ uniq $admitted | join "', '" }}',

@@ -17,7 +17,7 @@ spec:
       labels:
         {{- $labels | nindent 8 }}
         {{- with include "konfidence.userLabels" (list $.Values.commonLabels $.Values.podLabels) }}{{ nindent 8 . }}{{ end }}
-      {{- with include "konfidence.texts" (list $.Values.podAnnotations) }}
+      {{- with include "konfidence.texts" (list $network.annotations $.Values.podAnnotations) }}
       annotations:{{ nindent 8 . }}
       {{- end }}
     spec:

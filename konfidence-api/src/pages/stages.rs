@@ -75,13 +75,16 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let (status, now, wanted) = (stage.status.clone().unwrap_or_default(), call.now(), &*stage.spec.vector);
     let marks = Marks::new([wanted].into_iter().chain(status.active.iter().map(|active| &*active.vector)));
     let gateway = explanation.about("serving").find_map(|serving| serving.details.get("gateway")?.as_str());
-    let mut said = facts::about(&explanation, &["wait", "serving", "reported", "withheld", "next"]);
+    let mut said = facts::about(&explanation, &["held", "wait", "serving", "reported", "withheld", "next"]);
     let is_delivered = stage_look(&stage).1 != "Has its vector" && !wanted.is_empty() || status.active.is_some();
     said.retain(|fact| is_delivered && (fact.topic != "next" || fact.state == FactState::Active));
     let spared = status.active.as_ref().filter(|_| read::is_served_after_failure(&stage));
     // The card of the rollout has the cause.
     let has_cause = gates.as_ref().and_then(|gates| gates.rollout.as_ref()).is_some_and(|it| it.failure.is_some());
     said.retain(|fact| spared.is_none() || !has_cause && fact.topic == "wait");
+
+    let cluster = explanation.about("cluster").next();
+    said.extend(cluster.filter(|fact| fact.state != FactState::Done));
 
     let lead = html! { "A Stage of the Landscape " (call.part) ", in the namespace " (stage.namespace().unwrap_or_default()) "." };
     let main = html! {
@@ -109,6 +112,10 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                         @if let Some(active) = &status.active {
                             dt { "Serving" }
                             dd.row.wrap { (vector_link(call, &marks, &active.vector)) span.dim { "since " (at(active.activated_at.0)) } }
+                        }
+                        @if let Some(cluster) = cluster {
+                            dt { "Cluster" }
+                            dd { code { (cluster.details["cluster"].as_str().unwrap_or_default()) } div.dim { (cluster.text) } }
                         }
                         @if let Some(gateway) = gateway { dt { "Gateway" } dd { code { (gateway) } } }
                     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::policy::{StageGates, StageName, failed_watch, is_marked};
 use konfidence_sdk::store::{Index, Key, ObjectStore, Query};
+use konfidence_sdk::types::cluster::{CONNECTED, HELD};
 use konfidence_sdk::types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, DEPLOYMENT_FAILING};
 use konfidence_sdk::types::policy::StagePolicy;
 use konfidence_sdk::types::{Landscape, Stage, condition, condition_type};
@@ -114,6 +115,8 @@ pub(crate) fn standing(stage: &Stage) -> (Standing, &'static str) {
     let is_stalled = condition(conditions, condition_type::STALLED).is_some_and(|stalled| stalled.status == "True");
     match (ready.map(|ready| &*ready.reason), serving.map(|serving| &*serving.reason)) {
         _ if stage.spec.vector.is_empty() && active.is_none() => (Standing::Empty, "Empty"),
+        _ if condition(conditions, CONNECTED).is_some_and(|it| it.status != "True") => (Standing::Failed, "No contact"),
+        _ if condition(conditions, HELD).is_some() => (Standing::Failed, "Held"),
         // Only delivery reports what a Stage serves, and only where a deployer and the Gateway API exist.
         (None, _) => (Standing::Well, "Has its vector"),
         (Some("Deploying" | "VectorEmpty"), Some("GatewayAPIMissing")) if active.is_none() && !is_stalled => {

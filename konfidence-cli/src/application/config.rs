@@ -46,7 +46,7 @@ pub(super) struct Config {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) migrations: Vec<String>,
     /// The names of the Deployments that exist once for each vector, so that a new version is verified beside the old one.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "names")]
     pub(super) side_by_side: Vec<String>,
     /// How long each migration and the update may take, from `10s` to `24h`. Absent: `5m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -58,6 +58,10 @@ pub(super) struct Config {
     /// The folder of the file.
     #[serde(skip)]
     pub(super) folder: PathBuf,
+}
+
+fn names<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
+    Vec::deserialize(from).map_err(|_| serde::de::Error::custom("`sideBySide` is a list of names, such as [cart, web]"))
 }
 
 /// A chart in a folder.
@@ -86,6 +90,9 @@ pub(super) struct Stage {
     /// The namespace in which it runs. Absent: `PROJECT-STAGE`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) namespace: Option<String>,
+    /// The cluster in which it runs, by the name under which that has joined. Absent: that of Konfidence's controllers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) cluster: Option<String>,
     /// For manifests: what is applied in this stage, such as an overlay, relative to the folder `manifests`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) path: Option<Paths>,
@@ -241,6 +248,9 @@ impl Config {
             }
             if let Some(other) = owners.insert(namespace.clone(), format!("stage {name}")) {
                 return Err(format!("stage {name} and {other} both have the namespace {namespace}: {remedy}"));
+            }
+            if let Some(Err(why)) = stage.cluster.as_deref().map(crate::agents::cluster_name) {
+                return Err(format!("stages.{name}.cluster is invalid: {why}"));
             }
             if let Some(route) = stage.route.as_ref().filter(|route| route.gateway().is_none()) {
                 return Err(format!(

@@ -156,3 +156,13 @@ async fn promotion(cluster: &Cluster, stage: &str, vector: &str) -> Result<State
     }
     Ok(State::Unseen)
 }
+
+/// Returns a line about the rollout of another vector that `vector` has to wait for, since `continue` would release that one.
+pub(super) async fn queue(cluster: &Cluster, stage: &Rendered, vector: &str) -> Option<String> {
+    let (name, project) = (&stage.stage, &cluster.namespace);
+    let stored = cluster.store.get(&Key::<DeliveredStage>::new(&stage.plan.namespace, name)).await.ok()??;
+    let is_activating = stored.condition(READY)?.reason == StageReason::Activating.as_str();
+    Some(&stored.spec.vector).filter(|other| is_activating && *other != vector).map(|other| {
+        format!("{name} first ends its rollout of {other}; to skip that vector, run `konfidence abort stage/{name} -n {project}`")
+    })
+}

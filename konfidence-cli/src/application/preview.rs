@@ -5,6 +5,7 @@ use std::process::Command;
 use clap::Args;
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_types::Conditions;
+use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::condition_type::{SIDE_BY_SIDE, VECTOR_DEPLOYED};
 use konfidence_types::delivery::{DeploymentResult, DeploymentResults, VectorDeployment};
 use kube::ResourceExt;
@@ -62,12 +63,17 @@ impl Preview {
         let report = deployment.condition(VECTOR_DEPLOYED).filter(|it| it.status != "True").map(|it| &it.message);
         let Some(results) = deployment.status.as_ref().and_then(|it| it.deployment_results.as_ref()) else {
             let why = report.map_or("it has no Service", String::as_str);
-            return Err(Failure::Refused(format!("{} cannot be opened yet: {why}", deployment.spec.vector)));
+            return Err(Failure::Refused(format!("{} cannot be opened: {why}", deployment.spec.vector)));
         };
         if let Some(why) = report {
             complain(format!("warning: {why}"));
         }
         let (service, port) = choose(results, self.service.as_deref()).map_err(Failure::Usage)?;
+        if let Some(Ok(remote)) = CLUSTER.read(&stage.metadata) {
+            return Err(Failure::Refused(format!(
+                "{name} runs in the cluster {remote}: run `kubectl port-forward -n {namespace} service/{service} :{port}` there"
+            )));
+        }
         complain(format!("opening port {port} of Service {service} of {}", deployment.spec.vector));
 
         let mut kubectl = Command::new("kubectl");
@@ -102,8 +108,9 @@ fn choose<'a>(results: &'a DeploymentResults, wanted: Option<&str>) -> Result<(&
     };
     let mut names: Vec<_> = all.iter().map(|(name, _)| name.as_str()).collect();
     names.dedup();
-    let (name, result) =
-        found.ok_or_else(|| format!("name one of the vector's Services with --service: {}", names.join(", ")))?;
+    let wrong = name.map(|it| format!("no Service {it} runs side by side; ")).unwrap_or_default();
+    let (name, result) = found
+        .ok_or_else(|| format!("{wrong}name one of the vector's Services with --service: {}", names.join(", ")))?;
     let port = match port.filter(|port| !port.is_empty()) {
         Some(port) => port.parse().ok(),
         None => items(&result.spec["ServicePorts"]).first().and_then(|it| it["port"].as_i64()),

@@ -125,6 +125,8 @@ impl Push {
             })?;
             if let Some(limit) = self.wait.limit() {
                 outcome = Box::pin(follow::release(cluster, &stages, &vector, limit, &tell)).await;
+            } else if let Some(line) = follow::queue(cluster, &stages[0], &vector).await {
+                tell(line)?;
             }
         } else {
             tell(format!("a VectorTemplate can follow its application, {application}"))?;

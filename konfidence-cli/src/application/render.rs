@@ -52,6 +52,12 @@ impl Render {
             return Err(Failure::Usage(format!("{} has no stage {wanted}: name one of {names}", file.display())));
         }
         let mut stages = source::render(&config, Some(wanted))?;
+        // Another stage may have the Deployment, and only all stages together show that a name is a mistake.
+        let is_copied =
+            |name: &String| stages[0].plan.layout.copy.as_ref().is_some_and(|it| it.deployments.contains_key(name));
+        if !config.side_by_side.iter().all(is_copied) {
+            source::render(&config, None)?;
+        }
         let reader = self.pin.then(|| self.registry.reader()).transpose()?;
         self.images.pin(&config, &mut stages, reader.as_ref()).await?;
         for stage in stages {

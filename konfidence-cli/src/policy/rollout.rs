@@ -3,10 +3,14 @@
 use clap::Args;
 use konfidence_sdk::project::Releases;
 use konfidence_sdk::store::Key;
+use konfidence_types::condition;
+use konfidence_types::delivery::ReleaseStep;
+use konfidence_types::delivery::condition_type::SIDE_BY_SIDE;
 
 use super::{Subject, remarks};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
+use crate::format::complain;
 use crate::kind::Kind;
 use crate::name;
 use crate::outcome::{OutcomeArgs, ResultArgs};
@@ -96,6 +100,13 @@ impl Abort {
             .act(async |author, _, policies| Ok(policies.abort(&stage, None, &author.name, &self.reason).await?))
             .await?;
         let change = if done.changed { "is aborted" } else { "was aborted already" };
+        let step = done.object.status.as_ref().and_then(|status| condition(&status.conditions, SIDE_BY_SIDE));
+        if step.is_some_and(|it| it.reason == ReleaseStep::Settling.as_str()) {
+            complain(
+                "warning: the application's own Services may have moved to it, and return only once Flux has ended its wait \
+                 for the workers; its feature gate CancelHealthCheckOnNewRevision ends that at once",
+            );
+        }
         self.result.report(&*done.object, format!("the rollout of {} in {stage} {change}", done.object.spec.vector))
     }
 }

@@ -8,7 +8,7 @@ use super::deployer::vectors;
 use super::{Assemble, Context, Entry, Parts};
 use crate::arguments::namespace_name;
 
-pub(super) const ENTRY: Entry = Entry::new::<Flags>("application", "Updates pushed applications in place, with Flux");
+pub(super) const ENTRY: Entry = Entry::new::<Flags>("application", "Releases pushed applications with Flux");
 
 #[derive(clap::Args, Debug, Default)]
 struct Flags {
@@ -24,7 +24,7 @@ impl Assemble for Flags {
             settings.namespace.clone_from(namespace);
         }
         let in_place = vectors(context).into_iter().fold(InPlace::new(settings), InPlace::with_vectors);
-        parts.run(Controller::new(in_place.clone()));
+        parts.run(context.tethered(Controller::new(in_place.clone())));
         parts.explain_keys(in_place);
     }
 }

@@ -9,6 +9,7 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::upgrade::UpgradeSettings;
 
+use super::agent::Agent;
 use super::registries::{Registries, RegistryFlags};
 use super::{ALL, Parts, named};
 use crate::metrics::Metrics;
@@ -95,7 +96,7 @@ impl Flags {
     pub fn assemble(&self, chosen: impl IntoIterator<Item = Entry>, context: &Context) -> Parts {
         let chosen: Vec<_> = chosen.into_iter().map(|entry| entry.name).collect();
         let mut parts = Parts::default();
-        let context = &Context { chosen: chosen.clone(), ..self.context(context) };
+        let context = &Context { chosen: chosen.clone(), flags: self.clone(), ..self.context(context) };
         for (_, flags) in ALL.iter().zip(&self.0).filter(|(entry, _)| chosen.contains(&entry.name)) {
             flags.assemble(context, &mut parts);
         }
@@ -105,7 +106,7 @@ impl Flags {
 
 impl Flags {
     /// Returns the flags of one domain.
-    pub(super) fn of<F: Assemble>(&self) -> Option<&F> {
+    pub(crate) fn of<F: Any>(&self) -> Option<&F> {
         self.0.iter().find_map(|flags| (&**flags as &dyn Any).downcast_ref())
     }
 }
@@ -160,6 +161,10 @@ pub struct Context {
     pub(crate) registries: Arc<Registries>,
     /// The names of the domains that are assembled together.
     pub(crate) chosen: Vec<&'static str>,
+    /// The flags of all domains.
+    pub(crate) flags: Flags,
+    /// Set if the domains work for a hub.
+    pub(crate) agent: Option<Agent>,
 }
 
 impl Default for Context {
@@ -172,6 +177,8 @@ impl Default for Context {
             embedded_registry: None,
             registries: Arc::default(),
             chosen: Vec::new(),
+            flags: Flags::default(),
+            agent: None,
         }
     }
 }

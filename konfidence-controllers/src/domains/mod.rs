@@ -16,8 +16,10 @@
 //! assert_eq!(parts.leases(), ["konfidence-promotion", "konfidence-landscape", "konfidence-upgrade"]);
 //! ```
 
+pub(crate) mod agent;
 mod application;
 mod assembly;
+mod cluster;
 mod delivery;
 mod deployer;
 mod entry;
@@ -48,6 +50,8 @@ pub const ALL: &[Entry] = &[
     history::ENTRY,
     notification::ENTRY,
     application::ENTRY,
+    cluster::ENTRY,
+    agent::ENTRY,
 ];
 
 /// Returns the domains that `konfidence-controllers` runs without `--domains`.

@@ -14,6 +14,7 @@ fn the_chart_is_clean_and_refuses_wrong_values() {
     assert!(shell.run("helm show chart deploy/chart").contains(concat!("appVersion: ", env!("CARGO_PKG_VERSION"))));
     for (values, message) in [
         ("namespaces={bakery}", "set domains.landscape.enabled=false"),
+        ("domains.agent.enabled=true", "`konfidence cluster join`"),
         ("domains.baking.enabled=true", "no such domain"),
         ("domains.promotion.enabled=false,domains.landscape.enabled=false", "no domain is enabled"),
         (r"podLabels.app\.kubernetes\.io/name=oven", "remove it from commonLabels and podLabels"),

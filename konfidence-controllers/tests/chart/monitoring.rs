@@ -67,7 +67,8 @@ fn assert_exported(queries: &[String], exported: &str) {
 }
 
 /// Each alert, and a series (one value a minute) that makes it fire beside a leader.
-const CAUSES: [(&str, &str, &str, &str); 21] = [
+const CAUSES: [(&str, &str, &str, &str); 22] = [
+    ("AgentSilent", "cluster_last_contact_timestamp_seconds", r#"cluster="eu""#, "60x20"),
     ("Down", "leader", r#"domain="promotion""#, "_"),
     ("NoLeader", "leader", r#"domain="upgrade""#, "1x5"),
     ("LeaseFlapping", "leader", r#"domain="upgrade""#, "1 0 1 0 1 0 1 0 1x20"),
@@ -106,7 +107,7 @@ fn each_alert_fires_for_its_cause_and_no_other() {
     });
     let (shell, rules) = (
         Shell::new(),
-        json!({"groups": groups(&["assembly", "delivery", "deployer", "pipeline", "upgrade"])}).to_string(),
+        json!({"groups": groups(&["assembly", "cluster", "delivery", "deployer", "pipeline", "upgrade"])}).to_string(),
     );
     assert_eq!(rules.matches(r#""alert":"#).count(), CAUSES.len());
     fs::write(shell.0.path().join("rules"), rules).unwrap();

@@ -56,6 +56,9 @@ type Subscription = Box<dyn FnOnce(&KubeStore) + Send + Sync>;
 /// Starts a task that runs beside the workers.
 type Companion = Box<dyn FnOnce(KubeStore, watch::Receiver<bool>) -> BoxFuture<'static, ()> + Send + Sync>;
 
+/// Makes a domain's store from that of the process.
+pub(super) type Adapter<D> = Box<dyn Fn(KubeStore) -> Arc<<D as Domain>::Store> + Send + Sync>;
+
 /// A domain with options, for [`Process::with`].
 #[must_use]
 pub struct Controller<D: Domain> {
@@ -65,6 +68,7 @@ pub struct Controller<D: Domain> {
     companions: Vec<Companion>,
     waker: Waker<D::Key>,
     tuning: Option<Tuning>,
+    adapter: Option<Adapter<D>>,
 }
 
 impl<D: Domain> From<D> for Controller<D> {
@@ -83,6 +87,7 @@ impl<D: Domain> Controller<D> {
             companions: Vec::new(),
             waker: Waker::default(),
             tuning: None,
+            adapter: None,
         }
     }
 
@@ -123,6 +128,12 @@ impl<D: Domain> Controller<D> {
         Self { tuning: Some(tuning), ..self }
     }
 
+    /// Gives the domain the store that `adapter` makes of the process's, for its decisions and for the look-ups of its keys.
+    #[doc(hidden)]
+    pub fn through(self, adapter: impl Fn(KubeStore) -> Arc<D::Store> + Send + Sync + 'static) -> Self {
+        Self { adapter: Some(Box::new(adapter)), ..self }
+    }
+
     pub(super) async fn run(self, process: &Process, store: KubeStore, stop: &CancellationToken)
     where
         D::Store: StoreOver<KubeStore>,
@@ -145,12 +156,22 @@ impl<D: Domain> Controller<D> {
         let reporter = D::REPORTER.map_or_else(|| format!("konfidence.cloud/{name}"), str::to_owned);
         let (events, posting) = PostedEvents::start(client.clone(), clock.clone(), &reporter, instance);
         let events = Arc::new(events);
-        let reconciler = Reconciler::over(self.domain, store.clone(), clock.clone(), events.clone());
+        let adapter = self.adapter.unwrap_or_else(|| Box::new(D::Store::over));
+        let reconciler = Reconciler::new(self.domain, adapter(store.clone()), clock.clone(), events.clone());
         let reconciler = Arc::new(reconciler.observed_by(self.observer));
         let lease_gate = election.as_ref().map(|_| health.latch(format!("{}/lease", D::NAME), "not read yet"));
         let (coverages, filling, followers) = Default::default();
-        let mut watches =
-            Watches { store: &store, health, reconciler: &reconciler, queue: &queue, coverages, filling, followers };
+        let lookups = adapter(store.without_write_barrier());
+        let mut watches = Watches {
+            store: &store,
+            lookups,
+            health,
+            reconciler: &reconciler,
+            queue: &queue,
+            coverages,
+            filling,
+            followers,
+        };
         D::kinds(&mut watches);
         for subscribe in self.subscriptions {
             subscribe(&store);

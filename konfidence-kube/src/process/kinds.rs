@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use konfidence_sdk::kernel::{Domain, KindUse, KindVisitor, Reconciler, StoreOver};
+use konfidence_sdk::kernel::{Domain, KindUse, KindVisitor, Reconciler};
 use konfidence_sdk::store::{Object, ObjectStore};
 use konfidence_sdk::types::catalogue;
 use tokio::sync::watch;
@@ -43,6 +43,8 @@ impl<D: Domain> KindVisitor<D> for Collector {
 /// A visitor that starts the cache of each watched kind and adds its health checks.
 pub(super) struct Watches<'a, D: Domain> {
     pub(super) store: &'a KubeStore,
+    /// The store in which followers look up the keys that a change affects.
+    pub(super) lookups: Arc<D::Store>,
     pub(super) health: &'a Health,
     pub(super) reconciler: &'a Arc<Reconciler<D>>,
     pub(super) queue: &'a Arc<Queue<D::Key>>,
@@ -53,10 +55,7 @@ pub(super) struct Watches<'a, D: Domain> {
     pub(super) followers: Vec<BoxFuture<'static, ()>>,
 }
 
-impl<D: Domain> KindVisitor<D> for Watches<'_, D>
-where
-    D::Store: StoreOver<KubeStore>,
-{
+impl<D: Domain> KindVisitor<D> for Watches<'_, D> {
     fn kind<K: Object>(&mut self, mut usage: KindUse<K, D>)
     where
         D::Store: ObjectStore<K>,
@@ -96,7 +95,7 @@ where
             if store.is_watching::<K>() { Ok(()) } else { Err("the watch has ended unexpectedly".into()) }
         });
         usage.pace = real_delay(self.reconciler.clock(), usage.pace);
-        self.followers.push(Box::pin(follow(self.store.clone(), usage, self.queue.clone())));
+        self.followers.push(Box::pin(follow(self.store.clone(), self.lookups.clone(), usage, self.queue.clone())));
     }
 }
 

@@ -4,6 +4,7 @@
 //! domain has its own queue, lease and health checks; caches of equal scope and the watches of definitions are shared.
 
 mod controller;
+mod hub;
 mod kinds;
 
 use std::collections::BTreeSet;
@@ -15,6 +16,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::kernel::ApiVerb::{Create, Get, List, Watch};
 use konfidence_sdk::kernel::{Domain, Permission, StoreOver};
+use konfidence_sdk::types::GROUP;
 use kube::Client;
 use tokio_util::sync::CancellationToken;
 
@@ -43,6 +45,7 @@ pub struct Process {
     clock: Arc<dyn Clock>,
     election: Option<Election>,
     namespaces: Option<BTreeSet<String>>,
+    has_hub: bool,
     tuning: Tuning,
     health: Health,
     definitions: DefinitionWatches,
@@ -58,6 +61,7 @@ impl Process {
             clock: Arc::new(SystemClock),
             election: None,
             namespaces: None,
+            has_hub: false,
             tuning: Tuning::DEFAULT,
             health: Health::default(),
             definitions: DefinitionWatches::default(),
@@ -97,6 +101,13 @@ impl Process {
         Self { namespaces: Some(namespaces.into_iter().map(Into::into).collect()), ..self }
     }
 
+    /// Reads and writes the kinds of `konfidence.cloud`, their definitions and all events with `hub`, as an agent does.
+    /// [`with_namespaces`](Self::with_namespaces) then confines only those kinds.
+    #[doc(hidden)]
+    pub fn with_hub(self, hub: Client) -> Self {
+        Self { client: hub::split(self.client.clone(), hub), has_hub: true, ..self }
+    }
+
     /// Sets the tuning of every controller that has none of its own.
     pub fn with_tuning(self, tuning: Tuning) -> Self {
         Self { tuning, ..self }
@@ -115,8 +126,9 @@ impl Process {
     /// Runs until `stop`, then drains running reconciles, posts the last events and releases the leases.
     pub async fn run(mut self, stop: &CancellationToken) {
         let telemetry = self.telemetry.clone();
-        let store = KubeStore::confined(self.client.clone(), self.namespaces.take())
-            .with_write_observer(Arc::new(move |kind, verb| telemetry.wrote(kind, verb)));
+        let store =
+            KubeStore::confined_group(self.client.clone(), self.namespaces.take(), self.has_hub.then_some(GROUP))
+                .with_write_observer(Arc::new(move |kind, verb| telemetry.wrote(kind, verb)));
         let mut running = Vec::new();
         for run in std::mem::take(&mut self.controllers) {
             running.push(run(&self, store.fork(), stop));

@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use konfidence_sdk::kernel::{Changed, Domain, Keys, KindUse, Reader, StoreOver};
+use konfidence_sdk::kernel::{Changed, Domain, Keys, KindUse, Reader};
 use konfidence_sdk::store::Object;
 use tracing::warn;
 
@@ -15,12 +15,13 @@ use crate::store::KubeStore;
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Queues the keys that changes of `K` affect, and retries failed keys when its watch recovers. Runs until dropped.
-pub(crate) async fn follow<K: Object, D: Domain>(store: KubeStore, usage: KindUse<K, D>, queue: Arc<Queue<D::Key>>)
-where
-    D::Store: StoreOver<KubeStore>,
-{
+pub(crate) async fn follow<K: Object, D: Domain>(
+    store: KubeStore,
+    lookups: Arc<D::Store>,
+    usage: KindUse<K, D>,
+    queue: Arc<Queue<D::Key>>,
+) {
     let (Some(mut changes), Some(mut recoveries)) = (store.changes::<K>(), store.recoveries::<K>()) else { return };
-    let store = D::Store::over(store.without_write_barrier());
     let recovering = async {
         while recoveries.changed().await.is_ok() {
             queue.retry_failed();
@@ -34,7 +35,7 @@ where
             }
             let mut keys = Keys::<D>::new();
             for side in change.before.iter().chain(&change.after) {
-                keys.extend(affected(&usage, &*store, &side.clone().into()).await);
+                keys.extend(affected(&usage, &*lookups, &side.clone().into()).await);
             }
             for key in &keys {
                 if queue.is_sensitive_to_noise(key) && *is_noise {

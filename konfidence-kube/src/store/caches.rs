@@ -67,6 +67,8 @@ impl Drop for Running {
 pub(super) struct Caches {
     /// `None`: all.
     namespaces: Option<BTreeSet<String>>,
+    /// The only group whose kinds are confined to them. `None`: all are.
+    group: Option<&'static str>,
     /// The kinds that the domain uses in one namespace of its settings, which need not be among `namespaces`.
     unconfined: Mutex<BTreeSet<TypeId>>,
     pool: Arc<Mutex<Vec<Arc<Running>>>>,
@@ -74,13 +76,13 @@ pub(super) struct Caches {
 }
 
 impl Caches {
-    pub(super) fn within(namespaces: Option<BTreeSet<String>>) -> Self {
-        Self { namespaces, ..Self::default() }
+    pub(super) fn within(namespaces: Option<BTreeSet<String>>, group: Option<&'static str>) -> Self {
+        Self { namespaces, group, ..Self::default() }
     }
 
     /// Returns the namespaces that requests for `K` are confined to, if they are.
     pub(super) fn namespaces<K: Object>(&self) -> Option<&BTreeSet<String>> {
-        let namespaces = self.namespaces.as_ref()?;
+        let namespaces = self.namespaces.as_ref().filter(|_| self.group.is_none_or(|it| K::group(&()) == it))?;
         let is_unconfined = self.unconfined.lock().unwrap_or_else(PoisonError::into_inner).contains(&TypeId::of::<K>());
         (!is_unconfined && TypeId::of::<K::Scope>() != TypeId::of::<ClusterResourceScope>()).then_some(namespaces)
     }
@@ -92,7 +94,7 @@ impl Caches {
 
     /// Returns an empty choice from the same pool.
     pub(super) fn fork(&self) -> Self {
-        Self { pool: self.pool.clone(), ..Self::within(self.namespaces.clone()) }
+        Self { pool: self.pool.clone(), ..Self::within(self.namespaces.clone(), self.group) }
     }
 
     pub(super) fn of<K: Object>(&self) -> Option<Parts<K>> {

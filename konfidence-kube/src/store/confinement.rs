@@ -13,7 +13,22 @@ use super::{Caches, KubeStore};
 impl KubeStore {
     /// Returns a [`cached`](Self::cached) store of `namespaces`; `None` stands for all.
     pub fn confined(client: Client, namespaces: Option<BTreeSet<String>>) -> Self {
-        Self { caches: Some(Arc::new(Caches::within(namespaces))), ..Self::direct(client) }
+        Self::confined_group(client, namespaces, None)
+    }
+
+    /// Like [`confined`](Self::confined). With a `group`, the kinds of all other groups are not confined.
+    pub(crate) fn confined_group(
+        client: Client,
+        namespaces: Option<BTreeSet<String>>,
+        group: Option<&'static str>,
+    ) -> Self {
+        Self { caches: Some(Arc::new(Caches::within(namespaces, group))), ..Self::direct(client) }
+    }
+
+    /// Returns those of its namespaces in which `K` cannot be watched for lack of a Role.
+    #[doc(hidden)]
+    pub fn forbidden_namespaces<K: Object>(&self) -> Vec<String> {
+        self.namespaces::<K>().into_iter().flatten().filter(|it| self.is_forbidden::<K>(Some(it))).cloned().collect()
     }
 
     fn namespaces<K: Object>(&self) -> Option<&BTreeSet<String>> {

@@ -360,7 +360,10 @@ impl<K: Object> ObjectStore<K> for KubeStore {
         if let Some(queries) = self.split(query) {
             return confinement::union(queries.iter().map(|query| self.list_live(query)).collect()).await;
         }
-        self.check_scope(&Key::<K>::new(query.namespace.clone().unwrap_or_default(), ""))?;
+        if let Err(error) = self.check_scope(&Key::<K>::new(query.namespace.clone().unwrap_or_default(), "")) {
+            // An agent watches the kinds of its own cluster in all namespaces, and most changes concern no Stage.
+            return if self.waits { Err(error) } else { Ok(Listed::default()) };
+        }
         let (received, version) =
             live::list(&self.client, query, None).await.map_err(|error| self.allow_for_restart(error))?;
         Ok(live::select(received, version, query))

@@ -3,8 +3,10 @@
 //! A Stage's annotation is its claim. Of two claims, the list that has the later one also has the earlier one, so at most
 //! one stage finds a host free.
 
+use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::kernel::Reader;
 use konfidence_sdk_core::store::{Index, Key, Namespace, ObjectRef, Query, StoreError};
+use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::{DeliveredStage, annotation};
 use konfidence_types::gateway::HttpRoute;
 use konfidence_types::label;
@@ -65,7 +67,9 @@ async fn allowance(read: &Read<'_>, namespace: &str) -> Result<(String, String),
 }
 
 async fn claim(read: &Read<'_>, own: &Key<DeliveredStage>, host: &str) -> Result<Option<Claim>, StoreError> {
-    let stages = read.list(&Query::all().by(STAGES_BY_HOST, host)).await?.items;
+    let mut stages = read.list(&Query::all().by(STAGES_BY_HOST, host)).await?.items;
+    // Their hosts are on the Gateways of other clusters.
+    stages.retain(|stage| !stage.has(&CLUSTER));
     let others = || stages.iter().filter(|stage| Key::of(&***stage) != *own);
     if let Some(holder) = others().find(|stage| hosts::recorded(stage).iter().any(|it| it == host)) {
         return Ok(Some(Claim::Held(ObjectRef::of(&**holder))));

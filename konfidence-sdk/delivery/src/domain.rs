@@ -17,6 +17,7 @@ use konfidence_types::delivery::{
 use konfidence_types::gateway::{Gateway, GatewayClass, HttpRoute};
 use konfidence_types::{Stage, label};
 
+use super::snapshot::Subject;
 use super::{Action, Check, Delivery, MANAGER, Memory, Snapshot, affected, claims, decide, load, route};
 
 domain_store! {
@@ -71,6 +72,9 @@ impl Domain for Delivery {
     type Memory = Memory;
 
     async fn load(&self, read: &Reader<'_, Self::Store>, unit: &Unit, _: &Memory) -> Result<Snapshot, StoreError> {
+        if self.is_in_agent && matches!(unit, Unit::Targets(_)) {
+            return Ok(Snapshot(Subject::Nothing));
+        }
         load::load(read, self.settings, unit).await
     }
 

@@ -9,9 +9,8 @@ use konfidence_types::{Conditions, ServingReason, StageReason};
 use kube::core::ResourceExt;
 
 use super::decide::{Kept, Rules, judge_target};
-use super::route;
 use super::snapshot::{Subject, reported};
-use super::{Delivery, release_steps, vector_id};
+use super::{Delivery, release_steps, remote, route, vector_id};
 
 /// The reasons that rest on the controller's memory, so that no other process arrives at them.
 const REMEMBERED: [ServingReason; 3] =
@@ -52,6 +51,11 @@ impl Explain for Delivery {
                     .with(stored.map(Fact::reported))
                     .with(release_steps(stage.conditions()))
                     .with([Fact::withheld(refusal)])
+            }
+            Subject::Remote(stage) => {
+                let reported = remote::reported(stage);
+                let first = reported.iter().map(|it| it.state).find(|it| ![Done, Note].contains(it));
+                root(first.unwrap_or(Done)).object(ObjectRef::of(&**stage)).with([wanted(stage)]).with(reported)
             }
             Subject::Results(deployment, _) => {
                 root(Note).with(reported(deployment, READY).map(Fact::reported)).with(next(plan))

@@ -39,6 +39,8 @@ mod hosts;
 mod load;
 mod memory;
 mod release;
+#[doc(hidden)]
+pub mod remote;
 mod route;
 #[cfg(test)]
 mod sim;
@@ -102,12 +104,20 @@ impl Default for Settings {
 #[derive(Clone, Debug, Default)]
 pub struct Delivery {
     settings: Settings,
+    is_in_agent: bool,
 }
 
 impl Delivery {
     /// Returns the domain with `settings`.
     pub fn new(settings: Settings) -> Self {
-        Self { settings }
+        Self { settings, is_in_agent: false }
+    }
+
+    /// Leaves the status of the targets to the hub, for a process whose store is [`remote::Tethered`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_agent(self) -> Self {
+        Self { is_in_agent: true, ..self }
     }
 
     /// Returns the reconciler of this domain over `store`, with the system clock and without events;

@@ -7,6 +7,7 @@ use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::{VECTOR_ID_HASH, split_vector_id};
 use konfidence_sdk_core::kernel::{Reader, Seen, controller_of};
 use konfidence_sdk_core::store::{Index, Key, Listed, Object, ObjectStore, Query, StoreError};
+use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::{
     DeliveredStage, DeploymentTarget, EndpointSlice, GatewayRef, Service, VectorDeployment, VectorMigration, label,
 };
@@ -53,6 +54,7 @@ pub enum Check {
 pub(super) async fn load(read: &Read<'_>, settings: Settings, unit: &Unit) -> Result<Snapshot, StoreError> {
     Ok(Snapshot(match unit {
         Unit::Stage(key) => match read.get(&Key::<DeliveredStage>::new(key.namespace(), key.name())).await?.present() {
+            Some(stage) if stage.has(&CLUSTER) => Subject::Remote(stage.clone()),
             Some(stage) => match stage_view(read, settings, stage.clone()).await {
                 Ok(view) => Subject::Stage(Box::new(view)),
                 Err(error) => withheld(read, stage, error)?,
@@ -63,7 +65,7 @@ pub(super) async fn load(read: &Read<'_>, settings: Settings, unit: &Unit) -> Re
             let targets = read.list(&Query::<DeploymentTarget>::within(key.namespace())).await?;
             let is_assisted = targets.items.iter().any(|target| target.is_assisted());
             let is_of_a_stage = |it: &VectorDeployment| controller_of(it).is_some_and(|it| it.kind == "StageVersion");
-            match read.get(key).await?.present().filter(|deployment| is_assisted && is_of_a_stage(deployment)) {
+            match read.get(key).await?.present().filter(|it| is_assisted && is_of_a_stage(it) && !it.has(&CLUSTER)) {
                 Some(deployment) => Subject::Results(deployment.clone(), Listed::default()),
                 None => Subject::Nothing,
             }
@@ -196,7 +198,7 @@ pub(super) async fn complete(read: &Read<'_>, snapshot: &mut Snapshot, check: &C
             let key = Key::of(&**deployment);
             *services = read.list(&Query::within(key.namespace()).by(SERVICES_OF_VECTOR, key.name())).await?;
         }
-        Subject::Nothing | Subject::Withheld(..) | Subject::Targets(_) => {}
+        Subject::Nothing | Subject::Withheld(..) | Subject::Remote(_) | Subject::Targets(_) => {}
     }
     Ok(())
 }

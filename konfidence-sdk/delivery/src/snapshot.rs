@@ -28,6 +28,8 @@ pub(super) enum Subject {
     Stage(Box<StageView>),
     /// Only in an explanation: the Stage, and the refusal of another read that a decision needs.
     Withheld(Arc<DeliveredStage>, String),
+    /// A Stage for which the agent of another cluster acts (L2).
+    Remote(Arc<DeliveredStage>),
     /// A VectorDeployment in assisted mode, and its Services once they are listed.
     Results(Arc<VectorDeployment>, Listed<Service>),
     Targets(Listed<DeploymentTarget>),

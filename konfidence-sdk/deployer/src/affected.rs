@@ -80,7 +80,8 @@ fn by_workload<'a, K: Object>(_: &'a Read<'a>, changed: &'a Changed<K>) -> BoxFu
         Ok(object) => object.meta().owner_references.clone(),
         Err(unreadable) => ObjectMeta::deserialize(&unreadable.raw["metadata"]).unwrap_or_default().owner_references,
     };
-    let owners = owners.into_iter().flatten().filter(|owner| owner.kind == "VectorDeployment");
+    // In an agent's cluster, an anchor of the same name stands for it (L4).
+    let owners = owners.into_iter().flatten().filter(|owner| ["VectorDeployment", "Anchor"].contains(&&*owner.kind));
     keys(owners.map(|owner| Key::new(changed.key.namespace(), owner.name)))
 }
 

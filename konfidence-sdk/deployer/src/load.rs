@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
+use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::retried::RetriedJob;
 use konfidence_sdk_core::internal::split_vector_id;
 use konfidence_sdk_core::kernel::{Reader, Seen, controller_of};
 use konfidence_sdk_core::naming::fnv;
 use konfidence_sdk_core::registry::Reference;
 use konfidence_sdk_core::store::{Key, Listed, Namespace, Query, StoreError};
+use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::{ASSISTED_TYPE, DeploymentTarget, VectorDeployment};
 use konfidence_types::deployer::DeployerReason::{InvalidTemplate, InvalidVector, Superseded, TemplateNotFound};
 use konfidence_types::deployer::TEMPLATE_LABEL;
@@ -42,7 +44,9 @@ pub(super) async fn load(
         return Ok(Snapshot(Subject::Nothing));
     };
     let targets = read.list(&Query::within(key.namespace())).await?;
-    let Some(name) = chosen_template(&targets) else { return Ok(Snapshot(Subject::Foreign(deployment))) };
+    let Some(name) = chosen_template(&targets).filter(|_| !deployment.has(&CLUSTER)) else {
+        return Ok(Snapshot(Subject::Foreign(deployment)));
+    };
     let template = Key::new(&settings.namespace, name);
     Ok(Snapshot(match view(read, template, deployment.clone(), memory).await {
         Ok(view) => Subject::Templated(Box::new(view)),

@@ -10,6 +10,7 @@ use konfidence_sdk_core::internal::stages::namespace_of;
 use konfidence_sdk_core::naming::fnv;
 use konfidence_sdk_core::store::{Index, Key, Object, ObjectStore, Query, StoreError};
 use konfidence_sdk_core::text::OneLine;
+use konfidence_types::cluster::{CONNECTED, HELD};
 use konfidence_types::condition_type::{APPROVED, READY, STALLED, SUCCEEDED};
 use konfidence_types::history::{Lift, StageHistory};
 use konfidence_types::notification::Occasion::{Aborted, Failed, NeedsApproval, Overridden, RolledBack, Serves};
@@ -289,6 +290,12 @@ impl Notices {
         let (conditions, version) =
             (stage.status.as_ref().map_or(&[][..], |it| &it.conditions), version(&stage.spec.vector));
         let mut subject = self.in_stage(stage, name, &stage.spec.vector);
+        // L17. A cluster that has yet to join is no news.
+        let silence = condition(conditions, CONNECTED).filter(|it| it.status != "True").or(condition(conditions, HELD));
+        if let Some(it) = silence.filter(|_| stage.status.as_ref().is_some_and(|status| status.active.is_some())) {
+            let title = format!("{name} is out of the hub's control");
+            self.add(&subject, Failed, Some(&it.last_transition_time), &title, &it.message);
+        }
         let ready = condition(conditions, READY).filter(|it| it.observed_generation == stage.metadata.generation);
         let Some(ready) = ready.filter(|_| Abort::of(stage, subject.vector).is_none()) else { return };
         // After a retry the status shows the abort for a moment longer, which its history has announced.

@@ -6,6 +6,7 @@ use konfidence_sdk::delivery::vector_id;
 use konfidence_sdk::kernel::{Domain, Observer, Report, Task};
 use konfidence_sdk::store::{MemoryStore, Object};
 use konfidence_sdk_core::internal::marks::{ABORTED, ALLOWANCE, MARK, RETURNED};
+use konfidence_types::cluster::Anchor;
 use konfidence_types::delivery::{VectorActivation, VectorDeployment};
 use konfidence_types::gateway::HttpRoute;
 
@@ -122,7 +123,8 @@ impl Invariants {
         );
         // The Services of an application are not named like its vectors, and its own tests check them.
         for (id, _) in weights(&route).into_iter().filter(|(name, _)| !name.starts_with("web-")) {
-            assert!(!self.change::<VectorDeployment>(id)[1].is_null(), "G48: {id} is retired, and has traffic");
+            let is_owned = !self.change::<VectorDeployment>(id)[1].is_null() || !self.change::<Anchor>(id)[1].is_null();
+            assert!(is_owned, "G48: {id} is retired, and has traffic");
         }
     }
 }

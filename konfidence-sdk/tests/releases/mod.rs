@@ -3,6 +3,7 @@
 
 mod applications;
 mod checks;
+mod clusters;
 mod faults;
 mod gates;
 mod gateways;

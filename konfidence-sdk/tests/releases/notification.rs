@@ -15,7 +15,7 @@ fn notifying(policy: &str, fields: &str) -> World {
     world
 }
 
-fn add_notifier(world: &mut World, fields: &str) {
+pub(super) fn add_notifier(world: &mut World, fields: &str) {
     world.write::<Secret>(
         "hook",
         json!({"stringData": {"url": "https://chat.example/t0ken\n", "signingSecret": "a".repeat(32)}}),
@@ -24,7 +24,7 @@ fn add_notifier(world: &mut World, fields: &str) {
     world.settle();
 }
 
-fn titles(requests: &[Request]) -> Vec<Value> {
+pub(super) fn titles(requests: &[Request]) -> Vec<Value> {
     let bodies = requests.iter().map(|it| serde_json::from_str::<Value>(it.body.as_ref().unwrap()).unwrap());
     bodies.flat_map(|body| body["data"]["notices"].as_array().unwrap().clone()).map(|it| it["title"].clone()).collect()
 }

@@ -14,6 +14,7 @@ pub(super) use serde_json::{Value, json};
 
 use super::invariants::{Invariants, Killed, share};
 use konfidence_sdk::clock::{Clock, ManualClock};
+use konfidence_sdk::delivery::remote::{Contacts, Keeper, Tethered};
 use konfidence_sdk::delivery::{Delivery, Settings};
 use konfidence_sdk::deployer::{InPlace, VectorSource};
 use konfidence_sdk::event::NoEvents;
@@ -21,7 +22,7 @@ use konfidence_sdk::history::Histories;
 use konfidence_sdk::kernel::{Domain, Reconciler, Runner, StoreOver, WatchOver};
 use konfidence_sdk::notification::Notifications;
 use konfidence_sdk::outgoing::{NoResponse, Outgoing, Request, Response};
-use konfidence_sdk::policy::{Checks, Policies, Refusal, RolloutState, StageGates, StageName};
+use konfidence_sdk::policy::{Checks, Policies, Readings, Refusal, RolloutState, StageGates, StageName};
 use konfidence_sdk::project::{Endorsed, Project, Releases};
 use konfidence_sdk::promotion::Promotions;
 pub(super) use konfidence_sdk::store::Key;
@@ -69,6 +70,8 @@ pub(super) struct World {
     pub(super) paths: Vec<&'static str>,
     /// Where the domain `application` reads vectors. `None`: it does not run.
     pub(super) vectors: Option<VectorSource>,
+    /// Whether the cluster `eu` has an agent, whose domains are down as `agent`.
+    pub(super) has_agent: bool,
     outside: Arc<Mutex<(Answer, Vec<Request>)>>,
     processes: Vec<(&'static str, Process)>,
 }
@@ -141,6 +144,7 @@ impl World {
             ingress: json!({"Enabled": true}),
             paths: vec!["shop"],
             vectors: None,
+            has_agent: false,
             outside: Arc::new(Mutex::new((Box::new(|_| Ok(Response::new(200, ""))), Vec::new()))),
             processes: Vec::new(),
             store,
@@ -176,25 +180,35 @@ impl World {
             self.process(Histories::default()),
             self.process(Delivery::new(settings())),
             self.process(Policies::new(Checks::new(outgoing.clone(), "bakery"))),
-            self.process(Notifications::new(outgoing, Some("https://console.example"))),
+            self.process(Notifications::new(outgoing.clone(), Some("https://console.example"))),
         ];
         self.processes.extend(self.vectors.clone().map(|it| self.process(InPlace::default().with_vectors(it))));
+        if self.has_agent {
+            let tethered = Tethered::new(self.store.clone(), "eu");
+            self.processes.extend([
+                self.process(Contacts::new("bakery")),
+                self.process(Keeper::new("eu")),
+                ("agent", self.process_over(Delivery::new(settings()).in_agent(), tethered.clone())),
+                ("agent", self.process_over(Readings::new(Checks::new(outgoing, "bakery")), tethered)),
+            ]);
+        }
     }
 
     fn process<D: Domain<Store: StoreOver<MemoryStore> + WatchOver<MemoryStore>>>(
         &self,
         domain: D,
     ) -> (&'static str, Process) {
-        let reconciler = Reconciler::over(domain, self.store.clone(), Arc::new(self.clock.clone()), Arc::new(NoEvents));
+        (D::NAME, self.process_over(domain, self.store.clone()))
+    }
+
+    fn process_over<S, D: Domain<Store: StoreOver<S> + WatchOver<MemoryStore>>>(&self, domain: D, store: S) -> Process {
+        let reconciler = Reconciler::over(domain, store, Arc::new(self.clock.clone()), Arc::new(NoEvents));
         let mut runner =
             Runner::new(Box::leak(Box::new(reconciler.observed_by(self.invariants.clone()))), self.store.clone());
-        (
-            D::NAME,
-            Box::new(move || {
-                block_on(runner.run_until_idle()).unwrap();
-                runner.wake_up()
-            }),
-        )
+        Box::new(move || {
+            block_on(runner.run_until_idle()).unwrap();
+            runner.wake_up()
+        })
     }
 
     /// Runs `body`, and restarts the controllers if they are killed in it.
@@ -235,6 +249,9 @@ impl World {
         for deployment in self.all::<VectorDeployment>() {
             let id = deployment["metadata"]["name"].as_str().unwrap();
             if deployment["status"]["deploymentResults"].is_null() && !self.down.contains(&"deployer") {
+                if self.has_agent && self.get::<Service>(id).is_null() {
+                    super::clusters::create_service(self, &deployment);
+                }
                 self.write::<Service>(id, yaml("spec: {ports: [{port: 80}]}"));
                 let labels = json!({"kubernetes.io/service-name": id, "konfidence.cloud/vector-deployment-name": id});
                 self.write::<EndpointSlice>(
@@ -280,7 +297,7 @@ impl World {
             "GatewayClass" | "Namespace" | "UpgradeRun" => Key::new("", name),
             "Stage" | "VectorDeployment" | "VectorActivation" | "Service" | "EndpointSlice" | "Gateway"
             | "HTTPRoute" | "Job" | "Deployment" | "DeploymentTarget" | "OCIRepository" | "Kustomization"
-            | "HelmRelease" => Key::new(&self.namespace, name),
+            | "HelmRelease" | "Anchor" => Key::new(&self.namespace, name),
             "ConfigMap" if name.ends_with(".application") => Key::new("konfidence-system", name),
             _ => Key::new("bakery", name),
         }

@@ -80,6 +80,10 @@ pub struct VectorActivationStatus {
     /// The first host name of the stage, which checks send their requests to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
+    /// For a Stage in another cluster: the readings that its agent has taken of the running checks, as JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 262_144))]
+    pub readings: Option<String>,
 }
 
 impl VectorActivation {

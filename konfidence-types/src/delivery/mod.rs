@@ -43,7 +43,7 @@ pub use record::{
 pub use service::{Endpoint, EndpointConditions, EndpointSlice, Service, ServicePort, ServiceSpec};
 pub use stage_version::{StageRef, StageVersion, StageVersionSpec, StageVersionStatus};
 pub use target::{
-    APPLICATION_TYPE, ASSISTED_TYPE, Connection, ConnectionRef, DEFAULT_GATEWAY, DeploymentTarget,
+    AGENT_CONNECTION, APPLICATION_TYPE, ASSISTED_TYPE, Connection, ConnectionRef, DEFAULT_GATEWAY, DeploymentTarget,
     DeploymentTargetSpec, DeploymentTargetStatus, LOCAL_CONNECTION, SplitKind, TargetGatewayRef, TargetIngress,
 };
 

@@ -22,7 +22,7 @@ vocabulary! {
     ActivationReason {
         /// `InProgress`: the VectorDeployment is not ready.
         DeploymentNotReady,
-        /// `InProgress`: a target of the landscape is in another cluster (R23).
+        /// `InProgress`: a target of the landscape is not in the cluster of the Stage (R23).
         RemoteTargetUnsupported,
         /// `InProgress`: the cluster has no Gateway API (R24).
         GatewayAPIMissing,
@@ -148,7 +148,7 @@ vocabulary! {
         Accepted,
         /// `False`: an older target has the same type.
         DuplicateType,
-        /// `False`: the connection is not `local`.
+        /// `False`: the connection is neither `local` nor an `agent` with a cluster.
         UnsupportedConnectionType,
         /// `False`: the landscape's targets name different Gateways.
         GatewayRefConflict,

@@ -11,10 +11,12 @@ use crate::{Condition, schema};
 pub const DEFAULT_GATEWAY: &str = "konfidence-router";
 /// Type of the target that puts its namespace into assisted mode (R7).
 pub const ASSISTED_TYPE: &str = "konfidence.cloud/services";
-/// Type of the target whose namespace has a team's own application, which is updated in place (D22).
+/// Type of the target whose namespace has a team's own application, which runs in place or side by side (D22).
 pub const APPLICATION_TYPE: &str = "konfidence.cloud/application";
-/// The only supported type of connection: this cluster (R23).
+/// The type of the connection to this cluster (R23).
 pub const LOCAL_CONNECTION: &str = "local";
+/// The type of the connection to a cluster whose agent has joined this one (L1).
+pub const AGENT_CONNECTION: &str = "agent";
 
 const DNS_LABEL: &str = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$";
 const DNS_NAME: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$";
@@ -42,7 +44,7 @@ const DNS_NAME: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-
 #[non_exhaustive]
 pub struct DeploymentTargetSpec {
     /// The kind of deployer, as `<domain>/<name>`. With `konfidence.cloud/services`, Konfidence finds the results among
-    /// the Services of the namespace. With `konfidence.cloud/application`, it updates a pushed application in place.
+    /// the Services of the namespace. With `konfidence.cloud/application`, it releases a pushed application.
     #[serde(rename = "type")]
     #[schemars(
         length(max = 253),
@@ -69,7 +71,7 @@ pub struct DeploymentTargetSpec {
 impl DeploymentTargetSpec {
     /// Describes a target of `type_` in this cluster.
     pub fn local(type_: impl Into<String>) -> Self {
-        let connection = Connection { type_: LOCAL_CONNECTION.into(), reference: None };
+        let connection = Connection { type_: LOCAL_CONNECTION.into(), reference: None, cluster: None };
         Self { type_: type_.into(), connection, ingress: None, template: None, registry_ca_secret: None }
     }
 }
@@ -87,6 +89,11 @@ impl DeploymentTarget {
         self.spec.connection.type_ == LOCAL_CONNECTION
     }
 
+    /// Returns the name of the cluster whose agent deploys to the target, if one does.
+    pub fn cluster(&self) -> Option<&str> {
+        self.spec.connection.cluster.as_deref().filter(|_| self.spec.connection.type_ == AGENT_CONNECTION)
+    }
+
     /// Returns whether the target puts its namespace into assisted mode (R7).
     pub fn is_assisted(&self) -> bool {
         self.spec.type_ == ASSISTED_TYPE && self.is_local() && self.metadata.deletion_timestamp.is_none()
@@ -98,13 +105,18 @@ impl DeploymentTarget {
 #[schemars(transform = schema::absent_not_null)]
 #[non_exhaustive]
 pub struct Connection {
-    /// `local` for this cluster. While a target has any other type, no vector of the landscape is activated.
+    /// `local` for this cluster, or `agent` for the one that `cluster` names. While a target has any other type, no vector of
+    /// the landscape is activated.
     #[serde(rename = "type")]
     #[schemars(length(min = 1, max = 253))]
     pub type_: String,
     /// An object that describes the connection. Konfidence does not read it.
     #[serde(rename = "ref", default, skip_serializing_if = "Option::is_none")]
     pub reference: Option<ConnectionRef>,
+    /// With the type `agent`: the name under which the cluster has joined.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 40), regex(pattern = DNS_LABEL))]
+    pub cluster: Option<String>,
 }
 
 /// A reference to an object in the target's namespace.

@@ -9,7 +9,8 @@ requires:
   registry: where your applications are pushed, such as registry.example/shop or "registry.example/{project}"
 # Without a route, a check calls a Service of the application.
 changes:
-  policy:
+  policy: &checks
     switches: [--check-services]
     reaches:
     - to: [{namespaceSelector: {matchLabels: {konfidence.cloud/type: landscape}}}]
+  agent: *checks

@@ -16,7 +16,7 @@ policies:
     leavesTo:
       deployer: >-
         request.operation != 'DELETE'
-        && object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'VectorDeployment')
+        && object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind in ['VectorDeployment', 'Anchor'])
     rules:
     - expression: >-
         namespaceObject.metadata.?labels[?'konfidence.cloud/type'].orValue('') == 'landscape'

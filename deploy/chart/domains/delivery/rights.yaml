@@ -17,6 +17,8 @@ policies:
   delivery-status:
     resources: [stages/status, stageversions/status, vectoractivations/status]
     operations: [UPDATE]
+    admits: [cluster]
+    admitsAgents: true
     rules:
     - reserved: the status of a Stage, a StageVersion or a VectorActivation
 
@@ -24,6 +26,7 @@ policies:
   delivery-children:
     resources: [stageversions, vectoractivations, vectordeployments]
     operations: [CREATE]
+    admitsAgents: true
     rules:
     - reserved: creating a StageVersion, a VectorDeployment or a VectorActivation
 
@@ -39,3 +42,15 @@ policies:
     - action: changing the annotation hosts
       needs: deleteStage
       when: "request.operation == 'UPDATE' && 'konfidence.cloud/hosts' in variables.changedAnnotations"
+
+  # Delivery leaves a Stage with a cluster alone, also while that domain is off (L2).
+  stage-clusters:
+    resources: [stages]
+    operations: [CREATE, UPDATE]
+    admits: [cluster]
+    rules:
+    - reserved: the cluster of a Stage, which its DeploymentTarget names,
+      when: "'konfidence.cloud/cluster' in variables.changedAnnotations"
+    - action: resuming a Stage, or removing it from its cluster,
+      needs: deleteStage
+      when: "['resume', 'remove-from'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"

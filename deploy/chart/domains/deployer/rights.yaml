@@ -9,20 +9,20 @@ roles:
 
 policies:
   # RBAC cannot limit writes to the namespaces of landscapes, and in its own namespace Flux is usually a cluster admin.
-  # Argo CD makes this check itself, with the sourceNamespaces of a project.
+  # Argo CD makes this check itself, with the sourceNamespaces of a project. In an agent's cluster an Anchor stands for the owner.
   deployer-objects:
     group: "*"
     resources: [ocirepositories, kustomizations, helmreleases]
     operations: [CREATE, UPDATE]
     limitsControllers: true
     leavesTo:
-      application: "!object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'VectorDeployment')"
+      application: "!object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind in ['VectorDeployment', 'Anchor'])"
     rules:
     - expression: >-
         namespaceObject.metadata.?labels['konfidence.cloud/type'].orValue('') == 'landscape'
-        && object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'VectorDeployment')
+        && object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind in ['VectorDeployment', 'Anchor'])
       message: the Konfidence controllers create objects of Flux only for a VectorDeployment in the namespace of a Landscape
     - expression: >-
         oldObject == null
-        || oldObject.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'VectorDeployment')
+        || oldObject.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind in ['VectorDeployment', 'Anchor'])
       message: the Konfidence controllers change only those objects of Flux that belong to a VectorDeployment

@@ -223,6 +223,7 @@ policies:
     resources: [stages]
     operations: [CREATE, UPDATE]
     admits: [application, policy]
+    admitsAgents: true
     variables:
     - {name: abort, expression: "variables.new.metadata.?annotations[?'konfidence.cloud/aborted'].orValue('')"}
     - {name: changesAbort, expression: "'konfidence.cloud/aborted' in variables.changedAnnotations"}

@@ -61,6 +61,11 @@ impl Installation {
         self.deployments.iter().flatten().find(|it| arguments(it).any(|argument| argument == "--domains=application"))
     }
 
+    /// Returns the Deployment of an agent.
+    pub(super) fn agent(&self) -> Option<&Deployment> {
+        self.deployments.iter().flatten().find(|it| arguments(it).any(|argument| argument == "--domains=agent"))
+    }
+
     /// Returns the image of the controllers.
     pub(super) fn image(&self) -> Option<&str> {
         let is_ours =
@@ -68,15 +73,19 @@ impl Installation {
         self.deployments.iter().flatten().filter(is_ours).find_map(|it| pod(it)?.containers.first()?.image.as_deref())
     }
 
-    pub(super) async fn findings(&self, cluster: &Cluster) -> Vec<Finding> {
+    /// A hub needs Flux only if it `runs_stages` itself. An agent's cluster has none of the hub's kinds.
+    pub(super) async fn findings(&self, cluster: &Cluster, runs_stages: bool) -> Vec<Finding> {
         if self.is_embedded {
             return vec![Finding::new(
                 State::Note,
                 "this is `konfidence dev`, which needs --simulate-deployer to stand in for Flux",
             )];
         }
-        let mut findings = Vec::new();
-        for (name, field, remedy) in DEFINITIONS {
+        let (mut findings, is_agent) = (Vec::new(), self.agent().is_some());
+        let needs_flux = runs_stages || is_agent;
+        for (name, field, remedy) in
+            DEFINITIONS.into_iter().filter(|it| if it.2 == FLUX { needs_flux } else { !is_agent })
+        {
             findings.push(match get(cluster, &ApiResource::erase::<CustomResourceDefinition>(&()), "", name).await {
                 Ok(None) => Finding::new(State::Missing, format!("the definition {name} does not exist: {remedy}")),
                 Ok(Some(found)) => {
@@ -92,9 +101,10 @@ impl Installation {
         findings.extend(
             ["source-controller", "kustomize-controller", "helm-controller"]
                 .into_iter()
+                .filter(|_| needs_flux)
                 .flat_map(|name| self.flux(name)),
         );
-        for domain in DOMAINS {
+        for domain in if is_agent { &["agent"][..] } else { &DOMAINS } {
             findings.push(runs(cluster, domain).await);
         }
         findings

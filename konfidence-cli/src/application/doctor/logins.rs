@@ -8,7 +8,8 @@ use kube::api::ApiResource;
 use kube::{Api, ResourceExt};
 
 use super::installation::{Installation, arguments, pod};
-use crate::application::preflight::{APPLY_SETUP, Finding, State, get};
+use crate::application::preflight::{Finding, State, apply_setup, get};
+use crate::application::source::Rendered;
 use crate::cluster::Cluster;
 use crate::vector::Reader;
 
@@ -24,16 +25,17 @@ impl Check<'_> {
         self.attempt("you", self.reader.location(self.repository), &remedy).await
     }
 
-    pub(super) async fn of_controllers(&self, installation: &Installation) -> Vec<Finding> {
+    /// The project is the one that the namespace `home` names, or else that namespace.
+    pub(super) async fn of_controllers(&self, installation: &Installation, home: &String) -> Vec<Finding> {
         let Some(controllers) = installation.controllers() else {
             return vec![Finding::unknown(
                 "Konfidence's login",
                 "no Deployment of the chart runs the domain application",
             )];
         };
-        let namespace = get(self.cluster, &ApiResource::erase::<Namespace>(&()), "", &self.cluster.namespace).await;
+        let namespace = get(self.cluster, &ApiResource::erase::<Namespace>(&()), "", home).await;
         let project = namespace.ok().flatten().and_then(|it| it.labels().get(label::PROJECT).cloned());
-        let (project, repository) = (project.as_ref().unwrap_or(&self.cluster.namespace), self.repository.repository());
+        let (project, repository) = (project.as_ref().unwrap_or(home), self.repository.repository());
         let prefixes =
             arguments(controllers).filter_map(|it| it.strip_prefix("--registry=")).flat_map(|it| it.split(','));
         let is_admitted =
@@ -54,7 +56,8 @@ impl Check<'_> {
         ]
     }
 
-    pub(super) async fn of_flux(&self, namespace: &str) -> Finding {
+    pub(super) async fn of_flux(&self, stage: &Rendered) -> Finding {
+        let namespace = &*stage.plan.namespace;
         let account = match Api::<ServiceAccount>::namespaced(self.cluster.client.clone(), namespace)
             .get_opt(APPLICATION_ACCOUNT)
             .await
@@ -63,7 +66,7 @@ impl Check<'_> {
             Ok(None) => {
                 return Finding::new(
                     State::Missing,
-                    format!("{namespace} has no account {APPLICATION_ACCOUNT}: {APPLY_SETUP}"),
+                    format!("{namespace} has no account {APPLICATION_ACCOUNT}: {}", apply_setup(stage)),
                 );
             }
             Err(error) => return Finding::unknown(format!("Flux's login in {namespace}"), self.cluster.failure(error)),

@@ -1,5 +1,6 @@
 //! `konfidence doctor`: whether a cluster can release an application, and the remedy for each lack (D18).
 
+mod agent;
 mod gateway;
 mod installation;
 mod logins;
@@ -24,6 +25,7 @@ use crate::vector::RegistryArgs;
 ///
 /// It checks Flux, the definitions and the domains. With a konfidence.yaml it also checks each stage's namespace, account and
 /// running installation, and the logins for the registry. It changes nothing, and needs an admin's rights to see everything.
+/// In an agent's cluster it checks the contact with the hub, and the stages that run there.
 ///
 /// With --gateway it instead sends requests through that Gateway, and reports which parts of a release work there. For that
 /// it runs a pod, two Services and a route in the namespace, which it removes afterwards.
@@ -57,7 +59,11 @@ impl Doctor {
         self.cluster.namespace = self.cluster.namespace.take().or(config.as_ref().map(|it| it.project.clone()));
         let cluster = self.cluster.connect().await?;
         let installation = Installation::read(&cluster).await?;
-        let mut findings = installation.findings(&cluster).await;
+        let runs_stages = config.as_ref().is_none_or(|it| it.stages.0.iter().any(|(_, stage)| stage.cluster.is_none()));
+        let mut findings = installation.findings(&cluster, runs_stages).await;
+        if let Some(deployment) = installation.agent() {
+            findings.extend(agent::findings(&cluster, deployment).await);
+        }
         match &config {
             Some(config) => findings.extend(self.application(&cluster, &installation, config).await?),
             None => findings
@@ -92,16 +98,19 @@ impl Doctor {
         let repository = config.repository("application").map_err(Failure::Other)?;
         reader.admit(&repository)?;
         let logins = logins::Check { cluster, reader: &reader, repository: &repository };
+        if let Some(deployment) = installation.agent() {
+            return agent::application(&logins, installation, deployment, &stages).await;
+        }
         let mut findings = vec![
             preflight::project(cluster).await.unwrap_or_else(|why| Finding::unknown("the project", why)),
             logins.of_user().await,
         ];
-        if !installation.is_embedded {
-            findings.extend(logins.of_controllers(installation).await);
+        if !installation.is_embedded && stages.iter().any(|stage| stage.cluster.is_none()) {
+            findings.extend(logins.of_controllers(installation, &cluster.namespace).await);
         }
         for stage in &stages {
             let (found, adoption) = preflight::examine(cluster, stage).await;
-            let exists = found.first().is_some_and(|it| it.state == State::Ok);
+            let exists = stage.cluster.is_none() && found.first().is_some_and(|it| it.state == State::Ok);
             findings.extend(found.into_iter().chain(adoption.into_iter().flat_map(|it| it.findings)));
             if exists {
                 findings.extend(
@@ -109,7 +118,7 @@ impl Doctor {
                         .await
                         .unwrap_or_else(|why| vec![Finding::unknown(format!("stage {}", stage.stage), why)]),
                 );
-                findings.push(logins.of_flux(&stage.plan.namespace).await);
+                findings.push(logins.of_flux(stage).await);
             }
             // That server allows everything to everyone.
             if exists && !installation.is_embedded {

@@ -37,6 +37,18 @@ pub(super) fn proposal(stages: &[Rendered]) -> Vec<String> {
     names.into_iter().filter(is_fit).map(str::to_owned).collect()
 }
 
+/// Renders all stages. The remedies for a route are edits of `konfidence.yaml`, which does not exist yet.
+fn render(config: &Config) -> Result<Vec<Rendered>, Failure> {
+    source::render(config, None).map_err(|failure| {
+        let mut unrouted = config.clone();
+        let routes = unrouted.stages.0.iter_mut().filter_map(|(_, stage)| stage.route.take()).count();
+        if routes == 0 || source::render(&unrouted, None).is_err() {
+            return failure;
+        }
+        Failure::Other(format!("{failure}; for that, run `init` without --gateway, and add `route` to konfidence.yaml"))
+    })
+}
+
 impl Init {
     pub(super) fn detect(&self) -> Result<(Config, Vec<Rendered>), Failure> {
         let mut config = self.describe()?;
@@ -53,7 +65,7 @@ impl Init {
                     values::evaluate(&config, &config.stages.0[index].1, &options).map_err(Failure::Other)?;
             }
         }
-        let (stages, before) = (source::render(&config, None)?, serde_json::json!(config));
+        let (stages, before) = (render(&config)?, serde_json::json!(config));
         self.follow_manifests(&mut config, &stages);
         if let Some(named) = &self.side_by_side {
             config.side_by_side = if named.is_empty() { proposal(&stages) } else { named.clone() };
@@ -74,11 +86,13 @@ impl Init {
     fn describe(&self) -> Result<Config, Failure> {
         let paths = if self.paths.is_empty() { vec![".".to_owned()] } else { self.paths.clone() };
         if let Some(missing) = paths.iter().find(|path| !Path::new(path).exists()) {
+            let or =
+                self.side_by_side.as_ref().map(|_| format!(", or write --side-by-side={missing}")).unwrap_or_default();
             return Err(Failure::Usage(format!(
-                "{missing} does not exist: name the folder of the chart or the manifests"
+                "{missing} does not exist: name the folder of the chart or the manifests{or}"
             )));
         }
-        let named = self.namespace.iter().chain(&self.overlay).map(|(stage, _)| stage.as_str());
+        let named = self.namespace.iter().chain(&self.overlay).chain(&self.cluster).map(|(stage, _)| stage.as_str());
         let of_values =
             self.values.iter().filter(|it| !Path::new(it).exists()).filter_map(|it| Some(it.split_once('=')?.0));
         let of_gateways = self.gateway.iter().filter_map(|it| Some(it.split_once('=')?.0));
@@ -119,7 +133,15 @@ impl Init {
             let route = gateway.map(|gateway| Route { gateway: gateway.into(), ..Route::default() });
             stages.push((
                 name.clone(),
-                Stage { namespace, path: path.map(Paths::One), values, secrets, route, ..Stage::default() },
+                Stage {
+                    namespace,
+                    cluster: given(&self.cluster),
+                    path: path.map(Paths::One),
+                    values,
+                    secrets,
+                    route,
+                    ..Stage::default()
+                },
             ));
         }
         if !is_chart && paths.len() == 1 && root.is_dir() && !has_kustomization(root) {

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 
+pub(super) use self::setup::file_of;
 use super::config::{Config, FILE, SETUP};
 use super::{push, source};
 use crate::failure::Failure;
@@ -47,6 +48,10 @@ pub(crate) struct Init {
     /// else PROJECT-STAGE]
     #[arg(long, value_name = "STAGE=NAME", value_parser = for_stage)]
     namespace: Vec<(String, String)>,
+
+    /// The cluster of a stage, whose agent runs it; may be repeated [default: that of Konfidence's controllers]
+    #[arg(long, value_name = "STAGE=NAME", value_parser = for_stage)]
+    cluster: Vec<(String, String)>,
 
     /// The overlay of a stage, below PATH [default: overlays/STAGE, or a folder like it]
     #[arg(long, value_name = "STAGE=PATH", value_parser = for_stage)]
@@ -89,7 +94,7 @@ pub(crate) struct Init {
     ca_file: Option<PathBuf>,
 
     /// Write only setup.yaml again, from the present konfidence.yaml, as after a new stage or a new kind of object
-    #[arg(long, conflicts_with_all = ["paths", "registry", "stages", "project", "namespace", "overlay", "release", "values", "set", "set_string", "secret", "migration", "side_by_side", "gateway"])]
+    #[arg(long, conflicts_with_all = ["paths", "registry", "stages", "project", "namespace", "cluster", "overlay", "release", "values", "set", "set_string", "secret", "migration", "side_by_side", "gateway"])]
     setup_only: bool,
 
     /// Replace files that exist
@@ -112,7 +117,8 @@ impl Init {
         }
         let authority = match &self.ca_file {
             Some(file) => Some(logins::read_certificates(file)?),
-            None => setup::stored_authority().filter(|_| self.setup_only),
+            None if self.setup_only => setup::stored_authority(&Config::load(Path::new(FILE))?),
+            None => None,
         };
         let (config, stages) = if self.setup_only {
             let config = Config::load(Path::new(FILE))?;
@@ -126,18 +132,25 @@ impl Init {
             complain(format!("warning: {warning}"));
         }
 
-        let setup = setup::text(&config, &stages, authority.as_deref())?;
+        let setups = setup::files(&config, &stages, authority.as_deref())?;
         let mut described = format!("{HEADER}{}", serde_saphyr::to_string(&config).map_err(Failure::other)?);
         let proposed = detect::proposal(&stages).join(", ");
         if config.side_by_side.is_empty() && !proposed.is_empty() {
             described = format!("{described}{PROPOSAL}# sideBySide: [{proposed}]\n");
         }
-        let files = &[(FILE, described), (SETUP, setup)][usize::from(self.setup_only)..];
-        for (file, text) in files {
+        let has_agents = setups.len() > 1;
+        let files: Vec<_> =
+            (!self.setup_only).then(|| (FILE.to_owned(), described)).into_iter().chain(setups).collect();
+        for (file, text) in &files {
             std::fs::write(file, text).map_err(|error| Failure::Other(format!("cannot write {file}: {error}")))?;
         }
         say("")?;
-        say(format!("wrote {}", files.iter().map(|(file, _)| *file).collect::<Vec<_>>().join(" and ")))?;
+        say(format!("wrote {}", files.iter().map(|(file, _)| &**file).collect::<Vec<_>>().join(" and ")))?;
+        if has_agents {
+            say(
+                "each further setup file is for the admin of the cluster in its name, which joins with `konfidence cluster join`",
+            )?;
+        }
         say(format!("next: `kubectl apply -f {SETUP}` as an admin, `konfidence doctor`, and `konfidence push --wait`"))
     }
 }

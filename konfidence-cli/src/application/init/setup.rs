@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use konfidence_sdk::registry::application::PRUNED;
-use konfidence_types::delivery::APPLICATION_TYPE;
 use konfidence_types::delivery::annotation::{ALLOWED_HOSTS, HOSTS};
+use konfidence_types::delivery::{AGENT_CONNECTION, APPLICATION_TYPE};
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use konfidence_types::{annotation, label};
 use kube::core::{ApiResource, GroupVersionKind};
@@ -72,21 +72,9 @@ impl Setup {
         self.add("", (&format!("{RBAC}/v1"), "RoleBinding"), place, binding);
     }
 
-    fn landscape(&mut self, project: &str, stage: &Rendered, route: Option<&Route>, authority: Option<&str>) {
-        let (name, namespace) = (&*stage.stage, &*stage.plan.namespace);
-        let mut metadata = json!({"labels": {}, "annotations": {}});
-        for field in ["labels", "annotations"] {
-            let own = stage.own_namespace.as_ref().map(|it| &it["metadata"][field]).filter(|it| it.is_object());
-            metadata[field] = own.cloned().unwrap_or_else(|| json!({}));
-        }
-        metadata["labels"][label::ADOPTABLE_BY] = project.into();
-        metadata["annotations"]["helm.sh/resource-policy"] = "keep".into();
-        let comment = format!(
-            "Stage {name}. The label lets the project adopt this namespace, which Konfidence then never deletes."
-        );
-        self.add(&comment, ("v1", "Namespace"), ("", namespace), json!({"metadata": metadata}));
-        self.add("", (OURS, "Landscape"), (project, name), json!({"spec": {"namespace": namespace}}));
-
+    /// Adds what the cluster in which a stage runs needs besides the namespace.
+    fn deployer(&mut self, stage: &Rendered, authority: Option<&str>) {
+        let namespace = &*stage.plan.namespace;
         let comment = format!(
             "Flux fetches and applies vectors as this account. If the registry needs a login, create the Secret {LOGIN}."
         );
@@ -99,6 +87,43 @@ impl Setup {
         let comment = "It cannot delete claims, StatefulSets or the objects of operators. Do not bind it to `edit` or `admin`:\n\
                        Flux adds its own kinds to those roles, and a vector could then act as Flux.";
         self.grant(comment, (namespace, APPLICATION_ACCOUNT), namespace, &deployer_rules(stage));
+        if let Some(authority) = authority {
+            self.add("", ("v1", "Secret"), (namespace, AUTHORITY), json!({"stringData": {"ca.crt": authority}}));
+        }
+    }
+
+    /// Adds a stage to the file of an agent's cluster, which has no Landscape that would label its namespace.
+    fn remote_stage(&mut self, project: &str, stage: &Rendered, authority: Option<&str>) {
+        let mut metadata = namespace_of(stage);
+        let labels = [
+            (label::TYPE, "landscape"),
+            (label::LANDSCAPE, &stage.stage),
+            (label::PROJECT, project),
+            (label::KEEP, "true"),
+        ];
+        for (name, value) in labels {
+            metadata["labels"][name] = value.into();
+        }
+        if !stage.hosts.is_empty() {
+            metadata["annotations"][ALLOWED_HOSTS] = stage.hosts.join(",").into();
+        }
+        let comment =
+            format!("Stage {}. The labels let the agent fill this namespace, which it never deletes.", stage.stage);
+        self.add(&comment, ("v1", "Namespace"), ("", &stage.plan.namespace), json!({"metadata": metadata}));
+        self.deployer(stage, authority);
+    }
+
+    fn landscape(&mut self, project: &str, stage: &Rendered, route: Option<&Route>, authority: Option<&str>) {
+        let (name, namespace, mut metadata) = (&*stage.stage, &*stage.plan.namespace, namespace_of(stage));
+        metadata["labels"][label::ADOPTABLE_BY] = project.into();
+        let comment = format!(
+            "Stage {name}. The label lets the project adopt this namespace, which Konfidence then never deletes."
+        );
+        self.add(&comment, ("v1", "Namespace"), ("", namespace), json!({"metadata": metadata}));
+        self.add("", (OURS, "Landscape"), (project, name), json!({"spec": {"namespace": namespace}}));
+        if stage.cluster.is_none() {
+            self.deployer(stage, authority);
+        }
         let rules = [
             rule("konfidence.cloud", &["stages", "vectoractivations"], &["get", "list", "watch"]),
             rule("", &["namespaces"], &["get"]),
@@ -110,8 +135,10 @@ impl Setup {
         self.grant("", (namespace, PUSHER), project, &rules);
 
         let mut target = json!({"type": APPLICATION_TYPE, "connection": {"type": "local"}});
-        if let Some(authority) = authority {
-            self.add("", ("v1", "Secret"), (namespace, AUTHORITY), json!({"stringData": {"ca.crt": authority}}));
+        if let Some(cluster) = &stage.cluster {
+            target["connection"] = json!({"type": AGENT_CONNECTION, "cluster": cluster});
+        }
+        if authority.is_some() {
             target["registryCaSecret"] = AUTHORITY.into();
         }
         if let Some((namespace, name, listener)) = route.and_then(Route::gateway) {
@@ -158,6 +185,28 @@ impl Setup {
             source = end(stage);
         }
     }
+
+    fn text(&self) -> Result<String, Failure> {
+        self.0.iter().try_fold(HEADER.to_owned(), |text, (comment, object)| {
+            Ok(format!("{text}---\n{comment}{}", serde_saphyr::to_string(object).map_err(Failure::other)?))
+        })
+    }
+}
+
+/// Returns the metadata that the application itself gives its namespace.
+fn namespace_of(stage: &Rendered) -> Value {
+    let mut metadata = json!({});
+    for field in ["labels", "annotations"] {
+        let own = stage.own_namespace.as_ref().map(|it| &it["metadata"][field]).filter(|it| it.is_object());
+        metadata[field] = own.cloned().unwrap_or_else(|| json!({}));
+    }
+    metadata["annotations"]["helm.sh/resource-policy"] = "keep".into();
+    metadata
+}
+
+/// Returns the name of the file for an agent's cluster.
+pub(in crate::application) fn file_of(cluster: &str) -> String {
+    format!("setup.{cluster}.yaml")
 }
 
 fn rule(group: &str, resources: &[&str], verbs: &[&str]) -> Value {
@@ -188,14 +237,17 @@ fn deployer_rules(stage: &Rendered) -> Vec<Value> {
     writing.chain([rule("", &["pods"], &verbs[..3]), rule("apps", &["replicasets"], &verbs[..3])]).collect()
 }
 
-pub(super) fn text(config: &Config, stages: &[Rendered], authority: Option<&str>) -> Result<String, Failure> {
+/// Returns the name and the text of the file for Konfidence's own cluster, and of that for each further one.
+pub(super) fn files(
+    config: &Config,
+    stages: &[Rendered],
+    authority: Option<&str>,
+) -> Result<Vec<(String, String)>, Failure> {
     let (mut setup, project, name) = (Setup::default(), &*config.project, application_name(&config.registry));
     // The controllers read vectors only below the name of their project.
-    let mut named = if project.strip_suffix("-releases") == Some(name) {
-        json!({"metadata": {"labels": {label::PROJECT: name}}})
-    } else {
-        json!({})
-    };
+    let known_as = project.strip_suffix("-releases").filter(|short| *short == name).unwrap_or(project);
+    let mut named =
+        if known_as == project { json!({}) } else { json!({"metadata": {"labels": {label::PROJECT: name}}}) };
     let hosts: Vec<_> = stages.iter().flat_map(|stage| &stage.hosts).map(String::as_str).collect();
     if !hosts.is_empty() {
         named["metadata"]["annotations"] = json!({ALLOWED_HOSTS: hosts.join(",")});
@@ -230,14 +282,21 @@ pub(super) fn text(config: &Config, stages: &[Rendered], authority: Option<&str>
         setup.landscape(project, stage, described.route.as_ref(), authority);
     }
     setup.flows(project, stages);
-    setup.0.iter().try_fold(HEADER.to_owned(), |text, (comment, object)| {
-        Ok(format!("{text}---\n{comment}{}", serde_saphyr::to_string(object).map_err(Failure::other)?))
-    })
+    let mut remote = BTreeMap::<_, Setup>::new();
+    for stage in stages {
+        if let Some(cluster) = &stage.cluster {
+            remote.entry(file_of(cluster)).or_default().remote_stage(known_as, stage, authority);
+        }
+    }
+    [(SETUP.to_owned(), setup)].into_iter().chain(remote).map(|(file, setup)| Ok((file, setup.text()?))).collect()
 }
 
-/// Returns the authority that the present file has, so that writing it again keeps that.
-pub(super) fn stored_authority() -> Option<String> {
-    let objects = manifest::parse_leniently(&manifest::read_text(Path::new(SETUP)).ok()?).ok()?;
-    let secret = objects.iter().find(|object| object["metadata"]["name"] == AUTHORITY)?;
-    secret["stringData"]["ca.crt"].as_str().map(str::to_owned)
+/// Returns the authority that the present files have, so that writing them again keeps that.
+pub(super) fn stored_authority(config: &Config) -> Option<String> {
+    let remote = config.stages.0.iter().filter_map(|(_, stage)| stage.cluster.as_deref()).map(file_of);
+    [SETUP.to_owned()].into_iter().chain(remote).find_map(|file| {
+        let objects = manifest::parse_leniently(&manifest::read_text(Path::new(&file)).ok()?).ok()?;
+        let secret = objects.iter().find(|object| object["metadata"]["name"] == AUTHORITY)?;
+        secret["stringData"]["ca.crt"].as_str().map(str::to_owned)
+    })
 }

@@ -16,8 +16,9 @@ pub(super) fn lines(config: &Config, stages: &[Rendered]) -> Vec<String> {
     for (rendered, (name, stage)) in stages.iter().zip(&config.stages.0) {
         let files: Vec<_> = stage.path.iter().chain(&stage.values).flat_map(Paths::all).map(String::as_str).collect();
         let files = if files.is_empty() { String::new() } else { format!(", with {}", files.join(" and ")) };
+        let cluster = stage.cluster.as_ref().map(|it| format!(" of the cluster {it}")).unwrap_or_default();
         lines.push(format!(
-            "stage {name}: {} objects in the namespace {}{files}",
+            "stage {name}: {} objects in the namespace {}{cluster}{files}",
             rendered.objects.len(),
             rendered.plan.namespace
         ));

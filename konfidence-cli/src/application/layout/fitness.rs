@@ -1,11 +1,16 @@
 //! Which Deployments can run side by side, and which of them `init` proposes (D52, D53).
 
-use super::{MAX_NAME, copy, is_deployment, is_headless, own_objects, selected_by, services_of};
-use crate::application::objects::{Object, items};
+use super::{MAX_NAME, copy, is_deployment, is_headless, own_objects, selected_by, services_of, tcp_ports};
+use crate::application::objects::{Object, is_image_of_store, items};
 use crate::application::source::{GENERATED, Rendered};
 
 /// The fields by which an object of an operator names a workload.
 const REFERENCES: [&str; 3] = ["scaleTargetRef", "targetRef", "workloadRef"];
+/// The usual ports of databases, caches and brokers, for one whose image has a name of its own.
+const STORE_PORTS: [i32; 13] = [1433, 1521, 2181, 2379, 3306, 4222, 5432, 5672, 6379, 9042, 9092, 11211, 27017];
+/// Words in the names of Deployments that hold data, and of those that take work from a queue or a timer.
+const STORE_WORDS: [&str; 4] = ["broker", "cache", "database", "db"];
+const WORKER_WORDS: [&str; 5] = ["consumer", "cron", "queue", "scheduler", "worker"];
 
 /// Returns why a second instance of a Deployment would not work, and what else than leaving it in place would help.
 fn obstacle(deployment: &Object, all: &[&Object]) -> Option<(String, &'static str)> {
@@ -47,9 +52,25 @@ fn obstacle(deployment: &Object, all: &[&Object]) -> Option<(String, &'static st
 
 /// Returns why a Deployment is usually better left in place.
 fn doubt(deployment: &Object, all: &[&Object]) -> Option<String> {
+    let named =
+        |words: &[&'static str]| words.iter().copied().find(|it| deployment.name().split('-').any(|word| word == *it));
+    let mut ports = services_of(deployment, all).flat_map(tcp_ports).map(|(_, port)| port);
+    let mut volumes = items(&deployment.pod()["volumes"]).iter();
     match services_of(deployment, all).find(|it| is_headless(it)) {
         _ if deployment.runs_known_store() => {
             Some("it runs the image of a store, and each version would start empty".into())
+        }
+        _ if let Some(port) = ports.find(|port| STORE_PORTS.contains(port)) => {
+            Some(format!("it has the port {port} of a store, and each version would start empty"))
+        }
+        _ if named(&STORE_WORDS).is_some() || is_image_of_store(deployment.name()) => {
+            Some("it has the name of a store, and each version would start empty".into())
+        }
+        _ if volumes.any(|it| it["hostPath"].is_object()) => {
+            Some("it has a folder of its node, whose data two versions would share".into())
+        }
+        _ if named(&WORKER_WORDS).is_some() && services_of(deployment, all).next().is_some() => {
+            Some("it has the name of a worker, which would act before it is verified".into())
         }
         _ if deployment.json["spec"]["strategy"]["type"] == "Recreate" => {
             Some("its strategy Recreate says that two versions must not run at once".into())

@@ -2,13 +2,16 @@
 
 mod adoption;
 mod quota;
+mod remote;
 mod rights;
 
 use std::fmt::Display;
 
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::{Namespace, Secret};
+use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::annotation::HOSTS;
+use konfidence_types::gateway::Gateway;
 use konfidence_types::{Stage, VectorTemplate, label};
 use kube::api::{ApiResource, DynamicObject};
 use kube::{Api, ResourceExt};
@@ -16,6 +19,7 @@ use serde::Serialize;
 
 pub(super) use self::adoption::Adoption;
 pub(super) use self::rights::excess;
+use super::init::file_of;
 use super::push::TEMPLATE;
 use super::source::Rendered;
 use crate::cluster::Cluster;
@@ -23,6 +27,12 @@ use crate::failure::Failure;
 use crate::format::complain;
 
 pub(super) const APPLY_SETUP: &str = "have an admin run `kubectl apply -f setup.yaml`";
+
+/// Returns that remedy for what the namespace of `stage` lacks in the cluster in which it runs.
+pub(super) fn apply_setup(stage: &Rendered) -> String {
+    let remote = |cluster: &String| format!("have an admin of {cluster} run `kubectl apply -f {}`", file_of(cluster));
+    stage.cluster.as_ref().map_or(APPLY_SETUP.into(), remote)
+}
 
 #[derive(Serialize, Clone, Copy, Debug, PartialEq, Eq)]
 #[serde(rename_all = "lowercase")]
@@ -92,7 +102,10 @@ pub(super) async fn require(
         let of_adoption =
             of_adoption.map(|it| if is_urgent(&it) { Finding { state: State::Missing, ..it } } else { it });
         // A CI job may not read Secrets. Those of a later stage can still be created before its approval.
-        let values = secret_values(cluster, &stages[index]).await.unwrap_or_default().into_iter();
+        let values = match stages[index].cluster {
+            None => secret_values(cluster, &stages[index]).await.unwrap_or_default().into_iter(),
+            Some(_) => Vec::new().into_iter(),
+        };
         let values = values
             .map(|it| if index > 0 && it.state == State::Missing { Finding { state: State::Note, ..it } } else { it });
         for finding in findings.into_iter().chain(of_adoption).chain(values) {
@@ -152,18 +165,43 @@ pub(super) async fn examine(cluster: &Cluster, stage: &Rendered) -> (Vec<Finding
                 "Stage {name} lacks the host {host} of its route: run `konfidence init --setup-only`, and {APPLY_SETUP}"
             )
         }
-        Ok((_, Some(found))) => {
-            let is_released = !found.data["status"]["active"].is_null();
-            let (mut findings, room, adoption) =
-                tokio::join!(rights::lacks(cluster, stage), quota::room(cluster, stage), async {
-                    if is_released { None } else { Adoption::of(cluster, stage).await }
-                });
-            findings.insert(0, Finding::new(State::Ok, format!("stage {name} has the namespace {namespace}")));
-            findings.extend(room);
-            return (findings, adoption);
+        Ok((_, Some(ref found))) if stage.cluster.is_some() || found.annotations().contains_key(CLUSTER.name()) => {
+            return (remote::findings(stage, found), None);
         }
+        Ok((_, Some(found))) => return in_namespace(cluster, stage, !found.data["status"]["active"].is_null()).await,
     };
     (vec![Finding::new(State::Missing, lack)], None)
+}
+
+/// Checks what the namespace of a stage needs in the cluster in which it runs.
+pub(super) async fn in_namespace(
+    cluster: &Cluster,
+    stage: &Rendered,
+    is_released: bool,
+) -> (Vec<Finding>, Option<Adoption>) {
+    let (mut findings, room, adoption) =
+        tokio::join!(rights::lacks(cluster, stage), quota::room(cluster, stage), async {
+            if is_released { None } else { Adoption::of(cluster, stage).await }
+        });
+    findings.insert(
+        0,
+        Finding::new(State::Ok, format!("stage {} has the namespace {}", stage.stage, stage.plan.namespace)),
+    );
+    findings.extend(room.into_iter().chain(missing_gateway(cluster, stage).await));
+    (findings, adoption)
+}
+
+/// A Gateway that cannot be read is no finding, because a CI job has no rights in its namespace.
+async fn missing_gateway(cluster: &Cluster, stage: &Rendered) -> Option<Finding> {
+    let (namespace, name, _) = stage.route.as_ref()?.gateway()?;
+    get(cluster, &ApiResource::erase::<Gateway>(&()), namespace, name).await.ok()?.is_none().then(|| {
+        let remedy =
+            format!("create it, or correct `route.gateway`, run `konfidence init --setup-only`, and {APPLY_SETUP}");
+        Finding::new(
+            State::Missing,
+            format!("there is no Gateway {namespace}/{name} for stage {}: {remedy}", stage.stage),
+        )
+    })
 }
 
 fn lacking_host<'a>(stage: &'a Rendered, stored: &DynamicObject) -> Option<&'a String> {

@@ -72,15 +72,17 @@ fn lacks(name: &str, quota: &Value, copied: &[Object], stage: &Rendered) -> Vec<
         let (most, used) = (quantity(limit)? * (1.0 + 1e-9), quantity(&quota["status"]["used"][resource]).unwrap_or(0.0));
         let second: f64 = copied.iter().map(|it| usage(it, resource, stage)).sum();
         let first: f64 = own_objects(stage).iter().map(|it| usage(it, resource, stage)).sum();
-        let (state, verb) = if first + second > most { (State::Missing, "cannot hold") } else { (State::Note, "now has no room for") };
+        let (level, verb) = if first + second > most { (State::Missing, "cannot hold") } else { (State::Note, "now has no room for") };
         (second > 0.0 && first.max(used) + second > most).then(|| {
             let (namespace, needed) = (&stage.plan.namespace, ((first.max(used) + second) * 1e3).ceil() / 1e3);
+            let unless = if level == State::Note { "unless an earlier version is still to be retired, " } else { "" };
             let text = format!(
                 "the ResourceQuota {name} of {namespace} {verb} a second version of the workloads in `sideBySide`, because \
-                 {resource} is limited to {}: have an admin raise it to at least {needed}, or name fewer workloads",
+                 {resource} is limited to {}: {unless}have an admin raise it to {needed}, and further if they are scaled \
+                 up, or name fewer workloads",
                 limit.as_str().unwrap_or_default()
             );
-            Finding::new(state, text)
+            Finding::new(level, text)
         })
     });
     findings.collect()

@@ -10,7 +10,7 @@ use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use kube::Api;
 use kube::api::{ObjectMeta, PostParams};
 
-use super::{APPLY_SETUP, Finding};
+use super::{Finding, apply_setup};
 use crate::application::objects::Object;
 use crate::application::source::Rendered;
 use crate::cluster::Cluster;
@@ -65,7 +65,7 @@ pub(super) async fn lacks(cluster: &Cluster, stage: &Rendered) -> Vec<Finding> {
         needed.iter().partition(|(namespace, ..)| namespace.as_deref() == Some(own));
     let (account, mut findings) = (format!("the account {APPLICATION_ACCOUNT} of {own}"), Vec::new());
     let remedies = [
-        format!("run `konfidence init --setup-only`, and {APPLY_SETUP}"),
+        format!("run `konfidence init --setup-only`, and {}", apply_setup(stage)),
         "these are outside of its namespace, so an admin has to bind it to a role for them, or apply those objects instead".to_owned(),
     ];
     for ((needed, remedy), place) in

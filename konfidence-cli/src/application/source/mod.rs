@@ -32,6 +32,10 @@ const MAX_MIGRATION_NAME: usize = 54;
 #[derive(Debug, Default)]
 pub(super) struct Rendered {
     pub(super) stage: String,
+    /// The cluster whose agent runs it.
+    pub(super) cluster: Option<String>,
+    /// Its entry `route`.
+    pub(super) route: Option<super::config::Route>,
     pub(super) objects: Vec<Object>,
     /// It has no images until they are pinned.
     pub(super) plan: Plan,
@@ -55,6 +59,7 @@ pub(super) fn render(config: &Config, only: Option<&str>) -> Result<Vec<Rendered
     let stages = config.stages.0.iter().filter(|(name, _)| only.is_none_or(|only| only == name));
     let rendered = in_parallel(stages.collect(), |(name, stage)| {
         let rendered = render_stage(config, package.as_ref(), name, stage);
+        let rendered = rendered.map(|it| Rendered { cluster: stage.cluster.clone(), route: stage.route.clone(), ..it });
         rendered.map_err(|why| Failure::Other(format!("stage {name}: {why}")))
     });
     let rendered = rendered.into_iter().collect::<Result<Vec<_>, _>>()?;

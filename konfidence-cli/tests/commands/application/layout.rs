@@ -60,6 +60,23 @@ fn the_sample_is_split_once_a_person_has_confirmed_the_proposal() {
 }
 
 #[test]
+fn d52_what_looks_like_a_store_or_a_worker_is_not_proposed() {
+    for (objects, reason) in [
+        ([WEB, &SERVICE.replace("80", "27017")].join("\n---\n"), "the port 27017 of a store"),
+        ([&WEB.replacen("web", "user-db", 1), SERVICE].join("\n---\n"), "the name of a store"),
+        ([&WEB.replacen("web", "queue-master", 1), SERVICE].join("\n---\n"), "the name of a worker"),
+        (
+            [&WEB.replace("containers", "volumes: [{hostPath: {path: /data}}], containers"), SERVICE].join("\n---\n"),
+            "a folder of its node",
+        ),
+    ] {
+        let Some(work) = Work::with(&[("app/all.yaml", &objects)]) else { return };
+        let survey = work.sh("init; cat konfidence.yaml").ok();
+        assert!(survey.contains(reason) && !survey.contains("sideBySide: ["), "{survey}");
+    }
+}
+
+#[test]
 fn d51_a_copy_has_its_own_autoscaler_budget_and_spread_and_no_outside_address() {
     let spread = "topologySpreadConstraints: [{labelSelector: {matchLabels: {app: web}}}], containers";
     let objects = [
@@ -121,7 +138,13 @@ fn what_cannot_run_side_by_side_or_be_routed_gets_its_cause_and_remedy() {
             &["is generated", "in a Secret"],
         ),
         (&[WEB, hook], named, &["the hook Pod a", "is no Job"]),
-        (&[WEB, SERVICE], routed, &["write them in `route.hosts`"]),
+        (&[WEB, SERVICE], routed, &["write them in `route.hosts`", "without --gateway"]),
+        (
+            &[WEB],
+            "init; echo 'sideBySide: [wbe]' >>konfidence.yaml; konfidence render",
+            &["no stage has a Deployment wbe"],
+        ),
+        (&[WEB], "init; echo 'sideBySide: web' >>konfidence.yaml; konfidence render", &["such as [cart, web]"]),
         (&[SERVICE, INGRESS], "init --gateway edge/public", &["both have the host shop.example"]),
         (
             &[SERVICE, &INGRESS.replace("Prefix", "Exact")],

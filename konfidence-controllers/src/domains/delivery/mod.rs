@@ -51,7 +51,10 @@ impl Assemble for Flags {
 
         let metrics = Arc::new(context.metrics.registry.add(DeliveryMetrics::register));
         let (of_stages, of_activations) = (metrics.clone(), metrics.clone());
-        let controller = Controller::new(Delivery::new(settings))
+        let delivery =
+            if context.agent.is_some() { Delivery::new(settings).in_agent() } else { Delivery::new(settings) };
+        let controller = context
+            .tethered(Controller::new(delivery))
             .observed_by(metrics)
             .on_change(move |change| of_stages.count_stages(change))
             .on_change(move |change| of_activations.count_activations(change));

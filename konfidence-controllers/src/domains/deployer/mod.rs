@@ -36,7 +36,7 @@ impl Assemble for Flags {
         }
         let deployer = vectors(context).into_iter().fold(Deployer::new(settings), Deployer::with_vectors);
         let metrics = Arc::new(context.metrics.registry.add(DeployerMetrics::register));
-        let controller = Controller::new(deployer.clone()).observed_by(metrics.clone());
+        let controller = context.tethered(Controller::new(deployer.clone())).observed_by(metrics.clone());
         parts.run(controller.on_change(move |change| metrics.count_deployments(change)));
         parts.explain_keys(deployer);
     }

@@ -32,7 +32,7 @@ struct Flags {
     #[arg(long, env = "KONFIDENCE_CHECK_SERVERS", value_name = "NAME=URL", value_delimiter = ',')]
     check_servers: Vec<NamedServer>,
 
-    /// Policy: let checks call the Services of applications that are updated in place
+    /// Policy: let checks call the Services of pushed applications
     #[arg(long, env = "KONFIDENCE_CHECK_SERVICES", value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_value = "false", default_missing_value = "true", action = clap::ArgAction::Set)]
     check_services: bool,
@@ -50,15 +50,25 @@ pub(super) fn folder(text: &str) -> Result<PathBuf, &'static str> {
     Some(PathBuf::from(text)).filter(|path| path.is_dir()).ok_or("there is no such folder")
 }
 
-impl Assemble for Flags {
-    fn assemble(&self, context: &Context, parts: &mut Parts) {
+impl Flags {
+    fn checks(&self, context: &Context) -> Checks {
         let namespace = self.check_namespace.as_deref().or(context.namespace.as_deref()).unwrap_or("konfidence-system");
         let outgoing = HttpOutgoing::new(self.check_servers.clone(), Vec::new(), self.check_credentials.clone())
             .reaching_services(self.check_services);
-        let (checks, metrics) = (
-            Checks::new(Arc::new(outgoing), namespace),
-            Arc::new(context.metrics.registry.add(PolicyMetrics::register)),
-        );
+        Checks::new(Arc::new(outgoing), namespace)
+    }
+}
+
+impl super::Flags {
+    /// Returns what the flags `--check-*` describe, which an agent has too.
+    pub(super) fn checks(&self, context: &Context) -> Checks {
+        self.of::<Flags>().map(|flags| flags.checks(context)).unwrap_or_default()
+    }
+}
+
+impl Assemble for Flags {
+    fn assemble(&self, context: &Context, parts: &mut Parts) {
+        let (checks, metrics) = (self.checks(context), Arc::new(context.metrics.registry.add(PolicyMetrics::register)));
 
         parts.run(Controller::new(Verifications::new(checks.clone())).observed_by(metrics.clone()));
         parts.run(

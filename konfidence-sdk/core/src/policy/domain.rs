@@ -8,6 +8,7 @@ use konfidence_types::delivery::VectorActivation;
 use konfidence_types::policy::{GateRecord, Job, StagePolicy};
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 
+use super::checks::Evidence;
 use super::load::Subject;
 use super::{Action, Live, Memory, Policies, Probe, Snapshot, StageName, affected, decide, load};
 use crate::kernel::{
@@ -70,7 +71,11 @@ impl Domain for Policies {
             && !read.is_dry_run()
             && let Some(run) = view.run()
         {
-            view.evidence = self.checks.evidence(read, &run, memory).await?;
+            view.evidence = if view.is_remote() {
+                Evidence::from_agent(&run, view.readings.as_deref())
+            } else {
+                self.checks.evidence(read, &run, memory).await?
+            };
         }
         Ok(snapshot)
     }

@@ -4,13 +4,13 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::VectorActivation;
 use konfidence_types::policy::{PolicyTarget, StagePolicy};
 use konfidence_types::{Stage, VectorPromotionConfig, VectorTemplate};
 use kube::ResourceExt;
 
 use super::affected::{POLICIES_BY_LANDSCAPE, POLICIES_BY_UPSTREAM};
-use super::checks::Evidence;
 use super::progress::PROGRESS;
 use super::records::Records;
 use super::snapshot::{LIFTED_BY, Policy, StageView};
@@ -35,7 +35,12 @@ pub struct Snapshot(pub(super) Subject);
 impl Snapshot {
     /// Adds the mistakes that depend on the settings of the controller.
     pub(super) fn examined(mut self, checks: &super::Checks) -> Self {
+        let is_remote = |stage: &Arc<Stage>| stage.has(&CLUSTER);
         match &mut self.0 {
+            // An agent has servers of its own.
+            Subject::Stage(view) if view.is_remote() => {}
+            Subject::Policy(view)
+                if view.stages.as_ref().is_some_and(|it| !it.is_empty() && it.iter().all(is_remote)) => {}
             Subject::Stage(view) => view.policies.iter_mut().for_each(|policy| checks.examine(policy)),
             Subject::Policy(view) => checks.examine(&mut view.policy),
             _ => {}
@@ -198,25 +203,15 @@ pub(super) async fn stage_view(read: &Read<'_>, name: &StageName) -> Result<Opti
         missing,
         lifted,
         records: Records::load(if needs_all { read } else { &cached }, project, name.to_string()).await?,
-        name: name.clone(),
-        stage,
         policies,
         wanted_times,
-        promotions: Vec::new(),
-        configs: BTreeMap::new(),
-        sources: BTreeMap::new(),
-        others: BTreeMap::new(),
-        activation: None,
-        host: None,
-        evidence: Evidence::default(),
+        ..StageView::alone(name.clone(), stage)
     };
     if view.mark().is_some() {
         promotions(read, &mut view).await?;
         if (view.is_changing() || view.attempt().is_some()) && view.stage.status.is_some() {
-            let key = Key::new(view.stage.namespace().unwrap_or_default(), view.id());
-            let activation: Option<Arc<VectorActivation>> = read.optional().get(&key).await?.present().cloned();
-            view.host = activation.as_ref().and_then(|it| it.status.as_ref()?.host.clone());
-            view.activation = activation.filter(|_| view.is_changing());
+            let key = Key::<VectorActivation>::new(view.stage.namespace().unwrap_or_default(), view.id());
+            view.set_activation(read.optional().get(&key).await?.present().cloned());
         }
     }
     Ok(Some(view))

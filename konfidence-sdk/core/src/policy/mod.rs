@@ -39,6 +39,7 @@ mod mistakes;
 mod operations;
 mod overview;
 mod progress;
+mod readings;
 mod records;
 mod snapshot;
 mod steps;
@@ -58,6 +59,8 @@ pub use gates::{GateKind, GateState, Overridden, Votes, has_gone_back};
 pub use load::{Live, Snapshot};
 pub use operations::{CheckReport, MAX_OVERRIDE, Refusal, freeze_environment};
 pub use overview::{PromotionGates, RolloutState, StageGates};
+#[doc(hidden)]
+pub use readings::{ReadingSnapshot, ReadingStore, Readings};
 pub use steps::Action;
 #[doc(hidden)]
 pub use verification::VerificationSnapshot;

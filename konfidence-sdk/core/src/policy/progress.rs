@@ -136,9 +136,9 @@ impl StageView {
 
     /// Returns the checks of the watch, or those of the current step once the Gateway has programmed it.
     pub(super) fn run(&self) -> Option<Run> {
-        let progress = self.attempt()?;
+        let (progress, observed) = (self.attempt()?, self.observed_since()?);
         if !self.is_changing() {
-            let since = progress.entered.filter(|_| progress.is_watched)?;
+            let since = progress.entered.filter(|_| progress.is_watched)?.max(observed);
             return Some(self.run_of(&progress, since, &self.active_vector()?.rules, &progress.previous));
         }
         let ((activation, wait), routed) = (self.candidate()?, self.routed()?);
@@ -147,8 +147,8 @@ impl StageView {
         if !is_programmed || activation.uid()? != progress.activation || self.abort().is_some() {
             return None;
         }
-        let mut run =
-            self.run_of(&progress, routed.at.parse().ok()?, &activation.plan()?.rules, &self.active_services());
+        let since = observed.max(routed.at.parse().ok()?);
+        let mut run = self.run_of(&progress, since, &activation.plan()?.rules, &self.active_services());
         run.preview = run.services.is_some().then(|| self.preview());
         run.own_services.clone_from(&routed.services);
         (run.destinations, run.owner.1) = (routed.destinations.clone(), controller_reference(activation));

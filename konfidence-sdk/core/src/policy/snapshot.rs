@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use jiff::Timestamp;
+use konfidence_types::cluster::{CLUSTER, CONNECTED, HELD};
 use konfidence_types::delivery::{ActivationPhase, ActivationReason, VectorActivation};
 use konfidence_types::extension::Extension;
 use konfidence_types::policy::{Gate, PolicyTarget, Rollout, ServedIn, StagePolicy};
@@ -126,10 +128,55 @@ pub(super) struct StageView {
     pub(super) activation: Option<Arc<VectorActivation>>,
     /// The host name of the stage, while it changes or has a watch.
     pub(super) host: Option<String>,
+    /// What the agent of its cluster has stored meanwhile.
+    pub(super) readings: Option<String>,
     pub(super) evidence: Evidence,
 }
 
 impl StageView {
+    /// Returns the view of a Stage of which nothing else has been read.
+    pub(super) fn alone(name: StageName, stage: Arc<Stage>) -> Self {
+        Self {
+            name,
+            stage,
+            policies: Vec::new(),
+            missing: BTreeSet::new(),
+            lifted: BTreeMap::new(),
+            wanted_times: BTreeSet::new(),
+            records: Records::default(),
+            promotions: Vec::new(),
+            configs: BTreeMap::new(),
+            sources: BTreeMap::new(),
+            others: BTreeMap::new(),
+            activation: None,
+            host: None,
+            readings: None,
+            evidence: Evidence::default(),
+        }
+    }
+
+    /// Adds the activation of the vector that it asks for.
+    pub(super) fn set_activation(&mut self, activation: Option<Arc<VectorActivation>>) {
+        let status = activation.as_ref().and_then(|it| it.status.as_ref());
+        (self.host, self.readings) = status.map(|it| (it.host.clone(), it.readings.clone())).unwrap_or_default();
+        self.activation = activation.filter(|_| self.is_changing());
+    }
+
+    pub(super) fn is_remote(&self) -> bool {
+        self.stage.has(&CLUSTER)
+    }
+
+    /// Returns since when its vectors can be observed without a break. `None`: its agent does not act now (L22).
+    pub(super) fn observed_since(&self) -> Option<Timestamp> {
+        let conditions = self.stage.status.as_ref().map_or(&[][..], |status| &status.conditions);
+        match condition(conditions, CONNECTED) {
+            Some(it) => {
+                (it.status == "True" && condition(conditions, HELD).is_none()).then_some(it.last_transition_time.0)
+            }
+            None => (!self.is_remote()).then_some(Timestamp::MIN),
+        }
+    }
+
     /// Returns the mark that the Stage should have. A rollout that has begun keeps it, also without a policy (G40).
     pub(super) fn mark(&self) -> Option<Mark> {
         let present = self.policies.iter().map(|policy| (policy.name.clone(), policy.version.clone()));

@@ -33,7 +33,7 @@ pub enum Action {
     CreateJob,
     /// Writes the result of the checks of a pipeline's deployment (G49).
     Verify(Outcome),
-    /// Writes the status of a policy.
+    /// Writes the status of a policy, or the readings of an agent (L20).
     Report,
     /// Deletes a lifted policy or an old record (G11, G29).
     Delete,

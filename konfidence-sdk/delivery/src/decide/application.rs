@@ -42,6 +42,16 @@ impl Rules<'_> {
         }
     }
 
+    /// Returns the end of the message of `Serving` while the route has gone back to the active vector, and the rest has not.
+    pub(super) fn remark_on_return(&self, record: Option<&ActiveVector>) -> &'static str {
+        let is_returning = record.filter(|it| !it.rules.is_empty()).is_some_and(|record| {
+            let active = self.view.children(record.stage_generation, &record.vector);
+            let report = active.deployment.own().and_then(|it| reported(it, VECTOR_DEPLOYED));
+            report.is_some_and(|it| it.reason == DeployerReason::Returning.as_str())
+        });
+        if is_returning { "; the application's own Services and workers have yet to return to it" } else { "" }
+    }
+
     /// Returns the reason and the message of `Serving`.
     pub(super) fn serving_without_route(&self, record: Option<&ActiveVector>) -> (ServingReason, String) {
         let Some(record) = record else { return (NeverActivated, "no vector has been active yet".into()) };

@@ -62,7 +62,7 @@ pub(super) fn decide(facts: &Facts<'_, Delivery>) -> Decision<Delivery> {
         Subject::Stage(view) => Ok(Rules::apply(facts, view)?.draft.plan),
         Subject::Results(deployment, services) => results::decide(facts, deployment, services),
         Subject::Targets(targets) => Ok(targets::decide(facts, targets)),
-        Subject::Nothing | Subject::Withheld(..) => Ok(Plan { gone: true, ..Plan::default() }),
+        Subject::Nothing | Subject::Withheld(..) | Subject::Remote(_) => Ok(Plan { gone: true, ..Plan::default() }),
     }
 }
 
@@ -128,7 +128,7 @@ impl<'a> Rules<'a> {
             // R59
             return Ok(rules);
         }
-        rules.halted = rules.invalid_namespace().or_else(|| rules.damage());
+        rules.halted = rules.invalid_namespace().or_else(|| rules.awaited_agent()).or_else(|| rules.damage());
         if rules.halted.is_none() {
             rules.serving = rules.fallback()?.or(record);
             rules.outage = rules.find_outage()?;

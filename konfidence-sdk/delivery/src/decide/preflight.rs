@@ -15,6 +15,7 @@ use kube::core::ResourceExt;
 use super::gateway::present;
 use super::health::inner_outage;
 use super::{Checked, Reference, Rules, Wait};
+use crate::remote::MOVE;
 use crate::route::Backend;
 use crate::snapshot::{Generation, Standing};
 use crate::{Check, content, route_name};
@@ -65,9 +66,12 @@ impl Rules<'_> {
 
     /// R23
     fn remote_target(&self) -> Option<Wait> {
-        let target = ObjectRef::of(&**present(&self.view.targets).find(|target| !target.is_local())?);
-        let message =
-            format!("{target} is in another cluster, which is not supported; make its connection local or delete it");
+        let remote = present(&self.view.targets).find(|target| !target.is_local())?;
+        let target = ObjectRef::of(&**remote);
+        let message = match remote.cluster() {
+            Some(cluster) => format!("{target} names the cluster {cluster}, but the Stage serves in this one; {MOVE}"),
+            None => format!("{target} has a connection that is not supported; make it local or an agent, or delete it"),
+        };
         Some(Wait::new(RemoteTargetUnsupported, message).on(target))
     }
 

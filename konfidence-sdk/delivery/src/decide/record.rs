@@ -1,13 +1,15 @@
 //! The active record: whether it can be trusted (R79), and its return after a loss (R69).
 
 use konfidence_sdk_core::internal::marks::{MARK, Marked};
-use konfidence_types::StageReason::{self, InvalidNamespace, NewerRecord, RecordUnreadable};
+use konfidence_types::StageReason::{self, AwaitingAgent, InvalidNamespace, NewerRecord, RecordUnreadable};
+use konfidence_types::cluster::CONNECTED;
 use konfidence_types::delivery::{
     ActivationPhase, ActivationPlan, ActiveVector, GatewayRef, Unusable, VectorActivation,
 };
 use konfidence_types::label;
 use kube::core::ResourceExt;
 
+use super::gateway::present;
 use super::{Checked, Rules};
 use crate::snapshot::StageView;
 use crate::steps::{self, Write, stamp};
@@ -21,11 +23,23 @@ impl Rules<'_> {
         let value = |name| self.view.namespace.found()?.labels().get(name).map(String::as_str);
         (value(label::TYPE) != Some("landscape") || value(label::LANDSCAPE).is_none_or(str::is_empty)).then(|| {
             let namespace = self.view.namespace_name();
-            (
-                InvalidNamespace,
-                format!("namespace {namespace} is not that of a Landscape; create the Stage in one that is"),
-            )
+            let message = if self.view.condition(CONNECTED).is_some() {
+                let remedy = "its admin has to run the commands that `konfidence cluster join` prints";
+                format!("in the agent's cluster, namespace {namespace} is missing or is no landscape; {remedy}")
+            } else {
+                format!("namespace {namespace} is not that of a Landscape; create the Stage in one that is")
+            };
+            (InvalidNamespace, message)
         })
+    }
+
+    /// L2. A Stage that serves here stays here, and its next activation says so.
+    pub(super) fn awaited_agent(&self) -> Option<(StageReason, String)> {
+        let cluster = present(&self.view.targets).find_map(|target| target.cluster())?;
+        let remedy = "if that lasts, have the hub's admin turn on the domain cluster";
+        let message =
+            format!("the landscape is in the cluster {cluster}, whose agent has not been given the Stage; {remedy}");
+        self.view.status().is_none_or(|status| status.active.is_none()).then_some((AwaitingAgent, message))
     }
 
     /// Returns what is wrong with the record or with the candidate's plan (R79).

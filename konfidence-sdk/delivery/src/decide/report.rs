@@ -117,6 +117,7 @@ impl Rules<'_> {
                 let deployment = self.current.as_ref().and_then(|current| current.deployment.own());
                 deployment.and_then(|it| reported(it, STALLED)).is_some_and(|it| it.status == "True")
             }
+            Ok(StageReason::AwaitingAgent) => false,
             Ok(StageReason::NameOccupied) => notes.get(OVERDUE).is_some(),
             Ok(StageReason::Activating) => {
                 self.current.as_ref().and_then(|current| current.activation.own()).is_some_and(|it| it.is(OVERDUE))
@@ -246,6 +247,7 @@ impl Rules<'_> {
                 None => (ServingReason::NeverActivated, "no vector has been active yet".into()),
             }),
         };
+        let message = message + self.remark_on_return(record);
         match self.gateway_pending().filter(|_| reason != ServingReason::GatewayRefConflict) {
             Some((_, pending)) => (reason, format!("{message}; {pending}")),
             None => (reason, message),

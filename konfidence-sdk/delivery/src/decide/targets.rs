@@ -38,9 +38,9 @@ pub(crate) fn judge(target: &DeploymentTarget, targets: &Listed<DeploymentTarget
         let message =
             format!("a target of the type {ASSISTED_TYPE} deploys this landscape already; delete one of them");
         (TargetReason::DuplicateType, message)
-    } else if !target.is_local() {
-        let message =
-            "only the connection type local is supported, and no vector of this landscape is activated meanwhile";
+    } else if !target.is_local() && target.cluster().is_none() {
+        let message = "the connection has to have the type local, or the type agent and a cluster; no vector of this \
+                       landscape is activated meanwhile";
         (TargetReason::UnsupportedConnectionType, message.into())
     } else if let Reference::Conflict(message) = Reference::among(targets)
         && target.gateway().is_some()

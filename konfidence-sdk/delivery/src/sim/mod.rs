@@ -1,5 +1,6 @@
 //! Delivery in the simulator: one Stage, a deployer and two Gateways that take their time, and users who interfere.
 
+mod agent;
 mod check;
 mod tests;
 

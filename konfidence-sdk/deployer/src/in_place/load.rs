@@ -5,12 +5,13 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
-use konfidence_sdk_core::internal::marks::Abort;
+use konfidence_sdk_core::internal::marks::{Abort, Marked};
 use konfidence_sdk_core::internal::retried::Attempt;
 use konfidence_sdk_core::internal::stages::application_target;
 use konfidence_sdk_core::internal::{split_vector_id, vector_id};
 use konfidence_sdk_core::kernel::{Reader, controller_of};
 use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError};
+use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::{DeliveredStage, Service, VectorActivation, VectorDeployment};
 use konfidence_types::deployer::{Deployment, Workload};
 use konfidence_types::label;
@@ -115,7 +116,8 @@ async fn subject(
         return Ok(if is_left { Subject::Left(Box::new(stored)) } else { Subject::Nothing });
     }
     let targets = read.list(&Query::within(namespace)).await?;
-    let (Some(stage), Some(target)) = (stage.present().cloned(), application_target(&targets)) else {
+    let own = stage.present().filter(|stage| !stage.has(&CLUSTER)).cloned();
+    let (Some(stage), Some(target)) = (own, application_target(&targets)) else {
         return Ok(Subject::Nothing);
     };
     let (stored, is_readable) = stored(read, settings, namespace).await?;

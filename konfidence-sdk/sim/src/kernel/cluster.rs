@@ -2,6 +2,7 @@
 
 use std::any::TypeId;
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use jiff::Timestamp;
@@ -21,6 +22,7 @@ pub struct Cluster {
     store: MemoryStore,
     clock: ManualClock,
     refused: Mutex<BTreeSet<Target>>,
+    is_cut: AtomicBool,
     pub(super) bug: Option<Arc<dyn ServerBug>>,
     pub(super) meter: Meter,
     /// The kinds of the table that are always read live.
@@ -34,7 +36,16 @@ impl Cluster {
         let clock = ManualClock::new(now);
         let options = Options { collector: Collector::OnRequest, ..Options::new(Arc::new(clock.clone())) };
         let store = MemoryStore::over(Engine::new(options));
-        Self { store, clock, refused: Mutex::default(), bug, meter, uncached: Vec::new(), unwatched: OnceLock::new() }
+        Self {
+            store,
+            clock,
+            refused: Mutex::default(),
+            is_cut: AtomicBool::new(false),
+            bug,
+            meter,
+            uncached: Vec::new(),
+            unwatched: OnceLock::new(),
+        }
     }
 
     /// Returns the linearizable store.
@@ -60,6 +71,16 @@ impl Cluster {
     /// Returns the objects to which every write of a controller or an operation is refused, as by a webhook.
     pub fn refused(&self) -> MutexGuard<'_, BTreeSet<Target>> {
         self.refused.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Cuts or mends the link between an agent and its hub. While it is cut, every request to the server fails if it is for a kind of
+    /// `konfidence.cloud`. Returns whether that has changed anything.
+    pub fn cut_link(&self, is_cut: bool) -> bool {
+        self.is_cut.swap(is_cut, Ordering::Relaxed) != is_cut
+    }
+
+    pub(super) fn is_cut(&self) -> bool {
+        self.is_cut.load(Ordering::Relaxed)
     }
 
     /// Returns an object, readable or not.

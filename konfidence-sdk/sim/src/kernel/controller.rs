@@ -39,6 +39,7 @@ impl Clock for OffsetClock {
 
 pub(super) struct Controller<D: Domain> {
     domain: Arc<D>,
+    store: fn(SimStore) -> Arc<D::Store>,
     kinds: Arc<[Watched<D>]>,
     clock: OffsetClock,
     pub(super) cache: Arc<Cache>,
@@ -60,6 +61,7 @@ impl<D: Domain<Store: StoreOver<SimStore>>> Controller<D> {
     /// Starts a process whose first lists show each kind at its position.
     pub(super) fn start(
         domain: D,
+        store: fn(SimStore) -> Arc<D::Store>,
         kinds: &Arc<[Watched<D>]>,
         cluster: &Arc<Cluster>,
         offset: SignedDuration,
@@ -71,6 +73,7 @@ impl<D: Domain<Store: StoreOver<SimStore>>> Controller<D> {
         }
         let mut controller = Self {
             domain: Arc::new(domain),
+            store,
             kinds: Arc::clone(kinds),
             clock: OffsetClock(cluster.clock().clone(), offset),
             lookup: D::Store::over(cache.ungated()),
@@ -96,7 +99,7 @@ impl<D: Domain<Store: StoreOver<SimStore>>> Controller<D> {
             let age = ages.get(at).copied().unwrap_or_default();
             kind.collection.revision_before(age.into()).unwrap_or(self.positions[at])
         });
-        *self = Self::start(domain, &self.kinds, &self.cache.cluster, self.clock.1, positions.collect());
+        *self = Self::start(domain, self.store, &self.kinds, &self.cache.cluster, self.clock.1, positions.collect());
     }
 
     /// Replaces the cache of `kind` by a list at `revision`; the changes in between are never seen.
@@ -172,7 +175,7 @@ impl<D: Domain<Store: StoreOver<SimStore>>> Controller<D> {
         let (domain, clock, events) = (Arc::clone(&self.domain), self.clock.clone(), events.clone());
         let mut memory = self.memories.remove(key).unwrap_or_default();
         let mut task = Task::new(&self.cache, |store| {
-            let store = D::Store::over(store);
+            let store = (self.store)(store);
             Box::pin(async move {
                 let ports = Ports { domain: &*domain, store: &*store, clock: &clock, events: &events };
                 (kernel::reconcile(&ports, &D::BUDGET, &NoObserver, &mut memory, &owned).await, memory)

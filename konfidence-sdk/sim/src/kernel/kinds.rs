@@ -50,6 +50,7 @@ fn changed<K: Object>(object: &Document) -> Changed<K> {
 
 /// Returns the watched kinds in the order in which steps number them, and registers the others as uncached.
 pub(super) fn watched<P: Plug>(cluster: &mut Cluster) -> Arc<[Watched<P::Domain>]> {
+    cluster.uncached.extend(P::kinds_of_store());
     let mut rows = Rows::<P>(cluster, Vec::new());
     P::Domain::kinds(&mut rows);
     rows.1.sort_by_key(|row| P::KIND_WEIGHTS.iter().take_while(|(name, _)| *name != row.name).count());

@@ -1,6 +1,8 @@
 //! The interface between the simulator and a domain.
 
+use std::any::TypeId;
 use std::fmt::Debug;
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
@@ -38,6 +40,18 @@ pub trait Plug: Clone + Send + Sync + 'static {
 
     /// Returns the domain as a process has it after its start.
     fn process(&self) -> Self::Domain;
+
+    /// Returns the store on which a process runs the domain.
+    #[doc(hidden)]
+    fn store(store: SimStore) -> Arc<<Self::Domain as Domain>::Store> {
+        StoreOver::over(store)
+    }
+
+    /// Returns the kinds that this store reads by itself, always live.
+    #[doc(hidden)]
+    fn kinds_of_store() -> Vec<TypeId> {
+        Vec::new()
+    }
 
     /// Returns the checker of a new world, which is shown the initial objects as writes of users.
     fn checker(scenario: &Scenario<Self>, cluster: &Cluster) -> Self::Checker;

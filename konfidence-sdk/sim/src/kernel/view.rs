@@ -14,7 +14,7 @@ use std::task::{Context, Poll, Waker};
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 use konfidence_sdk_core::store::{
-    Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StaleStore, StoreError, Verb,
+    Fault, Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StaleStore, StoreError, Verb,
 };
 use serde_json::{Value, json};
 
@@ -182,6 +182,8 @@ impl SimStore {
             Poll::Pending
         });
         let fault = turn.await;
+        let is_cut = verb.is_live() && cluster.is_cut() && K::group(&()) == konfidence_types::GROUP;
+        let fault = if is_cut { Some(InjectedFault { fault: Fault::Unavailable, applied: false }) } else { fault };
         let _spending = cluster.meter.spend(Part::Engine);
         let answer = match fault {
             None => perform.await,

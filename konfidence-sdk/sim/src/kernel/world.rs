@@ -66,7 +66,7 @@ impl<P: Plug> World<P> {
         let controllers = (0..scenario.controllers).map(|number| {
             let is_last = number > 0 && number + 1 == scenario.controllers;
             let offset = if is_last { scenario.clock_offset } else { SignedDuration::ZERO };
-            Controller::start(plug.process(), &kinds, &cluster, offset, vec![cluster.revision(); kinds.len()])
+            Controller::start(plug.process(), P::store, &kinds, &cluster, offset, vec![cluster.revision(); kinds.len()])
         });
         let mut world = Self {
             controllers: controllers.collect(),
@@ -231,6 +231,9 @@ impl<P: Plug> World<P> {
         }
         self.operations.iter().flatten().for_each(|operation| operation.pending().hash(&mut hasher));
         self.cluster.refused().hash(&mut hasher);
+        if self.cluster.is_cut() {
+            true.hash(&mut hasher);
+        }
         states.visit(hasher);
     }
 

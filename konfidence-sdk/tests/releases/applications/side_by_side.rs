@@ -117,6 +117,19 @@ fn d60_a_candidate_takes_over_the_replicas_for_a_while_and_waits_for_them() {
 }
 
 #[test]
+fn d55_d60_a_deployment_that_is_switched_off_starts_no_pod_and_a_lost_service_is_reported() {
+    let mut landscape = serving(&plain(1));
+    landscape.world.delete::<konfidence_types::delivery::Service>("web-copy0001");
+    landscape.world.settle();
+    assert_has(&landscape.ready(), "reconcile kustomization konfidence-copy-copy0001");
+
+    let mut landscape = serving(&plain(1));
+    landscape.world.policy("main", &CHECKED.replace("[it]", "[it], approval: true"));
+    landscape.push(2, &plain(2).replace("replicas: 1", "replicas: 0"));
+    assert_eq!(replicas(&landscape, 2), 0);
+}
+
+#[test]
 fn d67_pods_that_a_quota_refuses_abort_the_vector() {
     let mut landscape = serving(&plain(1));
     landscape.pods.room = Some(0);

@@ -8,6 +8,7 @@ mod job;
 mod presets;
 mod probes;
 mod prometheus;
+pub(super) mod remote;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -43,16 +44,19 @@ impl Checks {
 
     /// Notes as the mistake of `policy` that it names an unknown server, so that no user meets a vector that nothing can judge.
     pub(super) fn examine(&self, policy: &mut super::snapshot::Policy) {
-        let mistake = policy.rollout().into_iter().flat_map(|rollout| &rollout.checks).find_map(|check| {
-            if check.http.as_ref().is_some_and(|http| http.service.is_some()) {
-                let remedy = "have the cluster's admin turn on the domain application, or pass --check-services";
-                return (!self.outgoing.reaches_services()).then(|| format!("checks may not call Services; {remedy}"));
-            }
-            let name = check.prometheus.as_ref().map(|it| &it.server).or(check.http.as_ref().map(|it| &it.server))?;
-            let remedy = "correct the name, or have the cluster's admin add it to --check-servers";
-            (!self.outgoing.has_server(name)).then(|| format!("there is no server {name}; {remedy}"))
-        });
+        let mistake = policy.rollout().into_iter().flat_map(|rollout| &rollout.checks).find_map(|it| self.obstacle(it));
         policy.mistake = policy.mistake.take().or(mistake);
+    }
+
+    /// Returns why this process cannot send the requests of `check`.
+    pub(super) fn obstacle(&self, check: &Check) -> Option<String> {
+        if check.http.as_ref().is_some_and(|http| http.service.is_some()) {
+            let remedy = "have the cluster's admin turn on the domain application, or pass --check-services";
+            return (!self.outgoing.reaches_services()).then(|| format!("checks may not call Services; {remedy}"));
+        }
+        let name = check.prometheus.as_ref().map(|it| &it.server).or(check.http.as_ref().map(|it| &it.server))?;
+        let remedy = "correct the name, or have the cluster's admin add it to --check-servers";
+        (!self.outgoing.has_server(name)).then(|| format!("there is no server {name}; {remedy}"))
     }
 }
 
@@ -157,6 +161,7 @@ pub(super) trait Checking:
 
 impl Checking for super::Policies {}
 impl Checking for super::Verifications {}
+impl Checking for super::Readings {}
 
 /// Returns the `given` timeout, or else a day where a person is waited for, and otherwise half an hour.
 pub(super) fn timeout(given: Option<GoDuration>, needs_approval: bool, checks: &[Check]) -> GoDuration {
@@ -224,6 +229,7 @@ impl Run {
                     None => Reading::inconclusive(format!("needs `konfidence report` from {reporters}")),
                 }
                 .at(self.since),
+                None if let Some(stored) = &evidence.remote => self.follow_agent(facts.now, &check.name, stored, plan),
                 None if let Some(job) = evidence.jobs.get(&check.name) => self.follow_job(facts, job, plan),
                 None => self.follow_probe(facts, check, evidence, plan),
             };

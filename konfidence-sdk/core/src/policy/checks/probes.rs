@@ -32,7 +32,7 @@ pub struct Probe<K> {
 }
 
 #[derive(Clone, Debug)]
-struct Lost;
+pub(super) struct Lost;
 
 impl Interrupted for Lost {
     fn interrupted() -> Self {
@@ -61,7 +61,9 @@ impl Memory {
 pub(in crate::policy) struct Evidence {
     pub(super) run: Option<Run>,
     pub(super) jobs: BTreeMap<String, CheckJob>,
-    probes: BTreeMap<String, (Timestamp, Attempt<Reading, Lost>)>,
+    pub(super) probes: BTreeMap<String, (Timestamp, Attempt<Reading, Lost>)>,
+    /// For a Stage in another cluster, what its agent has read. This process then sends no request and creates no Job.
+    pub(super) remote: Option<super::remote::Stored>,
 }
 
 impl Evidence {

@@ -30,6 +30,11 @@ impl Rules<'_> {
         is_open: bool,
     ) -> Result<(), Aborted> {
         let view = self.view;
+        // L22: the agent takes the share back by itself, so no timeout has to.
+        if view.observed_since().is_none() {
+            (progress.entered, progress.blind_since) = (None, None);
+            return Ok(());
+        }
         self.require_backends(progress)?;
         let step = progress.current_step().cloned();
         let needs_open_gates =

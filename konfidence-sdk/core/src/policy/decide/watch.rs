@@ -71,6 +71,7 @@ impl Rules<'_> {
             progress.is_watched = true;
         }
         let Some(run) = view.run() else { return };
+        progress.entered = progress.entered.max(Some(run.since));
         let (readings, deadline) = (self.read(progress, &run), progress.deadline().unwrap_or(self.now));
         let failed = readings.iter().find(|it| it.outcome == Outcome::Failed);
         let failure =

@@ -141,7 +141,10 @@ fn serving(stage: &Stage) -> Option<ServingOverview> {
         condition_type::SERVING,
         condition_type::STALLED,
         konfidence_types::delivery::condition_type::GATEWAY_PENDING,
+        konfidence_types::delivery::condition_type::SIDE_BY_SIDE,
+        konfidence_types::cluster::CONNECTED,
     ];
     let conditions: Vec<_> = types.iter().filter_map(|type_| condition(&status.conditions, type_)).cloned().collect();
-    (vector.is_some() || !conditions.is_empty()).then_some(ServingOverview { vector, conditions })
+    let cluster = konfidence_types::cluster::CLUSTER.read(&stage.metadata).and_then(Result::ok);
+    (vector.is_some() || !conditions.is_empty()).then_some(ServingOverview { vector, conditions, cluster })
 }

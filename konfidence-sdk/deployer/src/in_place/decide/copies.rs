@@ -117,7 +117,10 @@ impl Rules<'_> {
             Some(copy) => self.view.ready_replicas(&copy.name_of(name)),
             None => 0,
         };
-        let limit = running.release.plan.layout.autoscalers.get(name).map_or(i32::MAX, |autoscaler| autoscaler.max);
+        // A Deployment that its files switch off is verified that way.
+        let is_off = running.copy().deployments.get(name).is_some_and(|it| it.replicas == Some(0));
+        let limit = running.release.plan.layout.autoscalers.get(name).map(|autoscaler| autoscaler.max);
+        let limit = limit.unwrap_or(if is_off { 0 } else { i32::MAX });
         serving.max(self.view.ready_replicas(name)).min(limit)
     }
 

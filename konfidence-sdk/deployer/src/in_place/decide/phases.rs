@@ -165,7 +165,8 @@ impl Rules<'_> {
             Phase::Start | Phase::Verify => {
                 let id = release.plan.layout.copy.as_ref().map_or("", |copy| &copy.id);
                 let label = konfidence_types::deployer::COPY_LABEL;
-                format!("the pods of the vector are not ready: {why}; see `{kubectl} describe pods -l {label}={id}`")
+                let objects = format!("deployments,pods -l {label}={id}");
+                format!("the pods of the vector are not ready: {why}; see `{kubectl} describe {objects}`")
             }
             Phase::Switch | Phase::Drain | Phase::Settle => format!(
                 "the vector has passed its steps, but the rest of the application cannot follow it, so users go back to \

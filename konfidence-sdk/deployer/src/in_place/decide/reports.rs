@@ -13,7 +13,7 @@ use kube::core::ResourceExt;
 
 use super::Rules;
 use super::phases::migration;
-use crate::in_place::copy::Running;
+use crate::in_place::copy::{Running, object_name};
 use crate::in_place::flux::Role;
 use crate::in_place::progress::{Progress, Slot};
 use crate::in_place::record::{Attempt, Installed, Phase, Way};
@@ -158,8 +158,14 @@ impl Rules<'_> {
         }
     }
 
-    /// Returns the verdict on a copy with a Deployment that has no ready pod.
+    /// Returns the verdict on a copy that lacks a Service, or has a Deployment without a ready pod.
     fn outage(&self, running: &Running) -> Option<Verdict> {
+        let mut services = running.addresses.keys().map(|name| running.copy().name_of(name));
+        if let Some(gone) = services.find(|own| !self.view.addresses.contains_key(own)) {
+            let (namespace, owner) = (self.draft.facts.key.namespace(), object_name(&running.copy().id));
+            let remedy = format!("`flux -n {namespace} reconcile kustomization {owner}` restores it at once");
+            return Some((Deploying, format!("Service {gone} is missing; {remedy}")));
+        }
         let names = running.copy().deployments.keys().filter(|name| running.replicas(name) > 0);
         let down = names.map(|name| running.copy().name_of(name)).find(|own| self.view.ready_replicas(own) == 0)?;
         Some((Deploying, format!("Deployment {down} has no ready pod; check its pods, or push another vector")))

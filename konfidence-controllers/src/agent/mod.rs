@@ -1,0 +1,269 @@
+//! The life of an agent: it leads in its own cluster, keeps contact with the hub, and runs its domains while it has that.
+//!
+//! ```text
+//!   election ─► renewal ─► session: a Process over both clusters ─► a renewal fails ─► the session ends
+//!                  ▲                                                                        │ after 30 s
+//!                  └─────────────────────────────────────────────── the canaries lose their share (L18)
+//! ```
+//!
+//! Each session has new connections and new caches. A watch through a dead connection stays silent for minutes, and so does one
+//! of a restored hub, whose versions have gone back.
+
+mod heartbeat;
+mod session;
+
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use konfidence_kube::election::{Election, campaign, lease_name};
+use konfidence_kube::health::{Health, Latch};
+use konfidence_kube::process::Tuning;
+use konfidence_kube::store::KubeStore;
+use konfidence_sdk::ResourceExt;
+use konfidence_sdk::delivery::remote::withdraw;
+use konfidence_sdk::k8s_openapi::api::coordination::v1::Lease;
+use konfidence_sdk::store::{Key, Namespace, ObjectStore, Query};
+use konfidence_sdk::types::cluster::Anchor;
+use konfidence_sdk::types::cluster::lease::{DURATION, OUTAGE, PROTOCOL, RENEWAL, Report};
+use kube::api::{Patch, PatchParams};
+use kube::{Api, Client};
+use serde_json::json;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio_util::sync::CancellationToken;
+use tracing::{info, warn};
+
+use self::heartbeat::Heartbeat;
+use self::session::Session;
+use crate::domains::{self, Context, Entry, Flags};
+use crate::http;
+use crate::metrics::Metrics;
+
+const NAME: &str = "agent";
+/// The domains that can work for a hub.
+const DOMAINS: [&str; 4] = [NAME, "delivery", "deployer", "application"];
+/// Interval between attempts while there is no contact.
+const RETRY: Duration = Duration::from_secs(2);
+/// How long a new leader tries the hub before it takes the shares back. It cannot know how long the contact has been lost.
+const FIRST_CONTACT: Duration = Duration::from_secs(10);
+/// Timeout for the requests to its own cluster that precede a renewal.
+const OWN_READS: Duration = Duration::from_secs(3);
+/// Maximum number of orphans in a report.
+const MAX_ORPHANS: usize = 20;
+
+const fn seconds(seconds: i64) -> Duration {
+    Duration::from_secs(seconds.unsigned_abs())
+}
+
+/// The hub of an agent, as its flags describe it.
+pub(crate) struct Hub {
+    cluster: String,
+    kubeconfig: PathBuf,
+    namespaces: Vec<String>,
+}
+
+impl Hub {
+    /// Returns the hub if `domains` has the agent, or what is wrong with its flags.
+    pub(crate) fn of(domains: &[Entry], flags: &Flags, namespaces: &[String]) -> Result<Option<Self>, String> {
+        let own = flags.of::<domains::agent::Flags>().filter(|_| domains.iter().any(|it| it.name == NAME));
+        let Some(own) = own else { return Ok(None) };
+        if let Some(other) = domains.iter().find(|it| !DOMAINS.contains(&it.name)) {
+            return Err(format!("the domain {other} runs on the hub, and not in an agent; remove it from --domains"));
+        }
+        match (own.agent_cluster.clone(), own.hub_kubeconfig.clone()) {
+            (Some(cluster), Some(kubeconfig))
+                if !namespaces.is_empty() && domains.iter().any(|it| it.name == "delivery") =>
+            {
+                Ok(Some(Self { cluster, kubeconfig, namespaces: namespaces.to_vec() }))
+            }
+            _ => Err("an agent needs the domain delivery, --agent-cluster, --hub-kubeconfig and --namespaces; \
+                      `konfidence cluster join` writes the values for its chart"
+                .into()),
+        }
+    }
+}
+
+/// All that an agent is made from.
+pub(crate) struct Setup {
+    pub(crate) hub: Hub,
+    /// The client of its own cluster.
+    pub(crate) own: Client,
+    pub(crate) domains: Vec<Entry>,
+    pub(crate) flags: Flags,
+    pub(crate) context: Context,
+    pub(crate) tuning: Tuning,
+    pub(crate) election: Election,
+}
+
+/// What the endpoints show.
+struct Shown {
+    current: watch::Sender<(Health, Metrics)>,
+    /// Why there is no contact. Empty: there is. `None`: this replica stands by.
+    outage: Arc<Mutex<Option<String>>>,
+    /// The checks without a session.
+    idle: Health,
+}
+
+impl Shown {
+    /// Shows the checks and the metrics of a process, beside the contact.
+    fn show(&self, health: Health, metrics: Metrics) {
+        Self::add_contact(&health, &self.outage);
+        self.current.send_replace((health, metrics));
+    }
+
+    fn add_contact(health: &Health, outage: &Arc<Mutex<Option<String>>>) {
+        let outage = outage.clone();
+        health.gate("agent/hub", move || {
+            outage
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .clone()
+                .filter(|it| !it.is_empty())
+                .map_or(Ok(()), Err)
+        });
+    }
+
+    /// Returns whether `outage` is news.
+    fn set_outage(&self, outage: Option<&str>) -> bool {
+        let mut stored = self.outage.lock().unwrap_or_else(PoisonError::into_inner);
+        std::mem::replace(&mut *stored, outage.map(str::to_owned)).as_deref() != outage
+    }
+}
+
+impl Setup {
+    /// Runs until `stop`. With `elects`, only one replica works, and only that one has connections to the hub.
+    pub(crate) async fn run(self, elects: bool, listener: TcpListener, stop: &CancellationToken) -> Result<(), String> {
+        if let Some(why) = self.flags.assemble(self.domains.clone(), &Context::default()).failure() {
+            return Err(why.into());
+        }
+        let (idle, outage) = (Health::default(), Arc::default());
+        Shown::add_contact(&idle, &outage);
+        let shown = Shown { current: watch::Sender::new((idle.clone(), Metrics::default())), outage, idle };
+        let _endpoints = http::serve_routes(listener, http::changing_router(shown.current.subscribe()));
+
+        let ((leadership, mut leads), release) = (watch::channel(!elects), CancellationToken::new());
+        let elect = async |ready: Latch| {
+            let (own, clock, election) = (self.own.clone(), self.context.clock.clone(), self.election.clone());
+            campaign(own, clock, election, lease_name(NAME), leadership.clone(), ready, release.clone()).await;
+        };
+        let work = async {
+            while stop.run_until_cancelled(async { leads.wait_for(|leads| *leads).await.is_ok() }).await == Some(true) {
+                let mut session = None;
+                tokio::select! {
+                    () = self.lead(&shown, &mut session) => {}
+                    _ = leads.wait_for(|leads| !*leads) => {}
+                    () = stop.cancelled() => {}
+                }
+                Session::end(&mut session, &shown).await;
+                shown.set_outage(None);
+            }
+            release.cancel();
+        };
+        if elects {
+            tokio::join!(elect(shown.idle.latch("agent/lease", "not read yet")), work);
+        } else {
+            work.await;
+        }
+        Ok(())
+    }
+
+    /// Renews the Lease on the hub for ever, and keeps a session while that succeeds.
+    async fn lead(&self, shown: &Shown, session: &mut Option<Session>) {
+        let own = KubeStore::direct(self.own.clone()).with_field_manager("konfidence-delivery-controller");
+        let mut lost_at = Instant::now() + FIRST_CONTACT;
+        self.note(shown, "it has not reached the hub yet").await;
+        let mut heartbeat = Heartbeat::new(&self.hub, self.identity(&own).await, self.context.clock.clone());
+        loop {
+            let (report, asked) = (self.report(&own, session.as_ref()).await, Instant::now());
+            match heartbeat.renew(report).await {
+                Ok(renewal) => {
+                    if !renewal.is_continuous {
+                        Session::end(session, shown).await;
+                    }
+                    session.get_or_insert_with(|| Session::start(self, renewal.client, shown));
+                    self.note(shown, "").await;
+                    lost_at = asked + seconds(DURATION);
+                    sleep_until(asked + seconds(RENEWAL)).await;
+                }
+                Err(outage) => {
+                    Session::end(session, shown).await;
+                    self.note(shown, &outage).await;
+                    let until = Instant::now() + RETRY;
+                    // The next attempt may take seconds, which a canary must not have beyond its thirty.
+                    if lost_at <= until + heartbeat::TIMEOUT {
+                        sleep_until(lost_at).await;
+                        self.withdraw(&own).await;
+                    }
+                    sleep_until(until).await;
+                }
+            }
+        }
+    }
+
+    async fn withdraw(&self, own: &KubeStore) {
+        match withdraw(own, &self.hub.cluster, self.context.clock.now()).await {
+            Ok(routes) => {
+                for route in routes {
+                    warn!(%route, "without the hub, the route is switched back to the active vector");
+                }
+            }
+            Err(error) => warn!(%error, "the share of a candidate is not taken back yet; it will be tried again"),
+        }
+    }
+
+    /// Returns what tells this agent from one of the same name elsewhere, and is the same after a reinstallation.
+    async fn identity(&self, own: &KubeStore) -> String {
+        loop {
+            match own.get(&Key::<Namespace>::cluster("kube-system")).await {
+                Ok(system) => {
+                    return format!(
+                        "{}/{}",
+                        system.and_then(|it| it.uid()).unwrap_or_default(),
+                        self.election.namespace()
+                    );
+                }
+                Err(error) => warn!(%error, "the agent cannot read its own cluster; it will be tried again"),
+            }
+            sleep(RETRY).await;
+        }
+    }
+
+    async fn report(&self, own: &KubeStore, session: Option<&Session>) -> Report {
+        let anchors = match timeout(OWN_READS, own.list(&Query::<Anchor>::all())).await {
+            Ok(listed) => listed.map_err(|error| format!("it cannot read its own cluster: {error}")),
+            Err(_) => Err("the API server of its own cluster does not answer".into()),
+        };
+        let orphans = anchors
+            .iter()
+            .flat_map(|listed| &listed.items)
+            .filter(|it| it.spec.orphaned && it.spec.cluster == self.hub.cluster)
+            .take(MAX_ORPHANS);
+        Report {
+            protocol: PROTOCOL,
+            version: env!("CARGO_PKG_VERSION").into(),
+            namespaces: self.hub.namespaces.clone(),
+            forbidden: session.map(Session::forbidden).unwrap_or_default(),
+            skew: 0,
+            orphans: orphans.map(|it| format!("{}/{}", it.namespace().unwrap_or_default(), it.spec.stage)).collect(),
+            problem: anchors.err().or_else(|| session?.problem()),
+        }
+    }
+
+    /// Tells the readiness probe, the log and `konfidence doctor` why there is no contact.
+    async fn note(&self, shown: &Shown, outage: &str) {
+        if !shown.set_outage(Some(outage)) {
+            return;
+        }
+        if outage.is_empty() {
+            info!(cluster = self.hub.cluster, "the agent is in contact with its hub");
+        } else {
+            warn!(cluster = self.hub.cluster, outage, "the agent has no contact with its hub");
+        }
+        let leases = Api::<Lease>::namespaced(self.own.clone(), self.election.namespace());
+        let merge = Patch::Merge(json!({"metadata": {"annotations": {OUTAGE.name(): outage}}}));
+        // Without an election there is no such Lease.
+        _ = timeout(OWN_READS, leases.patch(&lease_name(NAME), &PatchParams::default(), &merge)).await;
+    }
+}

@@ -1,0 +1,152 @@
+//! The checks of rollouts in an agent's cluster: a third domain of the kernel, which takes their readings and judges nothing
+//! (L20). The policies on the hub act on them.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::ConfigMap;
+use konfidence_types::Stage;
+use konfidence_types::delivery::VectorActivation;
+use konfidence_types::policy::{Job, Outcome};
+
+use super::checks::remote::{REFRESH, Stored};
+use super::checks::{Evidence, Run};
+use super::records::Records;
+use super::snapshot::StageView;
+use super::{Action, Checks, Memory, Probe, Reading, StageName};
+use crate::clock::after;
+use crate::kernel::ApiVerb::{Create, Get};
+use crate::kernel::{
+    Background, CheckResult, Decision, Domain, Facts, Failure, KindUse, KindVisitor, NoCheck, Plan, Reader, Step,
+    Write, controller_reference, domain_store, keys,
+};
+use crate::store::{Key, StoreError};
+
+domain_store! {
+    /// The kinds that [`Readings`] reads and writes.
+    pub trait ReadingStore: Stage, VectorActivation, Job, ConfigMap
+}
+
+/// The domain that runs the checks of an agent's Stages.
+#[derive(Clone, Debug, Default)]
+pub struct Readings {
+    checks: Checks,
+    background: Background<Key<Stage>>,
+}
+
+impl Readings {
+    /// Returns the domain, which runs them with `checks`.
+    pub fn new(checks: Checks) -> Self {
+        Self { checks, background: Background::default() }
+    }
+}
+
+/// A Stage in a step or in its watch.
+#[derive(Debug)]
+pub struct ReadingSnapshot {
+    activation: Arc<VectorActivation>,
+    run: Run,
+    /// By the name of a check, why it cannot run in this cluster.
+    mistakes: Vec<(String, String)>,
+    evidence: Evidence,
+}
+
+impl Domain for Readings {
+    const NAME: &'static str = "agent-checks";
+    type Store = dyn ReadingStore;
+    type Key = Key<Stage>;
+    type Snapshot = Option<ReadingSnapshot>;
+    type Action = Action;
+    type Check = NoCheck;
+    type Effect = Probe<Self::Key>;
+    type Memory = Memory;
+
+    async fn load(
+        &self,
+        read: &Reader<'_, Self::Store>,
+        key: &Self::Key,
+        memory: &Memory,
+    ) -> Result<Self::Snapshot, StoreError> {
+        let Some(stage) = read.get(key).await?.present().cloned() else { return Ok(None) };
+        // The Stage has a copy of its steps, so the agent needs no policy.
+        let mut view = StageView::alone(StageName::new("", "", key.name()), stage);
+        let activation = read.get(&Key::<VectorActivation>::new(key.namespace(), view.id())).await?;
+        let Some(activation) = activation.present().cloned() else { return Ok(None) };
+        view.set_activation(Some(activation.clone()));
+        let Some(mut run) = view.run() else { return Ok(None) };
+        run.checks.retain(|check| check.reported.is_none());
+        // In this cluster, only the Stage has an anchor that can own a Job.
+        run.owner.1 = controller_reference(&*view.stage);
+        let mistakes = run.checks.iter().filter_map(|it| Some((it.name.clone(), self.checks.obstacle(it)?))).collect();
+        let evidence = self.checks.evidence(read, &run, memory).await?;
+        Ok(Some(ReadingSnapshot { activation, run, mistakes, evidence }).filter(|it| !it.run.checks.is_empty()))
+    }
+
+    fn decide(facts: &Facts<'_, Self>) -> Decision<Self> {
+        let Some(ReadingSnapshot { activation, run, mistakes, evidence }) = facts.snapshot else {
+            return Ok(Plan { gone: true, ..Plan::default() });
+        };
+        let (mut plan, now) = (Plan::default(), facts.now);
+        let mut readings = run.evaluate(facts, evidence, &Records::default(), &mut plan);
+        // The hub does not know the servers of this cluster, so it could not keep the vector from its users beforehand.
+        for reading in &mut readings {
+            if let Some((name, why)) = mistakes.iter().find(|(name, _)| *name == reading.name) {
+                let (name, message) = (name.clone(), format!("in the agent's cluster, {why}"));
+                *reading =
+                    Reading { name, outcome: Outcome::Failed, message, measured: Some(now), ..Reading::default() };
+            }
+        }
+        let states = |all: &[Reading]| {
+            let state = |it: &Reading| (it.outcome, it.measured.is_some(), it.points.is_empty(), it.lacks_evidence);
+            all.iter().map(state).collect::<Vec<_>>()
+        };
+        let stored = Stored::of(run, activation.status.as_ref().and_then(|status| status.readings.as_deref()));
+        let current = stored.filter(|it| states(&it.readings) == states(&readings));
+        if let Some(due) = current.map(|it| after(it.at, REFRESH)).filter(|due| now < *due) {
+            plan.wake_at(due);
+        } else {
+            let stored = Stored { attempt: run.attempt.clone(), since: run.since, at: now, readings };
+            let write = Write::edit_status(&**activation, |it| {
+                it.status.get_or_insert_default().readings = serde_json::to_string(&stored).ok();
+            });
+            plan.push(Step::write(Action::Report, write));
+        }
+        Ok(plan)
+    }
+
+    async fn verify(
+        &self,
+        _: &Reader<'_, Self::Store>,
+        _: &Self::Key,
+        _: &mut Self::Snapshot,
+        check: &NoCheck,
+    ) -> Result<CheckResult, StoreError> {
+        match *check {}
+    }
+
+    async fn perform(&self, probe: &Self::Effect, memory: &mut Memory) -> Result<(), Failure> {
+        self.checks.start(&self.background, probe, memory);
+        Ok(())
+    }
+
+    fn background(&self) -> Option<&Background<Self::Key>> {
+        Some(&self.background)
+    }
+
+    fn decided(memory: &mut Memory, snapshot: &Self::Snapshot, _: Timestamp) {
+        if let Some(snapshot) = snapshot {
+            memory.retain(&snapshot.evidence);
+        }
+    }
+
+    fn kinds(kinds: &mut impl KindVisitor<Self>) {
+        type Row<K> = KindUse<K, Readings>;
+        kinds.kind(Row::<Stage>::watched(|_, it| keys([it.key.clone()])).reading(&["/spec/vector"]).verbs([Get]));
+        let activation = Row::<VectorActivation>::watched(|_, changed| {
+            keys(changed.readable().map(|it| Key::new(changed.key.namespace(), &it.spec.stage)))
+        });
+        kinds.kind(activation.verbs([Get]).writing_status());
+        kinds.kind(Row::<Job>::live().optional().verbs([Create]));
+        kinds.kind(Row::<ConfigMap>::live().only_in(|domain| &domain.checks.namespace));
+    }
+}

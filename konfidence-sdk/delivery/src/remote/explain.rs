@@ -1,0 +1,49 @@
+//! The explanation of a Stage in another cluster, from what its agent and the hub have reported on it.
+
+use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::kernel::Fact;
+use konfidence_sdk_core::kernel::FactState::{Blocked, Done, Failed, Note, Waiting};
+use konfidence_types::cluster::{CLUSTER, CONNECTED, HELD};
+use konfidence_types::condition_type::{READY, SERVING, STALLED};
+use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::{Conditions, StageReason};
+
+use crate::release_steps;
+
+/// Returns the facts about its cluster, what it serves and what it waits for.
+pub(crate) fn reported(stage: &DeliveredStage) -> Vec<Fact> {
+    let cluster = stage.value(&CLUSTER).unwrap_or_default();
+    let Some(connected) = stage.condition(CONNECTED) else {
+        let text =
+            format!("nothing is reported about the cluster {cluster}; check that the hub runs the domain cluster");
+        return vec![Fact::new("cluster", Waiting, text).detail("cluster", cluster)];
+    };
+    let verdict = if connected.status == "True" { Done } else { Blocked };
+    let contact = Fact::new("cluster", verdict, &connected.message)
+        .detail("reason", &*connected.reason)
+        .detail("cluster", cluster);
+    let held = stage.condition(HELD).map(|it| Fact::new("held", Blocked, &it.message).detail("reason", &*it.reason));
+    if verdict == Blocked || held.is_some() {
+        return [contact].into_iter().chain(held).collect();
+    }
+    let serving = stage.condition(SERVING).map(|it| {
+        let (verdict, text) = if it.status == "True" {
+            (Done, it.message.clone())
+        } else {
+            (Note, format!("not serving: {}", it.message))
+        };
+        Fact::new("serving", verdict, text).detail("reason", &*it.reason)
+    });
+    let wait = stage.condition(READY).filter(|it| it.status != "True").map(|it| {
+        let verdict = match it.reason.parse() {
+            Ok(StageReason::ActivationFailed) => Failed,
+            _ if stage.is(STALLED) => Blocked,
+            _ => Waiting,
+        };
+        let since = it.last_transition_time.0.to_string();
+        Fact::new("wait", verdict, format!("{} since {since}: {}", it.reason, it.message))
+            .detail("reason", &*it.reason)
+            .detail("since", since)
+    });
+    [contact].into_iter().chain(serving).chain(release_steps(stage.conditions())).chain(wait).collect()
+}

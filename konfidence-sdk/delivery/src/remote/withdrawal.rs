@@ -1,0 +1,65 @@
+//! The return of a route to its active vector, from the anchor alone (L18, L19).
+
+use jiff::Timestamp;
+use konfidence_sdk_core::kernel::{Reader, is_controlled_by};
+use konfidence_sdk_core::store::{Key, ObjectStore, Patch, Query, StoreError, Version};
+use konfidence_types::cluster::Anchor;
+use konfidence_types::delivery::{DeliveredStage, DeliveredStageSpec, annotation};
+use konfidence_types::gateway::HttpRoute;
+use kube::ResourceExt;
+use serde_json::{Value, json};
+
+use crate::route::{Frame, Wanted, positions};
+use crate::route_name;
+use crate::steps::stamp;
+
+/// Returns the merge patch that gives all traffic of `route` to the active vector, unless that has it or must not get it.
+pub(super) fn merge(anchor: &Anchor, route: &HttpRoute, now: Timestamp) -> Option<Value> {
+    let record = anchor.spec.active.as_ref().filter(|it| !it.rules.is_empty() && is_controlled_by(route, anchor))?;
+    let named = |name| route.annotations().get(name);
+    // The hub may have made that vector the active one.
+    let is_committed =
+        anchor.spec.committing.as_ref().is_some_and(|id| Some(id) == named(annotation::ACTIVE_DEPLOYMENT));
+    // A rollback has taken the users away from the active vector (G48).
+    let is_rolled_back = record.kept.as_ref().is_some_and(|kept| Some(&kept.vector) == named(annotation::VECTOR));
+    let (stage, namespace) =
+        (DeliveredStage::new(&anchor.spec.stage, DeliveredStageSpec::default()), anchor.namespace()?);
+    let hosts = route.spec.hostnames.clone();
+    let frame = Frame { stage: &anchor.spec.stage, namespace: &namespace, hosts, positions: positions(route) };
+    let wanted = Wanted::of_record(&stage, frame, record);
+    if is_committed || is_rolled_back || wanted.is_carried_by(route) {
+        return None;
+    }
+    let mut new = wanted.route(None);
+    new.annotations_mut().insert(annotation::ROUTE_WRITTEN_AT.into(), stamp(now));
+    Some(json!({"metadata": {"annotations": new.annotations()}, "spec": {"rules": new.spec.rules}}))
+}
+
+/// Takes the share of every candidate back, and returns the routes that it has changed. It sends no request to the hub, and must
+/// not run beside delivery, which could be recording a commit.
+///
+/// # Errors
+/// The first error of the store, after it has tried all routes.
+pub async fn withdraw<S: ObjectStore<Anchor> + ObjectStore<HttpRoute> + ?Sized>(
+    store: &S,
+    cluster: &str,
+    now: Timestamp,
+) -> Result<Vec<Key<HttpRoute>>, StoreError> {
+    let (read, mut results) = (Reader::cached(store).live().optional(), Vec::new());
+    for anchor in read
+        .list(&Query::<Anchor>::all())
+        .await?
+        .items
+        .iter()
+        .filter(|it| it.spec.cluster == cluster && it.spec.active.is_some())
+    {
+        let key = Key::<HttpRoute>::new(anchor.namespace().unwrap_or_default(), route_name(&anchor.spec.stage));
+        let route = read.get(&key).await?;
+        if let Some(patch) =
+            route.present().and_then(|it| Some(Patch::new(Version::of(&**it), merge(anchor, it, now)?)))
+        {
+            results.push(store.patch(&key, &patch).await.map(|_| key));
+        }
+    }
+    results.into_iter().collect()
+}
