@@ -21,6 +21,7 @@
 //! | `cargo xtask bench apiserver` | measures the embedded API server and a real one |
 //! | `cargo xtask bench assembly [--templates N]` | measures the assembly of vectors in a real registry |
 //! | `cargo xtask bench chain [--pushes N]` | measures unused domains, and the time from a push to a response |
+//! | `cargo xtask bench cluster [--agents N]` | measures flips through an agent, and what agents cost their hub |
 //! | `cargo xtask bench pipeline [--products N]` | measures renders, the end of a soak, and the cost of Orders at rest |
 //! | `cargo xtask bench console [--flows N]` | measures the time and the size of the console's pages |
 //! | `cargo xtask bench routing [--stages N]` | measures flips of routes, and the cost of settled stages |

@@ -20,6 +20,7 @@ pub mod definitions;
 pub mod envoy;
 pub mod etcd;
 pub mod flux;
+mod link;
 pub mod network;
 mod process;
 pub mod registry;
@@ -30,6 +31,7 @@ pub mod traefik;
 mod wanted;
 
 pub use build::{Binaries, build, has_pinned};
+pub use link::Link;
 pub use role::Role;
 pub use server::{Disk, Server, down, up};
 pub use wanted::{Real, is_available, real, real_pinned, users_cluster};

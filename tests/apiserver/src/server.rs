@@ -57,14 +57,21 @@ impl Server {
         let address = network::is_entered().then(|| format!("--advertise-address={}", network::ADDRESS));
         let flags = flags.iter().map(ToString::to_string).chain(address).collect();
         let layout = Layout { flags, ..Layout::write(directory.path(), disk)? };
-        let mut processes = Vec::new();
-        for (name, binary, arguments) in layout.commands(&binaries) {
-            processes.insert(0, Supervised::start(&binary, &arguments, &layout.log(name))?);
+        let mut server = Self { processes: Vec::new(), directory, binaries, layout };
+        server.while_stopped(|_| ()).map(|()| server)
+    }
+
+    /// Stops all processes, lets `change` copy, replace or remove the folder of etcd, and starts them on the same ports.
+    pub fn while_stopped(&mut self, change: impl FnOnce(&Path)) -> Result<(), Error> {
+        self.processes.clear();
+        change(&self.directory.path().join("etcd"));
+        for (name, binary, arguments) in self.layout.commands(&self.binaries) {
+            self.processes.insert(0, Supervised::start(&binary, &arguments, &self.layout.log(name))?);
             if name == "kube-apiserver" {
-                layout.wait_until_ready(&binaries)?;
+                self.layout.wait_until_ready(&self.binaries)?;
             }
         }
-        Ok(Self { processes, directory, binaries, layout })
+        Ok(())
     }
 
     /// Kills kube-apiserver, starts it again on the same port and etcd, and waits for `/readyz`.

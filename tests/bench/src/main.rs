@@ -11,12 +11,13 @@
 //!          rounds in turn: each measures every load on every target; the median counts
 //! ```
 //!
-//! Both servers run without controllers. The other benchmarks are [`assembly`], [`chain`], [`console`],
+//! Both servers run without controllers. The other benchmarks are [`assembly`], [`chain`], [`cluster`], [`console`],
 //! [`pipeline`], [`promotion`], [`releases`],  [`routing`] and [`upgrade`].
 
 mod assembly;
 mod chain;
 mod client;
+mod cluster;
 mod console;
 mod load;
 mod pipeline;
@@ -71,6 +72,8 @@ enum Command {
     Assembly(assembly::Options),
     /// All domains together: their cost while unused, and the time from a push to a response through Traefik
     Chain(chain::Options),
+    /// Agents: a flip beside a local one, the requests of an idle agent, and what many cost their hub
+    Cluster(cluster::Options),
     /// The time and the size of the console's pages
     Console(console::Options),
     /// Flips of routes beside a bare client, and the cost of settled stages
@@ -107,6 +110,7 @@ async fn main() -> ExitCode {
         Some(Command::Apiserver { rounds }) => run(rounds).await,
         Some(Command::Assembly(options)) => Box::pin(assembly::run(&options)).await,
         Some(Command::Chain(options)) => Box::pin(chain::run(&options)).await,
+        Some(Command::Cluster(options)) => Box::pin(cluster::run(&options)).await,
         Some(Command::Pipeline(options)) => Box::pin(pipeline::run(&options)).await,
         Some(Command::Console(options)) => Box::pin(console::run(&options)).await,
         Some(Command::Routing(options)) => Box::pin(routing::run(&options)).await,

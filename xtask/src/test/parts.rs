@@ -34,6 +34,8 @@ pub(crate) enum Part {
     Gateways,
     /// The sample application as a chart and as overlays, from in place to weighted steps and back, on a real node
     SideBySide,
+    /// A real node as the cluster of an agent: its guide, cut links, a restore of the hub, and bad input
+    Clusters,
     /// Pipelines with the real Argo CD, without pods
     Argocd,
     /// The real image on a real node: an upgrade under traffic, the console, and Argo CD with pods
@@ -52,6 +54,7 @@ impl Part {
             Self::Kills => succeed(&mut on_a_node(root, "rollouts_survive_kills_on_real_pods")?),
             Self::Gateways => gateways(root),
             Self::SideBySide => succeed(&mut on_a_node(root, "applications_run_side_by_side_on_real_pods")?),
+            Self::Clusters => succeed(&mut on_a_node(root, "agents_work_for_a_hub_on_real_pods")?),
             Self::Argocd => argocd(root),
             Self::Image => image(root),
             Self::Packages => packages::install(root),

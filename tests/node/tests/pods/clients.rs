@@ -17,28 +17,29 @@ const ATTEMPTS: usize = 1800;
 /// The version that answers with the status 500.
 pub(crate) const BROKEN: &str = "5.0.0";
 
-/// Where requests go: to a port of the node, and there to the stage of a host name or else to `dev`.
+/// Where requests go: to a port of the node, and there to the stage of a host name or else to `stage`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Door {
     pub(crate) port: u16,
     pub(crate) host: &'static str,
+    pub(crate) stage: &'static str,
     /// Whether the core split may leave a request without a vector id.
     pub(crate) may_lack_id: bool,
 }
 
 impl From<u16> for Door {
     fn from(port: u16) -> Self {
-        Self { port, host: "node", may_lack_id: false }
+        Self { port, host: "node", stage: "dev", may_lack_id: false }
     }
 }
 
 /// Sends a request with a forged id. Returns the version that answers, if both services and the header name one vector.
-fn request(Door { port, host, may_lack_id }: Door, cookie: &mut String) -> Result<String, String> {
+fn request(Door { port, host, stage, may_lack_id }: Door, cookie: &mut String) -> Result<String, String> {
     let mut response = String::new();
     let exchange = TcpStream::connect(("node", port)).and_then(|mut stream| {
         stream.set_read_timeout(Some(Duration::from_secs(30)))?;
         stream
-            .write_all(format!("GET /web HTTP/1.0\r\nHost: {host}\r\nx-konfidence-stage: dev\r\nx-vector-id: forged\r\nCookie: a=b; {cookie}\r\n\r\n").as_bytes())?;
+            .write_all(format!("GET /web HTTP/1.0\r\nHost: {host}\r\nx-konfidence-stage: {stage}\r\nx-vector-id: forged\r\nCookie: a=b; {cookie}\r\n\r\n").as_bytes())?;
         stream.read_to_string(&mut response)
     });
     exchange.map_err(|error| error.to_string())?;

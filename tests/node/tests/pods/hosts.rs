@@ -98,7 +98,7 @@ fn two_stages_of_one_name_share_a_listener_with_either_split() {
     run(GATEWAY);
     let (north, south) = (Project::create("north", 8011, "flux", ""), Project::create("south", 8012, "flux", ""));
     let [north_door, south_door] = [("dev.north.example", false), ("dev.south.example", true)]
-        .map(|(host, may_lack_id)| Door { port: 8010, host, may_lack_id });
+        .map(|(host, may_lack_id)| Door { port: 8010, host, stage: "dev", may_lack_id });
     follow("Give a stage a host name", &south);
     follow("Choose the split", &south);
     north.release("1.0.0", "");

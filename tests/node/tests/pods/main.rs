@@ -6,6 +6,7 @@
 
 mod applications;
 mod clients;
+mod clusters;
 mod flux;
 mod guide;
 mod hosts;
@@ -43,6 +44,13 @@ fn stages_share_a_gateway_on_real_pods() {
 #[ignore = "needs root; `cargo xtask test --only side-by-side` runs it"]
 fn applications_run_side_by_side_on_real_pods() {
     on_a_node(&["applications::side_by_side::a_"]);
+}
+
+#[test]
+#[ignore = "needs root; `cargo xtask test --only clusters` runs it"]
+fn agents_work_for_a_hub_on_real_pods() {
+    on_a_node(&["clusters::outages::"]);
+    on_a_node(&["clusters::guide::"]);
 }
 
 #[test]

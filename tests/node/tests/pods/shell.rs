@@ -39,6 +39,7 @@ pub(crate) fn until(script: &str, wanted: &str) -> String {
 /// Returns the state of the cluster, for the message of a failure.
 pub(crate) fn overview() -> String {
     let script = "kubectl get pods,kustomizations,helmreleases,ocirepositories -A
+        [ ! -e $TMPDIR/hub.kubeconfig ] || export KUBECONFIG=$TMPDIR/hub.kubeconfig
         kubectl get stages -A -o 'custom-columns=NAMESPACE:.metadata.namespace,MESSAGES:.status.conditions[*].message'";
     attempt(script).unwrap_or_else(|output| output)
 }

@@ -13,7 +13,7 @@ use crate::shell::{attempt, run, until};
 
 const PAGE: &str = include_str!("../../../../../docs/application/guide.md");
 
-fn commands(heading: &str) -> String {
+pub(crate) fn commands(heading: &str) -> String {
     blocks_of(PAGE, heading, "sh").concat()
 }
 
@@ -26,7 +26,7 @@ fn install() {
 }
 
 /// Creates a namespace whose pods can pull from the node's registry, once it has the Secret `registry-login`.
-fn create_namespace(name: &str) {
+pub(crate) fn create_namespace(name: &str) {
     run(&format!(
         "kubectl create namespace {name}
         kubectl -n {name} apply --server-side -f - <<<'---

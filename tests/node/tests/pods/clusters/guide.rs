@@ -1,0 +1,66 @@
+//! `docs/clusters/guide.md`, and what its user can get wrong.
+
+use super::Hub;
+use crate::guide::blocks_of;
+use crate::{applications, shell};
+
+const PAGE: &str = include_str!("../../../../../docs/clusters/guide.md");
+
+fn commands(heading: &str) -> String {
+    blocks_of(PAGE, heading, "sh").concat()
+}
+
+/// L7, L8, L24
+#[test]
+#[ignore = "runs on a node"]
+fn a_new_user_follows_the_guide() {
+    let hub = Hub::start();
+    shell::run("node-postgres 8");
+    ["shop-eu", "shop-us", "shop-asia"].into_iter().for_each(applications::create_namespace);
+    hub.run(&format!("cd $REPOSITORY\n{}{}", applications::commands("1.").replace(" --wait", ""), commands("1.")));
+    hub.start_controllers();
+    // The later scripts go on in the folder that the guide has changed to.
+    let printed = hub.run(&(["2.", "3.", "4.", "5."].map(commands).concat() + "cp -R . $TMPDIR/work"));
+    for line in ["the agent of eu is in contact with its hub", "InContact", "web 1, cart 1", "cluster eu"] {
+        assert!(printed.contains(line), "{line}\n{printed}");
+    }
+    mistakes(&hub);
+
+    let install_agent = blocks_of(PAGE, "4.", "sh")[0];
+    hub.run(&[install_agent, &commands("6.")].concat());
+    let since = |name| {
+        let serving = r#"{.status.active.vector} {.status.conditions[?(@.type=="Ready")].lastTransitionTime}"#;
+        hub.until(&format!("kubectl -n shop-{name} get stage {name} -o 'jsonpath={serving}'"), "vector:1.1.0")
+    };
+    assert!(["eu", "us", "asia"].map(since).is_sorted());
+
+    // No other cluster waits for one that is cut off.
+    hub.run("konfidence cluster join asia --revoke");
+    hub.until("konfidence status -n shop", "cluster asia was last in contact");
+    hub.run("konfidence push --version 1.2.0");
+    hub.until("kubectl -n shop-us get stage us -o jsonpath={.status.active.vector}", "vector:1.2.0");
+}
+
+fn mistakes(hub: &Hub) {
+    let helm =
+        "helm --kube-context eu -n konfidence-system upgrade konfidence-agent $CHART --reuse-values -f eu.values.yaml";
+    let (doctor, explain) = ("konfidence doctor --context eu", "konfidence explain stage/eu -n shop-eu");
+    hub.refuses("konfidence cluster join ue --landscape shop/eu", "is not meant for the cluster ue");
+    hub.run(&format!("{helm} --set-file domains.agent.hub.ca=$REGISTRY_CA"));
+    hub.refuses(doctor, "the hub's certificate does not fit");
+    hub.run(&format!("{helm} --set 'domains.agent.namespaces={{shop-other}}'"));
+    hub.until(explain, "has not allowed the namespace shop-eu");
+    hub.run(&format!("{helm} --wait; konfidence cluster join eu --revoke"));
+    hub.refuses(doctor, "has expired, is revoked");
+    hub.run(&format!("{helm} --wait"));
+    hub.until(doctor, "");
+
+    hub.run(
+        "kubectl create namespace --context us konfidence-system
+        kubectl --context eu -n konfidence-system get secret registry-login -o json | grep -v '\"namespace\"' |
+            kubectl --context us -n konfidence-system create -f -
+        helm --kube-context us -n konfidence-system install twin $CHART -f eu.values.yaml --set image.pullSecrets[0].name=registry-login",
+    );
+    assert!(hub.until("konfidence cluster list", "also calls itself eu, and is refused").contains("InContact"));
+    hub.run("command helm --kube-context us -n konfidence-us uninstall twin; kubectl --context us delete namespace konfidence-system");
+}
