@@ -4,7 +4,6 @@
 
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::ConfigMap;
-use konfidence_sdk::delivery::remote::Contacts;
 use konfidence_sdk::store::{Namespace, Object};
 use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::cluster::Anchor;
@@ -42,6 +41,10 @@ async fn the_hub_learns_that_a_cluster_has_no_flux() {
     let spec = json!({"type": "konfidence.cloud/services", "connection": {"type": "agent", "cluster": "eu"}, "template": "flux"});
     create::<DeploymentTarget>(&hub, MANAGED, "services", json!({"spec": spec})).await;
     create::<Stage>(&hub, MANAGED, "prod", json!({"spec": {"vector": "registry.example/bakery/menu:1"}})).await;
+    hub.change::<Stage>(MANAGED, "prod", json!({"metadata": {"annotations": {"konfidence.cloud/cluster": "eu"}}}))
+        .await;
+    let connected = json!({"type": "Connected", "status": "True", "reason": "InContact", "message": "", "lastTransitionTime": "2026-03-01T12:00:00Z"});
+    hub.change_status::<Stage>(MANAGED, "prod", json!({"status": {"conditions": [connected]}})).await;
     create::<Lease>(&hub, PROJECT, "agent.eu", json!({})).await;
     own.change::<Namespace>("", MANAGED, json!({"metadata": {"labels": {"konfidence.cloud/type": "landscape"}}})).await;
     let template = serde_saphyr::from_str(include_str!("../../examples/deployer/flux.yaml")).unwrap();
@@ -61,9 +64,6 @@ async fn the_hub_learns_that_a_cluster_has_no_flux() {
         .arg(kubeconfigs[0].path());
     let _agent =
         agent.env("KUBECONFIG", kubeconfigs[1].path()).env("RUST_LOG", "warn").kill_on_drop(true).spawn().unwrap();
-    let _contacts = hub.run(|process| {
-        process.with(Contacts::new(PROJECT)).with_clock(std::sync::Arc::new(konfidence_sdk::clock::SystemClock))
-    });
     let says = async |text| json!(hub.get::<Stage>(MANAGED, "prod").await.status).to_string().contains(text);
     until("the Stage names the cause", async || says("does not serve OCIRepository").await).await;
 }

@@ -23,10 +23,10 @@ use konfidence_kube::store::KubeStore;
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::delivery::remote::withdraw;
 use konfidence_sdk::k8s_openapi::api::coordination::v1::Lease;
-use konfidence_sdk::store::{Key, Namespace, ObjectStore, Query};
+use konfidence_sdk::store::{Namespace, ObjectStore, Query};
 use konfidence_sdk::types::cluster::Anchor;
 use konfidence_sdk::types::cluster::lease::{DURATION, OUTAGE, PROTOCOL, RENEWAL, Report};
-use kube::api::{Patch, PatchParams};
+use kube::api::{ListParams, Patch, PatchParams};
 use kube::{Api, Client};
 use serde_json::json;
 use tokio::net::TcpListener;
@@ -174,7 +174,7 @@ impl Setup {
         let own = KubeStore::direct(self.own.clone()).with_field_manager("konfidence-delivery-controller");
         let mut lost_at = Instant::now() + FIRST_CONTACT;
         self.note(shown, "it has not reached the hub yet").await;
-        let mut heartbeat = Heartbeat::new(&self.hub, self.identity(&own).await, self.context.clock.clone());
+        let mut heartbeat = Heartbeat::new(&self.hub, self.identity(shown).await, self.context.clock.clone());
         loop {
             let (report, asked) = (self.report(&own, session.as_ref()).await, Instant::now());
             match heartbeat.renew(report).await {
@@ -214,17 +214,16 @@ impl Setup {
     }
 
     /// Returns what tells this agent from one of the same name elsewhere, and is the same after a reinstallation.
-    async fn identity(&self, own: &KubeStore) -> String {
+    async fn identity(&self, shown: &Shown) -> String {
+        // Delivery may list namespaces, and not get one.
+        let named = ListParams::default().fields("metadata.name=kube-system");
         loop {
-            match own.get(&Key::<Namespace>::cluster("kube-system")).await {
-                Ok(system) => {
-                    return format!(
-                        "{}/{}",
-                        system.and_then(|it| it.uid()).unwrap_or_default(),
-                        self.election.namespace()
-                    );
+            match Api::<Namespace>::all(self.own.clone()).list(&named).await {
+                Ok(listed) => {
+                    let uid = listed.items.first().and_then(ResourceExt::uid).unwrap_or_default();
+                    return format!("{uid}/{}", self.election.namespace());
                 }
-                Err(error) => warn!(%error, "the agent cannot read its own cluster; it will be tried again"),
+                Err(error) => self.note(shown, &format!("it cannot read its own cluster: {error}")).await,
             }
             sleep(RETRY).await;
         }

@@ -4,9 +4,10 @@ use std::any::TypeId;
 use std::sync::Arc;
 
 use futures::executor::block_on;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::kernel::{Domain, StoreOver};
-use konfidence_sdk_sim::{Cluster, Plug, Scenario, SimStore, Survey};
+use konfidence_sdk_sim::internal::play;
+use konfidence_sdk_sim::{Cluster, Plug, Scenario, SimStep, SimStore, Survey, World};
 use konfidence_types::cluster::{Anchor, CLUSTER, CONNECTED};
 use konfidence_types::delivery::{DeliveredStage, annotation};
 use serde_json::json;
@@ -106,10 +107,43 @@ impl Plug for Agent {
     }
 }
 
-/// L10, L18, L19
 #[test]
 fn the_invariants_of_routing_hold_under_cut_links() {
-    let report = Survey::of(100_000, 0).run(scenario);
+    let report = Survey::of(30_000, 0).run(scenario);
     assert!(report.counterexample.is_none(), "{}", report.counterexample.unwrap());
-    assert!(report.statistics.actions[&Action::Cut] > 100, "{}", report.statistics);
+    assert!(report.statistics.actions[&Action::Cut] > 0, "{}", report.statistics);
+}
+
+#[test]
+fn l10_l18_l19_a_flip_survives_a_cut_between_any_two_requests() {
+    let act = |action| SimStep::Act { action, key: 0, pick: 0 };
+    let deliveries = (0..10).map(|kind| SimStep::Deliver { controller: 0, kind, queued: true });
+    let request = [SimStep::Begin { controller: 0, key: 0 }, SimStep::Read { controller: 0, key: 0 }];
+    let turn = [SimStep::Turn { controller: 0, key: 0, fault: None }, SimStep::Tick { pick: 0 }];
+    let round: Vec<_> = deliveries.chain(request).chain(turn).collect();
+    let mut plug = Routes::default();
+    plug.settings.warm_up = SignedDuration::ZERO;
+    let mut scenario = Scenario::new("cut", Agent(plug));
+    scenario.controllers = 1;
+    let mut withdrawals = 0;
+    for requests in 0.. {
+        let mut world = World::new(&scenario);
+        let active = |world: &World<Agent>| {
+            world.cluster().get(&key::<Anchor>("stage.dev")).unwrap().json()["spec"]["active"].clone()
+        };
+        assert_eq!(
+            play(&mut world, &[SimStep::Settle { healthy: 1 }, act(Action::User(RoutingAction::Promote))]),
+            None
+        );
+        let before = active(&world);
+        (0..requests).for_each(|_| assert_eq!(play(&mut world, &round), None));
+        let (has_ended, revision) = (active(&world) != before, world.cluster().revision());
+        assert_eq!(play(&mut world, &[act(Action::Cut)]), None);
+        withdrawals += world.cluster().revision() - revision;
+        assert_eq!(play(&mut world, &[&round[..], &round, &[SimStep::Settle { healthy: 1 }]].concat()), None);
+        if has_ended {
+            break;
+        }
+    }
+    assert!(withdrawals > 0);
 }

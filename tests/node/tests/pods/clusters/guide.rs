@@ -39,6 +39,8 @@ fn a_new_user_follows_the_guide() {
     hub.until("konfidence status -n shop", "cluster asia was last in contact");
     hub.run("konfidence push --version 1.2.0");
     hub.until("kubectl -n shop-us get stage us -o jsonpath={.status.active.vector}", "vector:1.2.0");
+    hub.run("konfidence rollback stage/us -n shop --reason slow --wait");
+    hub.until("kubectl -n shop-us get stage us -o jsonpath={.status.active.vector}", "vector:1.1.0");
 }
 
 fn mistakes(hub: &Hub) {
