@@ -2,6 +2,7 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
+- crds/anchors.agent.konfidence.cloud.yaml
 - crds/deploymenttargets.konfidence.cloud.yaml
 - crds/gaterecords.konfidence.cloud.yaml
 - crds/landscapes.konfidence.cloud.yaml

@@ -37,7 +37,9 @@ pub(super) async fn measure(agents: usize, hub: &Fleet, figures: &mut Figures) -
         let count = numbers.end;
         for batch in numbers.collect::<Vec<_>>().chunks(8) {
             try_join_all(batch.iter().map(|number| store(hub, *number, &patterns, &renaming))).await?;
-            batch.iter().for_each(|number| _ = running.spawn(simulate(hub.0.address().clone(), *number)));
+            for number in batch {
+                running.spawn(simulate(hub.0.address().clone(), *number));
+            }
         }
         sleep(RENEWAL).await;
         // The first process writes `Connected` into the new Stages, and the second is the one at rest.
@@ -64,7 +66,9 @@ pub(super) async fn measure(agents: usize, hub: &Fleet, figures: &mut Figures) -
                 format!("not all Stages of {count} agents are in contact: {:?}", running.try_join_next()).into()
             );
         }
-        cost.iter().for_each(|(name, value)| _ = figures.add(format!("{name}, {count} agents"), *value));
+        for (name, value) in &cost {
+            figures.add(format!("{name}, {count} agents"), *value);
+        }
         costs.push(cost);
         controllers.stop().await?;
     }

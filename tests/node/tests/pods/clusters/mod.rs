@@ -37,14 +37,14 @@ impl Hub {
         let server = Server::start_with(Disk::Unsynced, &[&format!("--advertise-address={NODE}")]).unwrap();
         let (url, authority, token) = (server.url(), server.certificate().display().to_string(), Role::Admin.token());
         shell::run(&format!(
-            r#"kubectl config view --flatten >$TMPDIR/hub.kubeconfig
+            r"kubectl config view --flatten >$TMPDIR/hub.kubeconfig
             node=$(kubectl config view -o 'jsonpath=--cluster {{.clusters[0].name}} --user {{.users[0].name}}')
             export KUBECONFIG=$TMPDIR/hub.kubeconfig
             for name in eu us asia; do kubectl config set-context $name $node; done
             kubectl config set-cluster hub --server {url} --certificate-authority {authority}
             kubectl config set-credentials hub --token {token}
             kubectl config set-context hub --cluster hub --user hub
-            kubectl config use-context hub"#
+            kubectl config use-context hub"
         ));
         Self { link: Link::start(NODE, &url, Duration::ZERO).unwrap(), server }
     }
