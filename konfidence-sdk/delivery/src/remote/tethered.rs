@@ -12,6 +12,7 @@ use std::any::Any;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use futures::future::try_join;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::kernel::{Reader, Seen, controller_of, controller_reference, domain_store};
@@ -80,9 +81,14 @@ impl Tether {
     /// Reads both live, and raises the anchor before anything can be written for that state of the Stage (L10).
     async fn confirm(&self, key: &Key<DeliveredStage>) -> Result<Confirmed, StoreError> {
         let name = anchor::key_of(key);
+        let (live, mut known) = (self.read().live(), None);
         for _ in 0..ATTEMPTS {
-            // In this order, the Stage is at least as new as the anchor.
-            let (anchor, stage) = (self.store.get_live(&name).await?, self.read().live().get(key).await?);
+            // Read side by side, the Stage may be older than an anchor that another pass has raised, and so look held.
+            let is_ordered = known.is_some();
+            let (anchor, stage) = match known.take() {
+                Some(anchor) => (anchor, live.get(key).await?),
+                None => try_join(self.store.get_live(&name), live.get(key)).await?,
+            };
             let tie = anchor::tie(&self.cluster, &stage, anchor.as_deref());
             match (tie, stage.found()) {
                 (Tie::Follows | Tie::Disconnected, Some(found)) => match self.raise(anchor, found).await {
@@ -90,8 +96,14 @@ impl Tether {
                     Err(error) if error.needs_new_decision() => {}
                     Err(error) => return Err(error),
                 },
-                // Another pass may have recorded and sent a commit between the two reads.
-                (Tie::Held, _) if self.store.get_live(&name).await? != anchor => {}
+                (Tie::Held, _) => {
+                    // Another pass may also have recorded and sent a commit between the two reads.
+                    let again = self.store.get_live(&name).await?;
+                    if is_ordered && again == anchor {
+                        return Ok(Confirmed { tie, stage, anchor });
+                    }
+                    known = Some(again);
+                }
                 _ => return Ok(Confirmed { tie, stage, anchor }),
             }
         }
