@@ -230,6 +230,13 @@ spec:
               uid:
                 description: uid of the Stage.
                 type: string
+              vectorHistory:
+                description: >-
+                  The vectors that have been active, newest first, to which a restored Stage can
+                  be rolled back.
+                items:
+                  type: string
+                type: array
             required:
             - cluster
             - stage

@@ -2,13 +2,14 @@
 
 use clap::Args;
 use konfidence_sdk::delivery::release_steps;
+use konfidence_sdk::delivery::remote::where_to_look;
 use konfidence_sdk::kernel::FactState;
 use konfidence_sdk::policy::StageGates;
 use konfidence_sdk::promotion::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, WaitOverview, split_vector,
 };
 use konfidence_sdk::store::{ObjectStore, Query, StoreError};
-use konfidence_types::cluster::CONNECTED;
+use konfidence_types::cluster::{CONNECTED, POD_FAILING};
 use konfidence_types::delivery::condition_type::GATEWAY_PENDING;
 use konfidence_types::policy::{PolicyReason, StagePolicy};
 use konfidence_types::{Condition, Conditions, ServingReason, SourceRef, StageReason, condition, condition_type};
@@ -238,7 +239,9 @@ fn serving_notes(overview: &ServingOverview) -> Vec<String> {
     // Without contact, `Ready` has that message.
     let contact =
         condition(&overview.conditions, CONNECTED).filter(|it| it.status == "True").map(|it| it.message.clone());
-    contact.into_iter().chain(ready.map(line)).chain(serving).collect()
+    let pod = condition(&overview.conditions, POD_FAILING).map(|it| it.message.clone());
+    let place = overview.cluster.as_deref().filter(|_| ready.is_some_and(|it| it.status == "False")).map(where_to_look);
+    contact.into_iter().chain(ready.map(line)).chain(serving).chain(pod).chain(place).collect()
 }
 
 /// Returns the condition of `type_` unless it is true.

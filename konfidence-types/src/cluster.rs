@@ -6,7 +6,8 @@
 //! ```
 
 use k8s_openapi::api::coordination::v1::Lease;
-use kube::{CustomResource, KubeSchema};
+use kube::core::ObjectMeta;
+use kube::{CustomResource, KubeSchema, Resource};
 use serde::{Deserialize, Serialize};
 
 use crate::catalogue::Kind;
@@ -30,9 +31,11 @@ pub const RESUME: Extension<Time> = Extension::new("konfidence.cloud/resume");
 pub const CONNECTED: &str = "Connected";
 /// Condition of such a Stage, only `True`: it is not the Stage that the agent has followed, so the agent changes nothing.
 pub const HELD: &str = "Held";
+/// Condition of such a Stage, only `True`: why a pod does not run, which a user of the hub cannot look up (L25).
+pub const POD_FAILING: &str = "PodFailing";
 
 vocabulary! {
-    /// Reasons of `Connected` and `Held` on a Stage. While the agent does not act, `Ready` and `Serving` repeat them.
+    /// Reasons of `Connected`, `Held` and `PodFailing` on a Stage. While the agent does not act, `Ready` and `Serving` repeat them.
     ClusterReason {
         /// `Connected=True`: the agent has renewed its Lease within the last 30 seconds.
         InContact,
@@ -54,6 +57,8 @@ vocabulary! {
         HubDiffers,
         /// `Ready=False`: the agent has removed the Stage from its cluster, as an annotation asks.
         Removed,
+        /// `PodFailing=True`: a pod of the Stage cannot be scheduled, cannot start, or has crashed.
+        PodNotRunning,
     }
 }
 
@@ -66,6 +71,7 @@ vocabulary! {
     namespaced,
     category = "konfidence",
     derive = "PartialEq",
+    attr = "cfg_attr(true, non_exhaustive)",
     doc = "In an agent's cluster, the owner that stands for a Stage or a vector of the hub. Deleting it deletes what it owns.",
     printcolumn(name = "Stage", type_ = "string", json_path = ".spec.stage"),
     printcolumn(name = "Active", type_ = "string", json_path = ".spec.active.vector"),
@@ -90,6 +96,9 @@ pub struct AnchorSpec {
     /// The active record of the Stage, from which its route can be written without the hub.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub active: Option<ActiveVector>,
+    /// The vectors that have been active, newest first, to which a restored Stage can be rolled back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub vector_history: Vec<String>,
     /// The id of the vector whose commit the agent has sent last, until the hub shows that vector as active.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub committing: Option<String>,
@@ -99,6 +108,17 @@ pub struct AnchorSpec {
     /// Whether the hub no longer has the Stage, or no longer gives it to this cluster.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub orphaned: bool,
+}
+
+/// A Pod of Kubernetes, without its spec.
+#[doc(hidden)]
+#[derive(Resource, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[resource(inherit = k8s_openapi::api::core::v1::Pod)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Pod {
+    pub metadata: ObjectMeta,
+    pub status: serde_json::Value,
 }
 
 /// The Lease of an agent on the hub, and its annotations.
@@ -134,6 +154,7 @@ pub mod lease {
     /// What an agent says about itself. Fields of later releases are ignored.
     #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
     #[serde(rename_all = "camelCase", default)]
+    #[non_exhaustive]
     pub struct Report {
         pub protocol: u32,
         pub version: String,

@@ -122,6 +122,7 @@ vocabulary! {
 #[derive(Resource, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[resource(inherit = apps::v1::Deployment)]
 #[serde(default)]
+#[non_exhaustive]
 pub struct Deployment {
     pub metadata: ObjectMeta,
     pub spec: DeploymentSpec,
@@ -131,6 +132,7 @@ pub struct Deployment {
 #[doc(hidden)]
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(default)]
+#[non_exhaustive]
 pub struct DeploymentSpec {
     pub replicas: i32,
 }
@@ -138,6 +140,7 @@ pub struct DeploymentSpec {
 #[doc(hidden)]
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
 pub struct DeploymentStatus {
     pub ready_replicas: i32,
     pub conditions: Vec<Reported>,

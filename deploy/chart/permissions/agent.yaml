@@ -4,6 +4,12 @@ leases:
 - konfidence-agent-checks
 rules:
 - apiGroups:
+  - ""
+  resources:
+  - pods
+  verbs:
+  - list
+- apiGroups:
   - agent.konfidence.cloud
   resources:
   - anchors

@@ -49,6 +49,12 @@ impl<'a> Hub<'a> {
         let roles =
             match Api::<ClusterRole>::all(cluster.client.clone()).list(&ListParams::default().labels(ROLE)).await {
                 Err(kube::Error::Api(status)) if status.code == 404 => Vec::new(),
+                Err(kube::Error::Api(status)) if status.code == 403 => {
+                    let other = "`konfidence status` shows the contact of your own stages";
+                    return Err(Failure::Refused(format!(
+                        "only an admin of the hub can list or change its clusters: {other}"
+                    )));
+                }
                 listed => listed.map_err(|error| cluster.failure(error))?.items,
             };
         let role = |kind: &str| roles.iter().find(|it| it.labels()[ROLE] == kind);

@@ -113,7 +113,7 @@ impl Join {
         grants.sort_by(|one, other| one.namespace.cmp(&other.namespace));
         let accounts = hub.api::<ServiceAccount>(&hub.namespace);
         let before = accounts.get_opt(&object_name(name)).await.map_err(|error| cluster.failure(error))?;
-        let (url, authority) = self.address(before.unwrap_or_default().annotations())?;
+        let (is_first, (url, authority)) = (before.is_none(), self.address(before.unwrap_or_default().annotations())?);
         let mut values = values(&hub, name, &grants).await?;
         let path = self.values_file.clone().unwrap_or_else(|| format!("{name}.values.yaml").into());
         let mut file = private_file(&path)?;
@@ -138,7 +138,7 @@ impl Join {
         let text = format!("{HEADER}{}", serde_saphyr::to_string(&values).map_err(Failure::other)?);
         let written = file.set_len(0).and_then(|()| file.write_all(text.as_bytes()));
         written.map_err(|error| Failure::Other(format!("cannot write {}: {error}", path.display())))?;
-        self.report(&hub, &grants, &path, expires).await
+        self.report(&hub, &grants, &path, expires, is_first).await
     }
 
     /// Returns the grant for a landscape, which must be meant for this cluster and for no other.
@@ -235,7 +235,14 @@ impl Join {
         Ok((token, expires.0))
     }
 
-    async fn report(&self, hub: &Hub<'_>, grants: &[Grant], path: &Path, expires: Timestamp) -> Result<(), Failure> {
+    async fn report(
+        &self,
+        hub: &Hub<'_>,
+        grants: &[Grant],
+        path: &Path,
+        expires: Timestamp,
+        is_first: bool,
+    ) -> Result<(), Failure> {
         let (name, path) = (&self.name, path.display());
         let landscapes: Vec<_> = grants.iter().map(|it| &*it.landscape).collect();
         if let Some(format) = self.output {
@@ -248,10 +255,16 @@ impl Join {
             "the cluster {name} may run {}; wrote {path}, whose token expires at {expires:.0}",
             landscapes.join(", ")
         ))?;
-        say("next, as an admin of that cluster, install the agent:")?;
-        say(format!(
-            "  helm upgrade --install konfidence-agent deploy/chart -n konfidence-system --create-namespace -f {path}"
-        ))?;
+        let (action, option) = if is_first {
+            (
+                "install the agent, and add the values for your registry's login as docs/clusters/guide.md does",
+                "--create-namespace",
+            )
+        } else {
+            ("give the new values to the agent", "--reuse-values")
+        };
+        say(format!("next, as an admin of that cluster, {action}:"))?;
+        say(format!("  helm upgrade --install konfidence-agent deploy/chart -n konfidence-system {option} -f {path}"))?;
         say(format!(
             "and apply the setup.{name}.yaml of each application. A landscape without one needs its namespace:"
         ))?;

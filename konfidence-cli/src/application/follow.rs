@@ -3,9 +3,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use konfidence_sdk::delivery::remote::where_to_look;
 use konfidence_sdk::kernel::Remedy;
 use konfidence_sdk::policy::{GateKind, StageName};
 use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_types::cluster::ClusterReason::{
+    self, ClusterChanged, HubDiffers, NamespaceNotAllowed, Removed, UnknownCluster, VersionSkew,
+};
+use konfidence_types::cluster::POD_FAILING;
 use konfidence_types::condition_type::{READY, STALLED};
 use konfidence_types::delivery::condition_type::SIDE_BY_SIDE;
 use konfidence_types::delivery::{DeliveredStage, ReleaseStep};
@@ -21,6 +26,9 @@ use crate::wait::within;
 const PACE: Duration = Duration::from_millis(250);
 /// Number of looks for which a vector may be neither in a Stage nor on its way there, while the controllers catch up.
 const PATIENCE: u32 = 120;
+/// The reasons for which the agent of a Stage does not act until a person does.
+const LASTING: [ClusterReason; 6] =
+    [UnknownCluster, VersionSkew, NamespaceNotAllowed, ClusterChanged, HubDiffers, Removed];
 
 enum State {
     Serves,
@@ -87,12 +95,17 @@ async fn look(cluster: &Cluster, rendered: &Rendered, vector: &str) -> Result<St
     let Some(ready) = stage.condition(READY).filter(|it| it.observed_generation == stage.metadata.generation) else {
         return Ok(State::Moves(String::new()));
     };
+    let pod = stage.condition(POD_FAILING).map(|it| format!("; {}", it.message)).unwrap_or_default();
+    let place = rendered.cluster.as_deref().map(|it| format!("; {}", where_to_look(it))).unwrap_or_default();
     match ready.reason.parse() {
         Ok(StageReason::Active) => Ok(State::Serves),
         Ok(StageReason::ActivationFailed) => {
-            Err(Failure::Unsuccessful(format!("{name}: {} (the project is `-n {project}`)", ready.message)))
+            Err(Failure::Unsuccessful(format!("{name}: {} (the project is `-n {project}`){pod}{place}", ready.message)))
         }
-        _ if stage.is(STALLED) => Err(Failure::Unsuccessful(format!("{name}: {}", ready.message))),
+        _ if stage.is(STALLED) => Err(Failure::Unsuccessful(format!("{name}: {}{place}", ready.message))),
+        _ if ready.reason.parse().is_ok_and(|it| LASTING.contains(&it)) => {
+            Err(Failure::Unsuccessful(format!("{name}: {}", ready.message)))
+        }
         Ok(StageReason::Activating) => {
             let rollout =
                 cluster.policies().gates(&StageName::new(project, name, name)).await.ok().and_then(|it| it.rollout);
@@ -118,7 +131,7 @@ async fn look(cluster: &Cluster, rendered: &Rendered, vector: &str) -> Result<St
                 },
             )
         }
-        _ => Ok(State::Moves(ready.message.clone())),
+        _ => Ok(State::Moves(format!("{}{pod}", ready.message))),
     }
 }
 

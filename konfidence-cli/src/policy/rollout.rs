@@ -3,6 +3,7 @@
 use clap::Args;
 use konfidence_sdk::project::Releases;
 use konfidence_sdk::store::Key;
+use konfidence_types::cluster::CONNECTED;
 use konfidence_types::condition;
 use konfidence_types::delivery::ReleaseStep;
 use konfidence_types::delivery::condition_type::SIDE_BY_SIDE;
@@ -100,8 +101,11 @@ impl Abort {
             .act(async |author, _, policies| Ok(policies.abort(&stage, None, &author.name, &self.reason).await?))
             .await?;
         let change = if done.changed { "is aborted" } else { "was aborted already" };
-        let step = done.object.status.as_ref().and_then(|status| condition(&status.conditions, SIDE_BY_SIDE));
-        if step.is_some_and(|it| it.reason == ReleaseStep::Settling.as_str()) {
+        let conditions = done.object.status.as_ref().map_or(&[][..], |status| &status.conditions);
+        if let Some(it) = condition(conditions, CONNECTED).filter(|it| it.status != "True") {
+            complain(format!("warning: the abort takes effect once the agent acts again: {}", it.message));
+        }
+        if condition(conditions, SIDE_BY_SIDE).is_some_and(|it| it.reason == ReleaseStep::Settling.as_str()) {
             complain(
                 "warning: the application's own Services may have moved to it, and return only once Flux has ended its wait \
                  for the workers; its feature gate CancelHealthCheckOnNewRevision ends that at once",

@@ -49,12 +49,16 @@ impl<'a> Heartbeat<'a> {
 
     /// Renews the Lease, usually with one request. Returns as an error the cause and the remedy.
     pub(super) async fn renew(&mut self, report: Report) -> Result<Renewal, String> {
-        let silent =
-            format!("the hub has not answered within {} s; check the network between the clusters", TIMEOUT.as_secs());
-        timeout(TIMEOUT, self.attempt(report)).await.unwrap_or(Err(silent))
+        in_time(self.attempt(report)).await
     }
 
-    async fn attempt(&mut self, report: Report) -> Result<Renewal, String> {
+    /// Only reads the Lease.
+    pub(super) async fn try_access(&mut self) -> Result<(), String> {
+        let client = self.connect()?;
+        in_time(self.send(&client, None)).await.map(drop)
+    }
+
+    async fn attempt(&mut self, mut report: Report) -> Result<Renewal, String> {
         let (client, mut known) = match self.last.take() {
             Some((client, lease)) => (client, Some(lease)),
             None => (self.connect()?, None),
@@ -69,16 +73,16 @@ impl<'a> Heartbeat<'a> {
             };
             is_continuous &= before == Some(renewed_at(&lease));
             self.require_name(&client, &lease).await?;
-            let skew = self.skew;
+            report.skew = self.skew;
             let merge = json!({
                 "metadata": {
                     "resourceVersion": lease.metadata.resource_version,
-                    "annotations": {REPORT.name(): json!(Report { skew, ..report.clone() }).to_string()},
+                    "annotations": {REPORT.name(): json!(report).to_string()},
                 },
                 "spec": {"holderIdentity": self.identity, "leaseDurationSeconds": DURATION, "renewTime": MicroTime(self.hub_time())},
             });
             // After a jump of a clock, the renewal has the wrong time, and is repeated.
-            if let Some(lease) = self.send(&client, Some(merge)).await?.filter(|_| self.skew == skew) {
+            if let Some(lease) = self.send(&client, Some(merge)).await?.filter(|_| self.skew == report.skew) {
                 self.last = Some((client.clone(), lease));
                 return Ok(Renewal { client, is_continuous });
             }
@@ -154,6 +158,12 @@ impl<'a> Heartbeat<'a> {
             _ => Err(format!("the hub answers with {status}; check its API server and the proxies before it")),
         }
     }
+}
+
+async fn in_time<T>(attempt: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    let silent =
+        format!("the hub has not answered within {} s; check the network between the clusters", TIMEOUT.as_secs());
+    timeout(TIMEOUT, attempt).await.unwrap_or(Err(silent))
 }
 
 fn unreached(error: &kube::Error) -> String {

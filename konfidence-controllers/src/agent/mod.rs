@@ -133,7 +133,7 @@ impl Shown {
 }
 
 impl Setup {
-    /// Runs until `stop`. With `elects`, only one replica works, and only that one has connections to the hub.
+    /// Runs until `stop`. With `elects`, only one replica works, and only that one keeps connections to the hub.
     pub(crate) async fn run(self, elects: bool, listener: TcpListener, stop: &CancellationToken) -> Result<(), String> {
         if let Some(why) = self.flags.assemble(self.domains.clone(), &Context::default()).failure() {
             return Err(why.into());
@@ -162,11 +162,25 @@ impl Setup {
             release.cancel();
         };
         if elects {
-            tokio::join!(elect(shown.idle.latch("agent/lease", "not read yet")), work);
+            let trial = stop.run_until_cancelled(self.try_hub(shown.idle.latch("agent/access", "not tried yet")));
+            tokio::join!(elect(shown.idle.latch("agent/lease", "not read yet")), trial, work);
         } else {
             work.await;
         }
         Ok(())
+    }
+
+    /// Reads the Lease on the hub until that succeeds once. So an upgrade with wrong values does not replace an agent that works.
+    async fn try_hub(&self, access: Latch) {
+        let (mut heartbeat, mut said) = (Heartbeat::new(&self.hub, String::new(), self.context.clock.clone()), None);
+        while let Err(outage) = heartbeat.try_access().await {
+            if said.replace(outage.clone()).as_ref() != Some(&outage) {
+                warn!(cluster = self.hub.cluster, outage, "this replica is not ready until it has reached its hub");
+                access.set(Some(outage));
+            }
+            sleep(RETRY).await;
+        }
+        access.set(None);
     }
 
     /// Renews the Lease on the hub for ever, and keeps a session while that succeeds.
@@ -239,15 +253,14 @@ impl Setup {
             .flat_map(|listed| &listed.items)
             .filter(|it| it.spec.orphaned && it.spec.cluster == self.hub.cluster)
             .take(MAX_ORPHANS);
-        Report {
-            protocol: PROTOCOL,
-            version: env!("CARGO_PKG_VERSION").into(),
-            namespaces: self.hub.namespaces.clone(),
-            forbidden: session.map(Session::forbidden).unwrap_or_default(),
-            skew: 0,
-            orphans: orphans.map(|it| format!("{}/{}", it.namespace().unwrap_or_default(), it.spec.stage)).collect(),
-            problem: anchors.err().or_else(|| session?.problem()),
-        }
+        let mut report = Report::default();
+        (report.protocol, report.version) = (PROTOCOL, env!("CARGO_PKG_VERSION").into());
+        (report.namespaces, report.forbidden) =
+            (self.hub.namespaces.clone(), session.map(Session::forbidden).unwrap_or_default());
+        report.orphans =
+            orphans.map(|it| format!("{}/{}", it.namespace().unwrap_or_default(), it.spec.stage)).collect();
+        report.problem = anchors.err().or_else(|| session?.problem());
+        report
     }
 
     /// Tells the readiness probe, the log and `konfidence doctor` why there is no contact.

@@ -5,7 +5,7 @@ use k8s_openapi::api::coordination::v1::Lease;
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::delivery::remote::{Tethered, withdraw};
 use konfidence_sdk::store::ObjectStore;
-use konfidence_types::cluster::Anchor;
+use konfidence_types::cluster::{Anchor, Pod};
 use konfidence_types::delivery::{DeploymentTarget, Service, VectorDeployment};
 
 use super::checks::{QUERY, prometheus};
@@ -164,6 +164,50 @@ fn l11_l12_a_stage_that_differs_from_its_anchor_changes_nothing_until_it_is_resu
         assert_eq!((world.state(), world.all::<Service>().len()), ((3, 3, 100), 1));
         assert_eq!(world.condition::<Stage>("prod", "Held"), "/: ");
     }
+}
+
+#[test]
+fn l12_the_vector_that_serves_is_resumed_without_steps_and_can_be_rolled_back() {
+    let mut world = remote();
+    world.release(2);
+    world.policy("main", "rollout: {steps: [{traffic: 10, approval: true}]}");
+    world.delete::<Stage>("prod");
+    world.write::<Stage>("prod", yaml("spec: {}"));
+    world.live(20);
+    world.promote(2, "olga", "it serves");
+    world.annotate("resume", &world.get::<Anchor>("stage.prod")["spec"]["heldSince"]);
+    assert_has(&world.condition::<Stage>("prod", "Ready"), "True/Active");
+    world.roll_back();
+    world.live(60);
+    assert_eq!(world.state(), (1, 1, 100));
+}
+
+#[test]
+fn l25_the_hub_learns_why_a_pod_does_not_run() {
+    let mut world = remote();
+    world.down.push("deployer");
+    world.release(2);
+    for (status, cause) in [
+        (
+            "conditions: [{type: PodScheduled, status: 'False', reason: Unschedulable}]",
+            "pod web has no node (Unschedulable)",
+        ),
+        (
+            "conditions: [], containerStatuses: [{name: a, state: {waiting: {reason: ErrImagePull, message: denied}}}]",
+            "(ErrImagePull: denied)",
+        ),
+        (
+            "containerStatuses: [{name: a, lastState: {terminated: {exitCode: 137, reason: OOMKilled}}}]",
+            "exit code 137 (OOMKilled)",
+        ),
+    ] {
+        world.write::<Pod>("web", yaml(&format!("status: {{{status}}}")));
+        world.live(20);
+        assert_has(&world.condition::<Stage>("prod", "PodFailing"), cause);
+        world.delete::<Pod>("web");
+    }
+    world.live(20);
+    assert_eq!(world.condition::<Stage>("prod", "PodFailing"), "/: ");
 }
 
 #[test]

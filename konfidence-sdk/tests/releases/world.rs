@@ -297,7 +297,7 @@ impl World {
             "GatewayClass" | "Namespace" | "UpgradeRun" => Key::new("", name),
             "Stage" | "VectorDeployment" | "VectorActivation" | "Service" | "EndpointSlice" | "Gateway"
             | "HTTPRoute" | "Job" | "Deployment" | "DeploymentTarget" | "OCIRepository" | "Kustomization"
-            | "HelmRelease" | "Anchor" => Key::new(&self.namespace, name),
+            | "HelmRelease" | "Anchor" | "Pod" => Key::new(&self.namespace, name),
             "ConfigMap" if name.ends_with(".application") => Key::new("konfidence-system", name),
             _ => Key::new("bakery", name),
         }

@@ -54,3 +54,8 @@ policies:
     - action: resuming a Stage, or removing it from its cluster,
       needs: deleteStage
       when: "['resume', 'remove-from'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"
+    - expression: >-
+        !('konfidence.cloud/remove-from' in variables.changedAnnotations)
+        || variables.new.metadata.?annotations[?'konfidence.cloud/remove-from'].orValue('') in
+        ['', variables.new.metadata.?annotations[?'konfidence.cloud/cluster'].orValue('')]
+      message: konfidence.cloud/remove-from has to name the cluster of the Stage, as its annotation konfidence.cloud/cluster does

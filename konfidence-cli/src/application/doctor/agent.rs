@@ -1,5 +1,6 @@
 //! The checks of an agent's cluster: its contact with the hub, its namespaces, and the stages that run in it (L24).
 
+use jiff::SignedDuration;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::coordination::v1::Lease;
 use konfidence_kube::election::lease_name;
@@ -16,6 +17,9 @@ use crate::application::preflight::{self, Finding, State};
 use crate::application::source::Rendered;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
+
+/// A leader renews its Lease every ten seconds.
+const LED_WITHIN: SignedDuration = SignedDuration::from_secs(15);
 
 fn flag<'a>(agent: &'a Deployment, name: &'a str) -> impl Iterator<Item = &'a str> {
     arguments(agent).filter_map(move |it| it.strip_prefix(name)?.strip_prefix('=')).flat_map(|it| it.split(','))
@@ -36,17 +40,29 @@ pub(super) async fn findings(cluster: &Cluster, agent: &Deployment) -> Vec<Findi
     let (name, home) = (name_of(agent), agent.namespace().unwrap_or_default());
     let mut findings = vec![match cluster.store.get(&Key::<Lease>::new(&home, lease_name("agent"))).await {
         Ok(lease) => {
-            let outage = lease.and_then(|it| OUTAGE.read(&it.metadata)?.ok());
+            // What a former leader has noted says nothing.
+            let renewed = lease.as_ref().and_then(|it| it.spec.as_ref()?.renew_time.as_ref());
+            let is_led = renewed.is_some_and(|time| cluster.clock.now().duration_since(time.0) < LED_WITHIN);
+            let outage = lease.filter(|_| is_led).and_then(|it| OUTAGE.read(&it.metadata)?.ok());
             let is_down = agent.status.as_ref().and_then(|status| status.available_replicas).unwrap_or(0) == 0;
             let lack = match outage {
                 Some(outage) if !outage.is_empty() => Some(format!("the agent of {name} has no contact: {outage}")),
                 Some(_) if !is_down => None,
-                _ => Some(format!("the agent of {name} has no ready pod: see `kubectl -n {home} get pods`")),
+                _ => Some(format!(
+                    "the agent of {name} has no ready pod that leads: wait a minute, or see `kubectl -n {home} get pods`"
+                )),
             };
             Finding::unless(lack, format!("the agent of {name} is in contact with its hub"))
         }
         Err(why) => Finding::unknown("the agent's contact", why),
     }];
+    if agent.status.as_ref().is_some_and(|status| status.unavailable_replicas > Some(0)) {
+        let logs = format!("`kubectl -n {home} logs -l app.kubernetes.io/name=konfidence`");
+        findings.push(Finding::new(
+            State::Note,
+            format!("a pod of the agent is not ready, as with wrong values: see {logs}"),
+        ));
+    }
     for namespace in flag(agent, "--namespaces") {
         findings.push(match is_landscape(cluster, namespace).await {
             Ok(is_labelled) => {

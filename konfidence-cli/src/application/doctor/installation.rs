@@ -61,6 +61,11 @@ impl Installation {
         self.deployments.iter().flatten().find(|it| arguments(it).any(|argument| argument == "--domains=application"))
     }
 
+    /// Returns whether the cluster is known to run no part of Konfidence.
+    pub(super) fn is_absent(&self) -> bool {
+        !self.is_embedded && self.deployments.is_ok() && self.image().is_none()
+    }
+
     /// Returns the Deployment of an agent.
     pub(super) fn agent(&self) -> Option<&Deployment> {
         self.deployments.iter().flatten().find(|it| arguments(it).any(|argument| argument == "--domains=agent"))

@@ -60,6 +60,11 @@ impl Doctor {
         let cluster = self.cluster.connect().await?;
         let installation = Installation::read(&cluster).await?;
         let runs_stages = config.as_ref().is_none_or(|it| it.stages.0.iter().any(|(_, stage)| stage.cluster.is_none()));
+        let has_agents = config.iter().flat_map(|it| &it.stages.0).any(|(_, stage)| stage.cluster.is_some());
+        if has_agents && installation.is_absent() {
+            let lack = "this cluster has neither an agent nor a hub: install one as docs/clusters/guide.md says, or name another with --context";
+            return self.report(&[Finding::new(State::Missing, lack)]);
+        }
         let mut findings = installation.findings(&cluster, runs_stages).await;
         if let Some(deployment) = installation.agent() {
             findings.extend(agent::findings(&cluster, deployment).await);

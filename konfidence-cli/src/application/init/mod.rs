@@ -117,7 +117,7 @@ impl Init {
         }
         let authority = match &self.ca_file {
             Some(file) => Some(logins::read_certificates(file)?),
-            None if self.setup_only => setup::stored_authority(&Config::load(Path::new(FILE))?),
+            None if self.setup_only => setup::stored_authority(),
             None => None,
         };
         let (config, stages) = if self.setup_only {

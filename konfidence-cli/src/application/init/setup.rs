@@ -292,8 +292,12 @@ pub(super) fn files(
 }
 
 /// Returns the authority that the present files have, so that writing them again keeps that.
-pub(super) fn stored_authority(config: &Config) -> Option<String> {
-    let remote = config.stages.0.iter().filter_map(|(_, stage)| stage.cluster.as_deref()).map(file_of);
+pub(super) fn stored_authority() -> Option<String> {
+    // A cluster may have been renamed since.
+    let files =
+        std::fs::read_dir(".").into_iter().flatten().flatten().filter_map(|it| it.file_name().into_string().ok());
+    let remote: BTreeSet<_> =
+        files.filter(|file| file.split('.').nth(1).is_some_and(|it| file_of(it) == *file)).collect();
     [SETUP.to_owned()].into_iter().chain(remote).find_map(|file| {
         let objects = manifest::parse_leniently(&manifest::read_text(Path::new(&file)).ok()?).ok()?;
         let secret = objects.iter().find(|object| object["metadata"]["name"] == AUTHORITY)?;

@@ -1,6 +1,6 @@
 //! The objects that exist once for each vector, and those that stay (D51).
 
-use konfidence_sdk::registry::application::layout::{Copy, Deployment, Layout};
+use konfidence_sdk::registry::application::layout::{Copy, Layout};
 use konfidence_sdk::registry::application::{Patch, pin_images};
 use konfidence_types::delivery::MAX_COMPONENTS;
 use konfidence_types::deployer::COPY_LABEL;
@@ -82,11 +82,8 @@ pub(super) fn describe(
 ) -> Result<Copy, String> {
     let (all, mut copy) = (own_objects(stage), Copy::default());
     for deployment in chosen {
-        let described = Deployment {
-            labels: labels(deployment.pod_labels()),
-            replicas: count(&deployment.json["spec"]["replicas"]),
-        };
-        copy.deployments.insert(deployment.name().into(), described);
+        let entry = copy.deployments.entry(deployment.name().into()).or_default();
+        (entry.labels, entry.replicas) = (labels(deployment.pod_labels()), count(&deployment.json["spec"]["replicas"]));
         copy.services
             .extend(services_of(deployment, &all).filter(|it| !is_headless(it)).map(|it| it.name().to_owned()));
     }

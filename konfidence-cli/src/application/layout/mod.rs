@@ -17,7 +17,7 @@ mod route;
 use std::collections::BTreeMap;
 
 use konfidence_sdk::naming::fnv;
-use konfidence_sdk::registry::application::layout::{Autoscaler, ID_LENGTH, Labels, Service};
+use konfidence_sdk::registry::application::layout::{ID_LENGTH, Labels};
 use serde_json::{Value, json};
 
 use super::config::{Config, Route};
@@ -33,17 +33,18 @@ pub(super) fn lay_out(side_by_side: &[String], route: Option<&Route>, stage: &mu
     for service in own.iter().filter(|it| it.is("", &["Service"])) {
         let workloads: std::collections::BTreeSet<_> = selected_by(service, &own).map(Object::title).collect();
         if !workloads.is_empty() {
-            let (selector, ports) =
-                (labels(&service.json["spec"]["selector"]), tcp_ports(service).map(|(_, it)| it).collect());
-            layout.services.insert(service.name().into(), Service { selector, workloads, ports });
+            let entry = layout.services.entry(service.name().into()).or_default();
+            (entry.selector, entry.workloads) = (labels(&service.json["spec"]["selector"]), workloads);
+            entry.ports = tcp_ports(service).map(|(_, it)| it).collect();
         }
     }
     for autoscaler in own.iter().filter(|it| it.is("autoscaling", &["HorizontalPodAutoscaler"])) {
         let spec = &autoscaler.json["spec"];
         if spec["scaleTargetRef"]["kind"] == "Deployment" {
-            let (min, max) = (count(&spec["minReplicas"]).unwrap_or(1), count(&spec["maxReplicas"]).unwrap_or(1));
-            let name = autoscaler.name().to_owned();
-            layout.autoscalers.insert(text(&spec["scaleTargetRef"]["name"]).into(), Autoscaler { name, min, max });
+            let entry = layout.autoscalers.entry(text(&spec["scaleTargetRef"]["name"]).into()).or_default();
+            (entry.min, entry.max) =
+                (count(&spec["minReplicas"]).unwrap_or(1), count(&spec["maxReplicas"]).unwrap_or(1));
+            entry.name = autoscaler.name().into();
         }
     }
     let is_early = |it: &&&Object| it.is_store() || it.is("", &["ConfigMap", "Secret", "ServiceAccount"]);

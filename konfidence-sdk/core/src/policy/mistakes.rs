@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 
 use konfidence_types::Stage;
+use konfidence_types::cluster::CLUSTER;
+use konfidence_types::condition;
+use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::annotation::HOSTS;
 use konfidence_types::policy::{Gate, PolicyTarget, Rollout};
 use kube::ResourceExt;
@@ -12,7 +15,7 @@ use super::load::{Read, policies_of};
 use super::snapshot::Policy;
 use super::{StageName, checks};
 use crate::internal::calendar::Calendar;
-use crate::internal::marks::has_application;
+use crate::internal::marks::{Marked, has_application};
 use crate::store::{Query, StoreError};
 
 /// Parses the windows of `policy`, and notes its first mistake.
@@ -26,7 +29,10 @@ pub(super) async fn examine(read: &Read<'_>, project: &str, policy: &mut Policy)
 
 /// Notes a mistake that depends on how `stage` is updated (D42). That is known once delivery has reported on it.
 pub(super) fn examine_for(stage: &Stage, policy: &mut Policy) {
-    let is_reported = stage.status.as_ref().is_some_and(|status| !status.conditions.is_empty());
+    let conditions = stage.status.as_ref().map_or(&[][..], |status| &status.conditions);
+    // While an agent does not act, the conditions are those of the hub.
+    let is_by_agent = || condition(conditions, READY).is_some_and(|ready| ready.status != "Unknown");
+    let is_reported = !conditions.is_empty() && (!stage.has(&CLUSTER) || is_by_agent());
     let mistake = policy.rollout().filter(|_| is_reported).and_then(|rollout| {
         let (name, checks) = (stage.name_any(), || rollout.checks.iter());
         if !has_application(stage) {

@@ -90,6 +90,7 @@ pub(super) fn raised(mut spec: AnchorSpec, stage: &DeliveredStage) -> AnchorSpec
     if let Some(record) = active_of(stage) {
         spec.committing.take_if(|id| *id == record.vector_deployment);
         spec.active = Some(record.clone());
+        spec.vector_history = stage.status.iter().flat_map(|status| status.vector_history.clone()).collect();
     }
     spec
 }

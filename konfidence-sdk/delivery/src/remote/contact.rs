@@ -100,8 +100,8 @@ impl Contact {
                 return None;
             } else {
                 format!(
-                    "the admin of the cluster {cluster} has not allowed the namespace {namespace}; run {join}, and ask that \
-                     admin to upgrade the agent with the new values"
+                    "the admin of the cluster {cluster} has not allowed the namespace {namespace}; ask that admin to upgrade \
+                     the agent with the values from {join}"
                 )
             };
             Some((NamespaceNotAllowed, message))

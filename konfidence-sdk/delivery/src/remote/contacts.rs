@@ -18,7 +18,7 @@ use konfidence_types::cluster::lease::{DURATION, PREFIX};
 use konfidence_types::cluster::{CLUSTER, CONNECTED};
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
 
-use super::{Contact, MOVE, note_unknown};
+use super::{Contact, MOVE, anchor, note_unknown};
 use crate::steps::STYLE;
 
 domain_store! {
@@ -82,7 +82,12 @@ impl Snapshot {
                 format!("correct the target, or run `konfidence cluster join {cluster} --landscape PROJECT/LANDSCAPE`");
             return (UnknownCluster, format!("no cluster {cluster} has joined; {remedy}"));
         };
-        contact.obstacle_in(self.stage.metadata.namespace.as_deref().unwrap_or_default(), now).unwrap_or_else(|| {
+        let is_changing = anchor::active_of(&self.stage).is_some_and(|it| it.vector != self.stage.spec.vector);
+        let remark =
+            if is_changing { "; a canary loses its share meanwhile, whatever its rollout last reported" } else { "" };
+        let obstacle = contact.obstacle_in(self.stage.metadata.namespace.as_deref().unwrap_or_default(), now);
+        let obstacle = obstacle.map(|(reason, message)| (reason, message + remark));
+        obstacle.unwrap_or_else(|| {
             let rivalry = contact.rivalry(now).map(|it| format!("; {it}")).unwrap_or_default();
             (
                 InContact,

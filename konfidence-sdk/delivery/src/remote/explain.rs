@@ -3,12 +3,17 @@
 use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::kernel::Fact;
 use konfidence_sdk_core::kernel::FactState::{Blocked, Done, Failed, Note, Waiting};
-use konfidence_types::cluster::{CLUSTER, CONNECTED, HELD};
+use konfidence_types::cluster::{CLUSTER, CONNECTED, HELD, POD_FAILING};
 use konfidence_types::condition_type::{READY, SERVING, STALLED};
 use konfidence_types::delivery::DeliveredStage;
 use konfidence_types::{Conditions, StageReason};
 
 use crate::release_steps;
+
+/// Returns the remark that goes with a message of the agent of `cluster`, whose rules write it as if there were no other.
+pub fn where_to_look(cluster: &str) -> String {
+    format!("its pods, Services and objects of Flux are in the cluster {cluster}, so run `kubectl` and `flux` there")
+}
 
 /// Returns the facts about its cluster, what it serves and what it waits for.
 pub(crate) fn reported(stage: &DeliveredStage) -> Vec<Fact> {
@@ -21,7 +26,7 @@ pub(crate) fn reported(stage: &DeliveredStage) -> Vec<Fact> {
     let verdict = if connected.status == "True" { Done } else { Blocked };
     let contact = Fact::new("cluster", verdict, &connected.message)
         .detail("reason", &*connected.reason)
-        .detail("cluster", cluster);
+        .detail("cluster", &*cluster);
     let held = stage.condition(HELD).map(|it| Fact::new("held", Blocked, &it.message).detail("reason", &*it.reason));
     if verdict == Blocked || held.is_some() {
         return [contact].into_iter().chain(held).collect();
@@ -45,5 +50,9 @@ pub(crate) fn reported(stage: &DeliveredStage) -> Vec<Fact> {
             .detail("reason", &*it.reason)
             .detail("since", since)
     });
-    [contact].into_iter().chain(serving).chain(release_steps(stage.conditions())).chain(wait).collect()
+    let pod =
+        stage.condition(POD_FAILING).map(|it| Fact::new("reported", Note, &it.message).detail("reason", &*it.reason));
+    let place = wait.as_ref().map(|_| Fact::new("reported", Note, where_to_look(&cluster)));
+    let steps = release_steps(stage.conditions());
+    [contact].into_iter().chain(serving).chain(steps).chain(wait).chain(pod).chain(place).collect()
 }

@@ -6,32 +6,32 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::to_the_second;
 use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::kernel::ApiVerb::{Create, Delete, Get, Patch};
+use konfidence_sdk_core::kernel::ApiVerb::{Create, Delete, Get, List, Patch};
 use konfidence_sdk_core::kernel::{
     CheckResult, Decision, Domain, Facts, KindUse, KindVisitor, NoEffect, Notes, Plan, Reader, Seen, Step, Write,
     domain_store, keys,
 };
 use konfidence_sdk_core::store::{Key, Object, ObjectStore, Query, StoreError, Version};
-use konfidence_types::cluster::{Anchor, CONNECTED, ClusterReason, HELD, RESUME};
+use konfidence_types::cluster::{Anchor, AnchorSpec, CONNECTED, ClusterReason, HELD, POD_FAILING, Pod, RESUME};
 use konfidence_types::condition_type::{READY, SERVING, STALLED};
-use konfidence_types::delivery::{ActiveVector, DeliveredStage, StageVersion, VectorDeployment};
+use konfidence_types::delivery::{DeliveredStage, StageVersion, VectorDeployment};
 use konfidence_types::gateway::HttpRoute;
 use konfidence_types::{Conditions, Time};
 use kube::ResourceExt;
 
 use super::anchor::{self, Tie};
-use super::{note_unknown, withdrawal};
+use super::{note_unknown, pods, withdrawal};
 use crate::affected::by_stage_name;
 use crate::route::names;
 use crate::steps::STYLE;
 use crate::{route_name, stage_of, vector_id};
 
-/// Interval at which the route is read again while it names a vector that the hub has retired.
+/// Interval at which the route is read again while it names a vector that the hub has retired, and pods while a Stage waits.
 const LOOK_AGAIN: SignedDuration = SignedDuration::from_secs(10);
 
 domain_store! {
     /// The kinds that [`Keeper`] reads and writes. Its store is not [`Tethered`](super::Tethered).
-    pub trait KeeperStore: DeliveredStage, StageVersion, VectorDeployment, Anchor, HttpRoute
+    pub trait KeeperStore: DeliveredStage, StageVersion, VectorDeployment, Anchor, HttpRoute, Pod
 }
 
 /// The domain of an agent's anchors.
@@ -59,9 +59,14 @@ pub enum Action {
     DeleteAnchor,
 }
 
-/// The check that loads the snapshot again with live reads. Every write of this domain waits for it.
+/// A read that a decision asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Live;
+pub enum Check {
+    /// The snapshot again, with live reads. Every write of this domain waits for it.
+    Live,
+    /// The pods of the namespace.
+    Pods,
+}
 
 /// All that one decision reads.
 #[derive(Debug)]
@@ -73,6 +78,7 @@ pub struct Snapshot {
     /// The anchors of vectors that have no VectorDeployment.
     ownerless: Vec<Arc<Anchor>>,
     route: Option<Arc<HttpRoute>>,
+    pods: Option<Vec<Arc<Pod>>>,
 }
 
 impl Keeper {
@@ -91,8 +97,15 @@ impl Keeper {
         // The Stage is read after these, so it vouches for the hub on which a VectorDeployment was absent.
         let anchor = read.get(&anchor::key_of(key)).await?.present().cloned();
         let stage = read.get(key).await?;
-        let mut snapshot =
-            Snapshot { cluster: self.cluster.clone(), anchor, stage, versions: Vec::new(), ownerless, route: None };
+        let mut snapshot = Snapshot {
+            cluster: self.cluster.clone(),
+            anchor,
+            stage,
+            versions: Vec::new(),
+            ownerless,
+            route: None,
+            pods: None,
+        };
         if snapshot.tie() == Tie::Held {
             snapshot.versions = read.list(&Query::within(namespace).by(by_stage_name(), name)).await?.items;
         }
@@ -110,10 +123,13 @@ where
     Step::write(action, Write::delete(&Key::of(object), Version::of(object)))
 }
 
-/// Returns the write that gives `stage` these conditions and this record, unless it has them.
-fn report(stage: &DeliveredStage, notes: Notes, active: Option<&ActiveVector>) -> Option<Step<Keeper>> {
+/// Returns the write that gives `stage` these conditions and the record of this anchor, unless it has them.
+fn report(stage: &DeliveredStage, notes: Notes, anchor: Option<&AnchorSpec>) -> Option<Step<Keeper>> {
     let mut status = stage.status.clone().unwrap_or_default();
-    (status.conditions, status.active) = (notes.conditions, active.cloned().map(Into::into).or(status.active));
+    status.conditions = notes.conditions;
+    if let Some((anchor, record)) = anchor.and_then(|it| Some((it, it.active.clone()?))) {
+        (status.active, status.vector_history) = (Some(record.into()), anchor.vector_history.clone());
+    }
     let is_new = stage.status.as_ref() != Some(&status);
     is_new.then(|| {
         Step::write(Action::Report, Write::edit_status(stage, |it| it.status = Some(status))).with_events(notes.events)
@@ -154,9 +170,25 @@ impl Snapshot {
             }
             (Tie::Follows, _) => {
                 notes.remove(HELD);
+                self.note_pods(stage, &mut notes);
                 report(stage, notes, None).or_else(|| self.retire(stage, now, plan))
             }
             _ => None,
+        }
+    }
+
+    /// L25. The pods of a failed release are soon gone, so what was found stays until the Stage is ready or asks for another vector.
+    fn note_pods(&self, stage: &DeliveredStage, notes: &mut Notes) {
+        let is_outdated =
+            stage.condition(POD_FAILING).is_some_and(|it| it.observed_generation != stage.metadata.generation);
+        let found = self.pods.as_ref().zip(pods::waiting_since(stage));
+        match found.map(|(pods, since)| pods::failure(&stage.name_any(), pods, since)) {
+            Some(Some(failure)) => {
+                let message = format!("in the cluster {}, {failure}", self.cluster);
+                notes.set(POD_FAILING, true, ClusterReason::PodNotRunning, message);
+            }
+            None if !is_outdated && !stage.is(READY) => {}
+            _ => notes.remove(POD_FAILING),
         }
     }
 
@@ -188,7 +220,7 @@ impl Snapshot {
         if stage.is(CONNECTED) {
             note_unknown(&mut notes, ClusterReason::HubDiffers, &message);
         }
-        report(stage, notes, active).or_else(|| {
+        report(stage, notes, Some(&anchor.spec)).or_else(|| {
             // An annotation from an earlier hold, which a backup may bring back, has another time.
             stage.value(&RESUME).filter(|resumed| resumed == since)?;
             // Their conditions describe the cluster as it was at the time of the backup. Delivery makes them anew.
@@ -226,7 +258,7 @@ impl Domain for Keeper {
     type Key = Key<DeliveredStage>;
     type Snapshot = Snapshot;
     type Action = Action;
-    type Check = Live;
+    type Check = Check;
     type Effect = NoEffect;
     type Memory = ();
 
@@ -236,8 +268,15 @@ impl Domain for Keeper {
 
     fn decide(facts: &Facts<'_, Self>) -> Decision<Self> {
         let mut plan = Plan::default();
+        let followed = facts.snapshot.stage.present().filter(|_| facts.snapshot.tie() == Tie::Follows);
+        if let Some(since) = followed.and_then(|stage| pods::waiting_since(stage)) {
+            if after(since, LOOK_AGAIN) <= facts.now {
+                facts.settled(Check::Pods)?;
+            }
+            plan.wake_at(after(facts.now, LOOK_AGAIN));
+        }
         if let Some(step) = facts.snapshot.step(facts.now, &mut plan) {
-            facts.settled(Live)?;
+            facts.settled(Check::Live)?;
             plan.push(step);
         }
         plan.gone = plan.steps.is_empty() && plan.wake_up.is_none();
@@ -249,9 +288,12 @@ impl Domain for Keeper {
         read: &Reader<'_, Self::Store>,
         key: &Self::Key,
         snapshot: &mut Snapshot,
-        _: &Live,
+        check: &Check,
     ) -> Result<CheckResult, StoreError> {
-        *snapshot = self.read(read, key).await?;
+        match check {
+            Check::Live => *snapshot = Snapshot { pods: snapshot.pods.take(), ..self.read(read, key).await? },
+            Check::Pods => snapshot.pods = Some(read.optional().list(&Query::within(key.namespace())).await?.items),
+        }
         Ok(CheckResult::Agrees)
     }
 
@@ -267,5 +309,8 @@ impl Domain for Keeper {
         let anchor = Row::<Anchor>::watched(|_, it| keys(of_child(&it.key)));
         kinds.kind(anchor.indexed([by_stage_name()]).verbs([Get, Create, Patch, Delete]));
         kinds.kind(Row::<HttpRoute>::live().optional().verbs([Patch]));
+        let mut pod = Row::<Pod>::live().optional();
+        pod.verbs = [List].into();
+        kinds.kind(pod);
     }
 }

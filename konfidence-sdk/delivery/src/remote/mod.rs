@@ -3,7 +3,8 @@
 //! ```text
 //!   hub      Contacts   gives a Stage to a cluster, and says whether that cluster's agent is in contact
 //!   agent    Tethered   the store of its delivery, deployers and checks: it shows them only the Stages that they may follow
-//!            Keeper     holds a Stage that differs from its anchor, resumes it, and deletes the anchors of retired vectors
+//!            Keeper     holds a Stage that differs from its anchor, resumes it, deletes the anchors of retired vectors,
+//!                       and tells the hub why a pod does not run
 //!            withdraw   takes a canary's share back, with no request to the hub
 //! ```
 //!
@@ -15,12 +16,14 @@ mod contact;
 mod contacts;
 mod explain;
 mod keeper;
+mod pods;
 mod tethered;
 mod withdrawal;
 
 pub use contact::Contact;
 pub use contacts::{ContactStore, Contacts};
 pub(crate) use explain::reported;
+pub use explain::where_to_look;
 pub use keeper::{Keeper, KeeperStore};
 pub use tethered::{TetherStore, Tethered};
 pub use withdrawal::withdraw;

@@ -65,7 +65,9 @@ impl Rules<'_> {
             view.active_vector().is_none() && view.stage.value(&VERIFIED).as_deref() == Some(view.vector());
         let gates = if is_restored { Vec::new() } else { self.gates.of_traffic() };
         let skipped = self.gates.skipped_steps();
-        if !is_restored && skipped.is_none() && !view.cleared().is_some_and(|cleared| cleared.rollback) {
+        // L12: a Stage that is resumed asks anew for the vector that has never stopped serving.
+        let is_serving = view.is_remote() && view.active_vector().is_some_and(|it| it.vector == view.vector());
+        if !is_restored && !is_serving && skipped.is_none() && !view.cleared().is_some_and(|cleared| cleared.rollback) {
             draft.progress = self.current_progress();
         }
         let is_open = gates.iter().all(GateState::passes) && (draft.progress.is_none() || view.pause().is_none());

@@ -72,7 +72,8 @@ pub struct ServingOverview {
     /// The active vector, if there is one and `Ready` does not report its record as unreadable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vector: Option<String>,
-    /// Those of the conditions `Ready`, `Serving`, `Stalled`, `GatewayPending`, `SideBySide` and `Connected` that the Stage has.
+    /// Those of the conditions `Ready`, `Serving`, `Stalled`, `GatewayPending`, `SideBySide`, `Connected` and `PodFailing` that
+    /// the Stage has.
     pub conditions: Vec<Condition>,
     /// The cluster whose agent acts for it. `None`: it is in this one.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -143,6 +143,7 @@ fn serving(stage: &Stage) -> Option<ServingOverview> {
         konfidence_types::delivery::condition_type::GATEWAY_PENDING,
         konfidence_types::delivery::condition_type::SIDE_BY_SIDE,
         konfidence_types::cluster::CONNECTED,
+        konfidence_types::cluster::POD_FAILING,
     ];
     let conditions: Vec<_> = types.iter().filter_map(|type_| condition(&status.conditions, type_)).cloned().collect();
     let cluster = konfidence_types::cluster::CLUSTER.read(&stage.metadata).and_then(Result::ok);

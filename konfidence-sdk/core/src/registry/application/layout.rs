@@ -16,6 +16,7 @@ pub type Labels = BTreeMap<String, String>;
 /// Every vector has one, because the next vector may run beside it.
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[non_exhaustive]
 pub struct Layout {
     /// The Services that select a workload, by name.
     pub services: BTreeMap<String, Service>,
@@ -33,6 +34,7 @@ pub struct Layout {
 
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
 pub struct Service {
     pub selector: Labels,
     /// What it selects, as `KIND NAME`.
@@ -41,8 +43,9 @@ pub struct Service {
     pub ports: Vec<i32>,
 }
 
-#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(deny_unknown_fields)]
+#[non_exhaustive]
 pub struct Autoscaler {
     pub name: String,
     pub min: i32,
@@ -52,6 +55,7 @@ pub struct Autoscaler {
 /// The part that exists once for each vector. All names are those of the application, without the suffix.
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
 pub struct Copy {
     /// A hash of the stage's content, so a vector that returns finds its pods if they still run.
     pub id: String,
@@ -68,6 +72,7 @@ pub struct Copy {
 
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
 pub struct Deployment {
     /// The labels of its pods.
     pub labels: Labels,

@@ -11,7 +11,7 @@ use konfidence_types::deployer::DeployerReason::{Deploying, InvalidVector, Vecto
 use konfidence_types::extension::ADOPTED;
 
 use super::Rules;
-use super::phases::migration;
+use super::phases::{FETCHING, migration};
 use crate::components::RETRIES;
 use crate::in_place::progress::Progress;
 use crate::in_place::read::ReadApplication;
@@ -65,7 +65,7 @@ impl Rules<'_> {
             None => {}
         }
         let found = match reading.and_then(retried::Attempt::latest) {
-            None => Err((Deploying, "the vector is being read".into())),
+            None => Err((Deploying, FETCHING.into())),
             Some(Err(why)) => Err((VectorUnreadable, why.clone())),
             Some(Ok(found)) => (**found).clone().and_then(|it| self.fitting(it)).map_err(|why| (InvalidVector, why)),
         };

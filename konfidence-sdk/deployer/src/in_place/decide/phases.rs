@@ -21,6 +21,9 @@ const PATIENCE_WITH_PODS: SignedDuration = SignedDuration::from_secs(75);
 /// How long pods that have lost their users go on running, unless the Stage names a time.
 const DRAIN: SignedDuration = SignedDuration::from_secs(30);
 
+/// The report both while we read a vector and while Flux does. A restart forgets our read, and must not undo a report.
+pub(super) const FETCHING: &str = "the vector is being fetched";
+
 /// What a phase waits for, and for how long after its start failures of that are tolerated.
 type Awaited = (Progress, Option<SignedDuration>);
 

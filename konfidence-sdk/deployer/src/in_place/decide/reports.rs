@@ -12,7 +12,7 @@ use konfidence_types::deployer::DeployerReason::{
 use kube::core::ResourceExt;
 
 use super::Rules;
-use super::phases::migration;
+use super::phases::{FETCHING, migration};
 use crate::in_place::copy::{Running, object_name};
 use crate::in_place::flux::Role;
 use crate::in_place::progress::{Progress, Slot};
@@ -134,7 +134,7 @@ impl Rules<'_> {
             }
         }
         let (reason, doing) = match attempt.phase {
-            Phase::Fetch => (Deploying, "Flux fetches the vector".to_owned()),
+            Phase::Fetch => (Deploying, FETCHING.to_owned()),
             Phase::Stores if !attempt.is_in_place => (Preparing, "new stores and accounts are being created".into()),
             Phase::Stores => (Migrating, "what the migrations need is being created".into()),
             Phase::Migration(index) => (Migrating, format!("the migration {} runs", migration(&release, index))),

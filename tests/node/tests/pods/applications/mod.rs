@@ -11,7 +11,7 @@ use self::sample::{Requests, Sample};
 use crate::guide::blocks_of;
 use crate::shell::{attempt, run, until};
 
-const PAGE: &str = include_str!("../../../../../docs/application/guide.md");
+pub(crate) const PAGE: &str = include_str!("../../../../../docs/application/guide.md");
 
 pub(crate) fn commands(heading: &str) -> String {
     blocks_of(PAGE, heading, "sh").concat()

@@ -25,6 +25,7 @@ fn a_new_user_follows_the_guide() {
         assert!(printed.contains(line), "{line}\n{printed}");
     }
     mistakes(&hub);
+    a_lost_stage_comes_back(&hub);
 
     let install_agent = blocks_of(PAGE, "4.", "sh")[0];
     hub.run(&[install_agent, &commands("6.")].concat());
@@ -43,13 +44,35 @@ fn a_new_user_follows_the_guide() {
     hub.until("kubectl -n shop-us get stage us -o jsonpath={.status.active.vector}", "vector:1.1.0");
 }
 
+/// A release that fails says why on the hub, and the Stage is then made anew under a policy that checks a Service.
+fn a_lost_stage_comes_back(hub: &Hub) {
+    let policy = blocks_of(applications::PAGE, "Check each", "yaml")[0].replace("dev", "eu");
+    hub.run(&format!("kubectl apply -f - <<'END'\n{policy}END"));
+    let failure = hub.run(
+        "cp -R chart good; cp konfidence.yaml good.yaml; echo 'timeout: 30s' >>konfidence.yaml
+        sed -i 's/httpd, -f/httpd, --crash/' chart/templates/web.yaml
+        ! konfidence push --wait 2>&1; rm -r chart; mv good chart; mv good.yaml konfidence.yaml",
+    );
+    assert!(failure.contains("in the cluster eu, the pod web-") && failure.contains("exit code 1"), "{failure}");
+
+    hub.run("konfidence push --version 1.0.1 --wait; kubectl -n shop-eu delete stage eu; kubectl apply -f setup.yaml");
+    hub.until("konfidence status -n shop", "HubDiffers");
+    hub.run("konfidence promote to-eu 1.0.1 -n shop --reason restore");
+    hub.until("konfidence cluster resume stage/eu -n shop", "follows");
+    hub.run("kubectl -n shop-eu wait stage/eu --for condition=Ready --timeout 2m");
+}
+
 fn mistakes(hub: &Hub) {
     let helm =
         "helm --kube-context eu -n konfidence-system upgrade konfidence-agent $CHART --reuse-values -f eu.values.yaml";
     let (doctor, explain) = ("konfidence doctor --context eu", "konfidence explain stage/eu -n shop-eu");
     hub.refuses("konfidence cluster join ue --landscape shop/eu", "is not meant for the cluster ue");
-    hub.run(&format!("{helm} --set-file domains.agent.hub.ca=$REGISTRY_CA"));
-    hub.refuses(doctor, "the hub's certificate does not fit");
+    hub.refuses(&format!("{helm} --set-file domains.agent.hub.ca=$REGISTRY_CA --wait --timeout 15s"), "not ready");
+    hub.until(
+        "kubectl --context eu -n konfidence-system logs -l app.kubernetes.io/name=konfidence",
+        "certificate does not fit",
+    );
+    assert!(hub.run(doctor).contains("a pod of the agent is not ready"));
     hub.run(&format!("{helm} --set 'domains.agent.namespaces={{shop-other}}'"));
     hub.until(explain, "has not allowed the namespace shop-eu");
     hub.run(&format!("{helm} --wait; konfidence cluster join eu --revoke"));

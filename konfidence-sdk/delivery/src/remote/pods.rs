@@ -1,0 +1,63 @@
+//! Why a pod of a Stage does not run. Users of the hub cannot look at it, so its agent tells them (L25).
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use konfidence_sdk_core::condition::foreign;
+use konfidence_types::cluster::Pod;
+use konfidence_types::condition_type::READY;
+use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::delivery::label::DEPLOYMENT_NAME;
+use konfidence_types::{Conditions, StageReason};
+use kube::ResourceExt;
+use serde_json::Value;
+
+use crate::stage_of;
+
+/// Returns since when `stage` has been waiting, if pods can be the cause.
+pub(super) fn waiting_since(stage: &DeliveredStage) -> Option<Timestamp> {
+    let ready = stage.condition(READY)?;
+    matches!(
+        ready.reason.parse(),
+        Ok(StageReason::Deploying | StageReason::Activating | StageReason::ActiveVectorNotReady)
+    )
+    .then_some(ready.last_transition_time.0)
+}
+
+/// Describes the newest of `pods` that fails, unless it is another Stage's, or has ended before `since`.
+pub(super) fn failure(stage: &str, pods: &[Arc<Pod>], since: Timestamp) -> Option<String> {
+    let is_current = |pod: &&Arc<Pod>| {
+        pod.labels().get(DEPLOYMENT_NAME).is_none_or(|id| stage_of(id) == Some(stage))
+            && pod.metadata.deletion_timestamp.is_none()
+            && (pod.status["phase"] != "Failed" || pod.creation_timestamp().is_some_and(|time| time.0 >= since))
+    };
+    let failing = pods
+        .iter()
+        .filter(is_current)
+        .filter_map(|pod| Some((pod.creation_timestamp(), pod.name_any(), cause(&pod.status)?)));
+    failing.max().map(|(_, name, cause)| foreign(&format!("the pod {name} {cause}")))
+}
+
+/// A log may have secrets, so it stays in its cluster.
+fn cause(status: &Value) -> Option<String> {
+    let all = |field: &str| status[field].as_array().into_iter().flatten();
+    let said =
+        |it: &Value| ["reason", "message"].iter().filter_map(|field| it[field].as_str()).collect::<Vec<_>>().join(": ");
+    if let Some(it) = all("conditions").find(|it| it["type"] == "PodScheduled" && it["status"] == "False") {
+        return Some(format!("has no node ({})", said(it)));
+    }
+    all("initContainerStatuses").chain(all("containerStatuses")).filter(|it| it["ready"] != true).find_map(
+        |container| {
+            let (name, waiting) = (container["name"].as_str()?, &container["state"]["waiting"]);
+            let ended = container["state"].get("terminated").unwrap_or(&container["lastState"]["terminated"]);
+            match (ended["exitCode"].as_i64(), waiting["reason"].as_str()) {
+                (Some(code @ 1..), _) => {
+                    let reason = ended["reason"].as_str().unwrap_or("Error");
+                    Some(format!("fails: its container {name} has ended with the exit code {code} ({reason})"))
+                }
+                (_, None | Some("ContainerCreating" | "PodInitializing")) => None,
+                _ => Some(format!("cannot start its container {name} ({})", said(waiting))),
+            }
+        },
+    )
+}
