@@ -17,7 +17,7 @@ use crate::vocabulary::vocabulary;
 use crate::{Time, schema};
 
 pub(crate) fn kinds() -> Vec<Kind> {
-    vec![Kind::ours::<Anchor>(), Kind::foreign::<Lease>()]
+    vec![Kind::ours::<Anchor>(), Kind::foreign::<Lease>(), Kind::foreign::<Pod>()]
 }
 
 /// Stage: the cluster whose agent acts for it. The hub sets it, and its own delivery and deployers then leave the Stage alone.

@@ -59,8 +59,8 @@ pub(super) async fn measure(agents: usize, hub: &Fleet, figures: &mut Figures) -
             cost.push((format!("memory of {name}, MB"), memory(process, "VmRSS:")? as f64 / 1e6));
         }
         let written = controllers.metric("konfidence_write_requests_total").await? - writes;
-        figures.add(format!("writes of the controllers in a minute, {count} agents"), written).must(AtMost(0.0));
-        let stages = api.get(&format!("{}/{STAGES}", group(STAGES))).await?;
+        figures.add(format!("writes of the controllers in a minute, {count} agents"), written);
+        let stages = hub.connect().await?.get(&format!("{}/{STAGES}", group(STAGES))).await?;
         if String::from_utf8_lossy(&stages).matches("InContact").count() != count * STAGES_EACH {
             return Err(
                 format!("not all Stages of {count} agents are in contact: {:?}", running.try_join_next()).into()

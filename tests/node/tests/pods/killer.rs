@@ -51,8 +51,11 @@ fn run_for_one_write(domains: &str) {
     fs::write(&kubeconfig, format!("{contexts}\nclusters: [{{name: a, cluster: {{server: 'http://{address}'}}}}]"))
         .unwrap();
     let log = fs::File::options().create(true).append(true).open(node.join("log/killed.log")).unwrap();
-    let mut command =
-        Command::new(env::current_exe().unwrap().parent().unwrap().with_file_name("konfidence-controllers"));
+    // Checks call Services by name, so the process gets the resolver of a pod, in a mount namespace of its own.
+    let (resolver, mut command) = (node.join("killed.resolv.conf"), Command::new("unshare"));
+    fs::write(&resolver, "nameserver 10.99.0.1\nsearch cluster.local\noptions ndots:5\n").unwrap();
+    command.args(["--mount", "sh", "-c", r#"mount --bind "$0" /etc/resolv.conf && exec "$@""#]).arg(resolver);
+    command.arg(env::current_exe().unwrap().parent().unwrap().with_file_name("konfidence-controllers"));
     command.args([
         &format!("--domains={domains}"),
         "--leader-elect=false",
