@@ -23,7 +23,7 @@ data:
     end
     local ready = conditions.Ready
 
-    if obj.kind == "GateRecord" or obj.kind == "StageHistory" then
+    if obj.kind == "Anchor" or obj.kind == "GateRecord" or obj.kind == "StageHistory" then
       return health("Healthy")
     end
     if obj.kind == "VectorPromotion" then

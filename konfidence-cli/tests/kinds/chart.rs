@@ -21,7 +21,9 @@ fn one_dashboard_shows_every_domain_and_the_api() {
     if !tools::has(&["helm"], "the dashboard") {
         return;
     }
-    let mut values: Vec<_> = domains::ALL.iter().map(|it| format!("domains.{}.enabled=true", it.name)).collect();
+    // An agent is a release of its own, whose metrics are those of the domains beside it.
+    let of_hub = || domains::ALL.iter().filter(|it| it.name != "agent");
+    let mut values: Vec<_> = of_hub().map(|it| format!("domains.{}.enabled=true", it.name)).collect();
     values
         .push("monitoring.dashboard=true,api.enabled=true,api.behindProxy=true,api.publicUrl=https://a.example".into());
     values.push("domains.application.registry=registry.example/shop".into());
@@ -30,7 +32,7 @@ fn one_dashboard_shows_every_domain_and_the_api() {
     let panels = dashboard["panels"].as_array().unwrap();
 
     // Landscapes and applications have no metrics of their own, and appear in the panels of the process and of delivery.
-    for domain in domains::ALL.iter().filter(|it| !["application", "landscape"].contains(&it.name)) {
+    for domain in of_hub().filter(|it| !["application", "landscape"].contains(&it.name)) {
         let table = fs::read_to_string(format!("{ROOT}/deploy/chart/domains/{}/monitoring.yaml", domain.name)).unwrap();
         let title = serde_saphyr::from_str::<Value>(&table).unwrap()["panels"][0]["title"].take();
         assert!(panels.iter().any(|panel| panel["title"] == title), "{}", domain.name);

@@ -27,7 +27,9 @@ fn every_kind_is_listed_explained_and_judged() {
         kubectl -n bakery create secret generic chat --from-literal url=http://127.0.0.1:0
         create() { printf 'apiVersion: konfidence.cloud/v1alpha1\\nkind: %s\\nmetadata: {name: chat}\\nspec: %s\\n' \"$@\" | kubectl -n bakery create -f -; }
         create Notifier '{type: Slack, secretRef: {name: chat}, events: [Aborted]}'
-        create GateRecord '{type: Vote, stage: eu/prod, vector: rye, author: {name: ada}}'");
+        create GateRecord '{type: Vote, stage: eu/prod, vector: rye, author: {name: ada}}'
+        printf 'apiVersion: agent.konfidence.cloud/v1alpha1\\nkind: Anchor\\nmetadata: {name: chat}\\nspec: {cluster: eu, stage: prod}' |
+            kubectl -n bakery create -f -");
     for kind in catalogue::ours() {
         let objects = list(&world, kind);
         assert!(!objects.is_empty(), "this test has no {}", kind.plural_noun);

@@ -76,5 +76,7 @@ fn explain(anchor: &Anchor) -> Fact {
         }
         Some(_) => (FactState::Done, "the agent follows it"),
     };
-    Fact::new("anchor", state, format!("{object} stands for the Stage {}: {text}", spec.stage)).object(object)
+    Fact::new("anchor", state, format!("{object} stands for the Stage {}: {text}", spec.stage))
+        .object(object)
+        .detail("cluster", &*spec.cluster)
 }
