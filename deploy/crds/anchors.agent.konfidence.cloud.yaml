@@ -6,8 +6,6 @@ metadata:
 spec:
   group: agent.konfidence.cloud
   names:
-    categories:
-    - konfidence
     kind: Anchor
     plural: anchors
     singular: anchor
@@ -235,6 +233,7 @@ spec:
                   The vectors that have been active, newest first, to which a restored Stage can
                   be rolled back.
                 items:
+                  pattern: ^[^\x00-\x1f\x7f-\x9f]*$
                   type: string
                 type: array
             required:

@@ -63,13 +63,13 @@ vocabulary! {
 }
 
 /// What an agent remembers of an object on the hub.
+// It has no category: no role of users reads it, so `kubectl get konfidence` would fail for them.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[kube(
     group = "agent.konfidence.cloud",
     version = "v1alpha1",
     kind = "Anchor",
     namespaced,
-    category = "konfidence",
     derive = "PartialEq",
     attr = "cfg_attr(true, non_exhaustive)",
     doc = "In an agent's cluster, the owner that stands for a Stage or a vector of the hub. Deleting it deletes what it owns.",
@@ -98,6 +98,7 @@ pub struct AnchorSpec {
     pub active: Option<ActiveVector>,
     /// The vectors that have been active, newest first, to which a restored Stage can be rolled back.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(inner(regex(pattern = schema::NO_CONTROL_CHARACTERS)))]
     pub vector_history: Vec<String>,
     /// The id of the vector whose commit the agent has sent last, until the hub shows that vector as active.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -13,9 +13,9 @@ fn crd(kind: &str) -> CustomResourceDefinition {
     crds::including_optional().into_iter().find(|crd| crd.spec.names.kind == kind).unwrap()
 }
 
-/// Records of what has happened have no state.
+/// Records of what has happened have no state, and neither has what an agent remembers.
 fn has_status(kind: &str) -> bool {
-    !["GateRecord", "StageHistory"].contains(&kind)
+    !["Anchor", "GateRecord", "StageHistory"].contains(&kind)
 }
 
 #[test]
@@ -25,10 +25,12 @@ fn u1_kinds_have_their_group_scope_and_categories() {
         let [version] = crd.spec.versions.as_slice() else { panic!("{} has several versions", crd.spec.names.kind) };
         let expected = match crd.spec.names.plural.as_str() {
             "upgradeplans" | "upgraderuns" => ["platform.syntasso.io", "v1alpha1", "Cluster"],
+            "anchors" => ["agent.konfidence.cloud", VERSION, "Namespaced"],
             _ => [GROUP, VERSION, "Namespaced"],
         };
         assert_eq!([&crd.spec.group, &version.name, &crd.spec.scope], expected);
-        assert_eq!(crd.spec.names.categories.unwrap(), ["konfidence", "kden"]);
+        let categories: &[&str] = if crd.spec.names.kind == "Anchor" { &[] } else { &["konfidence", "kden"] };
+        assert_eq!(crd.spec.names.categories.unwrap_or_default(), categories);
         assert_eq!(
             version.subresources.as_ref().is_some_and(|it| it.status.is_some()),
             has_status(&crd.spec.names.kind)
@@ -151,6 +153,9 @@ fn no_vector_that_is_stored_has_control_characters() {
     assert_eq!(
         fields,
         [
+            "Anchor spec.active.kept.vector",
+            "Anchor spec.active.vector",
+            "Anchor spec.vectorHistory[]",
             "GateRecord spec.vector",
             "Stage spec.vector",
             "Stage status.active.kept.vector",

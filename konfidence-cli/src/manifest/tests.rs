@@ -23,7 +23,7 @@ async fn manifests_of_the_repository_are_valid_and_defaulted() {
     let folders = [repository().join("examples/three-stages"), repository().join("deploy/crds")];
     let manifests = read_and_check(&folders, &Setup::default()).await.expect("valid");
     let kinds = |wanted: &str| manifests.iter().filter(|manifest| manifest.kind.kind == wanted).count();
-    assert_eq!((kinds("Stage"), kinds("VectorPromotionConfig"), kinds("CustomResourceDefinition")), (3, 3, 15));
+    assert_eq!((kinds("Stage"), kinds("VectorPromotionConfig"), kinds("CustomResourceDefinition")), (3, 3, 16));
 
     let (_server, client) = server();
     for namespace in ["bakery-lab", "bakery-eu"] {
