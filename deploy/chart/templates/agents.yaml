@@ -1,18 +1,18 @@
 {{- $release := include "konfidence.release" . | fromJson }}
-{{- range $domain := $release.domains }}
+{{- range $name, $domain := $release.domains }}
 
 {{- /* On a hub: the roles that `konfidence cluster join` finds by their label, and binds to the account of an agent. */}}
 {{- with $agents := .agents }}
-{{- $landscape := list (dict "apiGroups" (list "") "resources" (list "events") "verbs" (list "create")) }}
+{{- $work := list (dict "apiGroups" (list "") "resources" (list "events") "verbs" (list "create")) }}
 {{- range .domains }}
   {{- range ($.Files.Get (printf "permissions/%s.yaml" .) | fromYaml).rules }}
-    {{- if and (has $domain.group .apiGroups) (not (has (first .resources) $agents.without)) }}{{ $landscape = append $landscape . }}{{ end }}
+    {{- if and (has $domain.group .apiGroups) (not (has (first .resources) $agents.without)) }}{{ $work = append $work . }}{{ end }}
   {{- end }}
 {{- end }}
 {{- $names := list }}
 {{- range .definitions }}{{ $names = append $names (printf "%s.%s" . $domain.group) }}{{ end }}
 {{- $definitions := dict "apiGroups" (list "apiextensions.k8s.io") "resources" (list "customresourcedefinitions") "resourceNames" $names "verbs" (list "get" "list" "watch") }}
-{{- range $role, $rules := dict "landscape" (uniq $landscape) "definitions" (list $definitions) }}
+{{- range $role, $rules := dict "stages" (uniq $work) "definitions" (list $definitions) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -30,18 +30,31 @@ rules:
 {{- if and .hubGroup (not .hubSecret) }}
 {{- $hub := .hub | default dict }}
 {{- range list "url" "namespace" "token" }}
-  {{- if not (get $hub .) }}{{ fail (printf "domains.agent.hub.%s is missing: use the values from `konfidence cluster join`, or name a Secret in domains.agent.hubSecret" .) }}{{ end }}
+  {{- if not (get $hub .) }}{{ fail (printf "domains.%s.hub.%s is missing: use the values from `konfidence cluster join`, or name a Secret in domains.%s.hubSecret" $name . $name) }}{{ end }}
 {{- end }}
-{{- $cluster := dict "server" $hub.url }}
-{{- with $hub.ca }}{{ $_ := set $cluster "certificate-authority-data" (b64enc .) }}{{ end }}
 ---
 apiVersion: v1
 kind: Secret
 {{ include "konfidence.metadata" (list $ (printf "%s-hub" $.Release.Name) $.Release.Namespace) }}
 data:
-  kubeconfig: {{ dict "apiVersion" "v1" "kind" "Config" "current-context" "hub"
-    "clusters" (list (dict "name" "hub" "cluster" $cluster))
-    "users" (list (dict "name" "agent" "user" (dict "token" $hub.token)))
-    "contexts" (list (dict "name" "hub" "context" (dict "cluster" "hub" "user" "agent" "namespace" $hub.namespace))) | toJson | b64enc }}
+  kubeconfig: {{ include "konfidence.kubeconfig" $hub | fromYaml | toJson | b64enc }}
 {{- end }}
+{{- end }}
+
+{{- /* A kubeconfig with one context. Takes a map with `url`, `ca`, `namespace` and `token`. */}}
+{{- define "konfidence.kubeconfig" }}
+apiVersion: v1
+kind: Config
+current-context: hub
+clusters:
+- name: hub
+  cluster:
+    server: {{ toJson .url }}
+    {{- with .ca }}
+    certificate-authority-data: {{ b64enc . | quote }}
+    {{- end }}
+users:
+- {name: agent, user: {token: {{ toJson .token }}}}
+contexts:
+- {name: hub, context: {cluster: hub, user: agent, namespace: {{ toJson .namespace }}}}
 {{- end }}

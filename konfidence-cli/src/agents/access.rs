@@ -58,7 +58,7 @@ impl<'a> Hub<'a> {
                 listed => listed.map_err(|error| cluster.failure(error))?.items,
             };
         let role = |kind: &str| roles.iter().find(|it| it.labels()[ROLE] == kind);
-        let found = role("landscape").zip(role("definitions")).and_then(|(landscape, definitions)| {
+        let found = role("stages").zip(role("definitions")).and_then(|(landscape, definitions)| {
             let (namespace, landscape_role) = (landscape.labels().get(NAMESPACE)?.clone(), landscape.name_any());
             Some(Self { cluster, namespace, landscape_role, definitions_role: definitions.name_any() })
         });

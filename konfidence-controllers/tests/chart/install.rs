@@ -29,9 +29,9 @@ fn the_chart_is_clean_and_refuses_wrong_values() {
         shell.fails(&format!("helm template deploy/chart --set '{values}'"), message);
     }
     assert_eq!(shell.run("find deploy -type l"), "", "agents that pack a checkout drop links");
-    // Kubernetes has policies too, so that word counts only as a value or a key.
-    let named = shell
-        .attempt(r#"ls deploy/chart/domains | sed 's/^policy$/"&"\ndomains.&/' | grep -rwif - deploy/chart/templates"#);
+    // The words policy, cluster and agent do not only name domains, so they count only as a value or a key.
+    let words = r#"ls deploy/chart/domains | sed -E 's/^(policy|cluster|agent)$/"&"\ndomains.&/'"#;
+    let named = shell.attempt(&format!("{words} | grep -rwif - deploy/chart/templates"));
     assert_eq!(named, Err(String::new()), "the templates name no domain");
 }
 

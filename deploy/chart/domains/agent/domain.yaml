@@ -1,4 +1,5 @@
 group: agent.konfidence.cloud
+definitions: [anchors]
 hubGroup: konfidence.cloud
 runs: [agent, application, delivery, deployer]
 replaces: [landscape, promotion]
