@@ -9,11 +9,12 @@ use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::condition_type::{SIDE_BY_SIDE, VECTOR_DEPLOYED};
 use konfidence_types::delivery::{DeploymentResult, DeploymentResults, VectorDeployment};
 use kube::ResourceExt;
+use serde_json::json;
 
 use super::objects::{items, text};
 use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
-use crate::format::complain;
+use crate::format::{ObjectFormat, complain};
 use crate::kind::Kind;
 use crate::name;
 use crate::policy::Subject;
@@ -38,6 +39,10 @@ pub(crate) struct Preview {
     /// The local port [default: a free one]
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
+
+    /// Print the Service and its port as data, and open nothing
+    #[arg(short, long, value_enum, conflicts_with = "port")]
+    output: Option<ObjectFormat>,
 
     #[command(flatten)]
     cluster: ClusterArgs,
@@ -69,7 +74,14 @@ impl Preview {
             complain(format!("warning: {why}"));
         }
         let (service, port) = choose(results, self.service.as_deref()).map_err(Failure::Usage)?;
-        if let Some(Ok(remote)) = CLUSTER.read(&stage.metadata) {
+        let remote = CLUSTER.read(&stage.metadata).and_then(Result::ok);
+        if let Some(format) = self.output {
+            let vector = &deployment.spec.vector;
+            return format.print(
+                &json!({"vector": vector, "cluster": remote, "namespace": namespace, "service": service, "port": port}),
+            );
+        }
+        if let Some(remote) = remote {
             return Err(Failure::Refused(format!(
                 "{name} runs in the cluster {remote}: run `kubectl port-forward -n {namespace} service/{service} :{port}` there"
             )));

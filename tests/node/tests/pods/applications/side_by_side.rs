@@ -85,6 +85,9 @@ pub(super) fn follow_the_guide(go: &str) {
     let opened =
         run(&format!("timeout 1m {} & curl -s --retry 20 --retry-connrefused localhost:8080; kill $!", preview.trim()));
     assert!(opened.ends_with("web 2, cart 2\n"), "{opened}");
+    let named: serde_json::Value = serde_json::from_str(&run("konfidence preview stage/dev -n shop -o json")).unwrap();
+    let service = format!("{}:{}", named["service"].as_str().unwrap(), named["port"]);
+    assert_eq!(run(&ask.replace("web:80", &service)), "web 2, cart 2\n");
     assert_eq!(run(ask), "web 1, cart 1\n");
     run(release);
     assert_eq!(run(ask), "web 2, cart 2\n");
