@@ -134,6 +134,22 @@ async fn w74_w128_a_failed_stage_is_not_green_and_needs_somebody() {
     assert!(home.contains("dev in lab") && home.contains("No flour"), "{home}");
 }
 
+/// L23
+#[tokio::test]
+async fn a_stage_names_its_cluster_and_is_not_green_without_contact() {
+    let server = Server::start("dev --listen 127.0.0.1:0 --console 127.0.0.1:0").await;
+    let (project, dev) = (Project::with_candidates(&server, "far").await, objects("far-lab", "stages/dev"));
+    server.kube("PATCH", &dev, &json!({"metadata": {"annotations": {"konfidence.cloud/cluster": "eu"}}})).await;
+    let silent = json!({"type": "Connected", "status": "False", "reason": "AgentSilent", "message": "last contact <b>at noon", "lastTransitionTime": "2026-03-02T05:00:00Z"});
+    browser::until(async || {
+        server.kube("PATCH", &format!("{dev}/status"), &json!({"status": {"conditions": [silent]}})).await;
+        let page = project.api.send("GET", "/p/far/stages/lab/dev", "").await.text();
+        let shown = ["No contact", "<dt>Cluster</dt><dd><code>eu</code>", "last contact &lt;b&gt;at noon"];
+        shown.iter().all(|it| page.contains(it)).then_some(()).ok_or(page)
+    })
+    .await;
+}
+
 #[tokio::test]
 async fn w71_the_history_names_who_rolled_back() {
     let project = Project::with_candidates(Server::shared().await, "back").await;
