@@ -172,7 +172,7 @@ impl Arguments {
         let election = Election::new(namespace, identity(&self.name)).with_lease_seconds(self.lease_seconds);
         if let Some(hub) = hub {
             let setup = agent::Setup { hub, own: client, domains, flags, context, tuning, election };
-            return setup.run(self.leader_elect, listener, &stop).await.map_err(StartError::Domain);
+            return Box::pin(setup.run(self.leader_elect, listener, &stop)).await.map_err(StartError::Domain);
         }
         let process =
             Process::new(client).with_clock(clock).with_tuning(tuning).with_telemetry(Arc::new(metrics.clone()));
