@@ -11,7 +11,7 @@ use super::icons::icon;
 use super::links::{end_link, vector_link};
 use super::parts::{DONE, NOTE, Opener, card, empty, heading, nothing, paged, table, title};
 use super::states::{stage_look, stage_state, version_of};
-use super::text::{Marks, at, ends, plural, reference};
+use super::text::{Marks, at, ends, plural, reference, sentence};
 use super::{Page, facts, policies, rollout, stage_dialogs, timeline, vectors};
 use crate::problem::{Answer, Problem};
 use crate::read::{self, Area, Call};
@@ -115,7 +115,11 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                         }
                         @if let Some(cluster) = cluster {
                             dt { "Cluster" }
-                            dd { code { (cluster.details["cluster"].as_str().unwrap_or_default()) } div.dim { (cluster.text) } }
+                            dd {
+                                code { (cluster.details["cluster"].as_str().unwrap_or_default()) }
+                                // Otherwise the callout has said it.
+                                @if cluster.state == FactState::Done { div.dim { (sentence(&cluster.text)) } }
+                            }
                         }
                         @if let Some(gateway) = gateway { dt { "Gateway" } dd { code { (gateway) } } }
                     }

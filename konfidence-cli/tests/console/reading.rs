@@ -137,14 +137,16 @@ async fn w74_w128_a_failed_stage_is_not_green_and_needs_somebody() {
 /// L23
 #[tokio::test]
 async fn a_stage_names_its_cluster_and_is_not_green_without_contact() {
-    let server = Server::start("dev --listen 127.0.0.1:0 --console 127.0.0.1:0").await;
-    let (project, dev) = (Project::with_candidates(&server, "far").await, objects("far-lab", "stages/dev"));
-    server.kube("PATCH", &dev, &json!({"metadata": {"annotations": {"konfidence.cloud/cluster": "eu"}}})).await;
-    let silent = json!({"type": "Connected", "status": "False", "reason": "AgentSilent", "message": "last contact <b>at noon", "lastTransitionTime": "2026-03-02T05:00:00Z"});
+    let arguments = "dev --listen 127.0.0.1:0 --console 127.0.0.1:0 --domains promotion,landscape,delivery,cluster";
+    let server = Server::start(arguments).await;
+    let project = Project::with_candidates(&server, "far").await;
+    let lease = json!({"metadata": {"name": "agent.eu"}, "spec": {"renewTime": "2020-03-02T05:00:00.000000Z"}});
+    server.kube("POST", "/apis/coordination.k8s.io/v1/namespaces/konfidence-system/leases", &lease).await;
+    let target = json!({"type": "konfidence.cloud/application", "connection": {"type": "agent", "cluster": "eu"}});
+    project.create("far-lab", "DeploymentTarget", "eu", target).await;
     browser::until(async || {
-        server.kube("PATCH", &format!("{dev}/status"), &json!({"status": {"conditions": [silent]}})).await;
         let page = project.api.send("GET", "/p/far/stages/lab/dev", "").await.text();
-        let shown = ["No contact", "<dt>Cluster</dt><dd><code>eu</code>", "last contact &lt;b&gt;at noon"];
+        let shown = ["No contact", "<dt>Cluster</dt><dd><code>eu</code>", "last in contact at", "2020-03-02T05:00"];
         shown.iter().all(|it| page.contains(it)).then_some(()).ok_or(page)
     })
     .await;

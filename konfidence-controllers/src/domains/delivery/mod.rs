@@ -10,6 +10,7 @@ use konfidence_sdk::clock::Clock;
 use konfidence_sdk::delivery::{Delivery, Settings, Unit};
 use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::store::{Key, Object, ObjectStore};
+use konfidence_sdk::types::cluster::CLUSTER;
 use konfidence_sdk::types::delivery::{
     DeliveredStage, DeploymentTarget, StageVersion, StageVersionSpec, VectorActivation,
 };
@@ -90,8 +91,11 @@ async fn explain_stage(
     settings: Settings,
     key: Key<DeliveredStage>,
 ) -> Explained {
-    // Only delivery writes this condition. Where it does not run, its next steps would never be taken.
-    if store.get(&key).await?.is_none_or(|stage| stage.condition(condition_type::READY).is_none()) {
+    // Only delivery writes this condition. Where it does not run, its next steps would never be taken. A Stage in another
+    // cluster has no next steps here, and is explained before its agent has reported.
+    let is_delivered =
+        |it: &DeliveredStage| it.condition(condition_type::READY).is_some() || CLUSTER.read(&it.metadata).is_some();
+    if store.get(&key).await?.is_none_or(|stage| !is_delivered(&stage)) {
         return Ok(None);
     }
     let unit = Unit::Stage(Key::new(key.namespace(), key.name()));
