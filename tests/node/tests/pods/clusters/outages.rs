@@ -206,9 +206,13 @@ fn cuts(hub: &Hub, clients: &Clients) {
     step();
 
     hub.run(&format!("kubectl --context eu create {WITHHOLD}"));
+    // The API server takes a second to load a policy, in which the flip would be committed.
+    let probe = "patch httproute konfidence-stage-prod --subresource status --type merge -p {} --dry-run=server";
+    hub.until(&format!("! kubectl --context eu -n far-eu {probe} 2>&1"), "withhold");
     hub.until("konfidence -n far continue stage/prod --step 3", "");
     hub.until(ROUTED, ":1.1.0");
     assert_only(clients, "1.1.0");
+    assert!(hub.run(ACTIVE).ends_with(":1.0.0"), "the commit is not withheld");
     hub.link.cut(true);
     hub.run(RESTART_AGENT);
     hub.until(ROUTED, ":1.0.0");
