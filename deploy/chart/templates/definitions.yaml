@@ -17,7 +17,8 @@
 {{- end }}
 {{- range $group := uniq $groups }}
 {{- range $path, $_ := $.Files.Glob (printf "definitions/*.%s.yaml" $group) }}
-{{- if not (has (base $path) $unwanted) }}
+{{- /* The pattern also matches the files of a group whose name ends with this one. */}}
+{{- if and (eq (splitn "." 2 (base $path))._1 (printf "%s.yaml" $group)) (not (has (base $path) $unwanted)) }}
 {{- $keep := dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Delete=false,Prune=false" }}
 ---
 {{- $definition := merge ($.Files.Get $path | fromYaml) (dict "metadata" (dict "annotations" $keep)) }}

@@ -1,5 +1,4 @@
 group: agent.konfidence.cloud
-definitions: [anchors]
 hubGroup: konfidence.cloud
 runs: [agent, application, delivery, deployer]
 replaces: [landscape, promotion]
