@@ -239,7 +239,8 @@ fn serving_notes(overview: &ServingOverview) -> Vec<String> {
     // Without contact, `Ready` has that message.
     let contact =
         condition(&overview.conditions, CONNECTED).filter(|it| it.status == "True").map(|it| it.message.clone());
-    let pod = condition(&overview.conditions, POD_FAILING).map(|it| it.message.clone());
+    // What a silent agent has last said about a pod may no longer be true.
+    let pod = condition(&overview.conditions, POD_FAILING).filter(|_| contact.is_some()).map(|it| it.message.clone());
     let place = overview.cluster.as_deref().filter(|_| ready.is_some_and(|it| it.status == "False")).map(where_to_look);
     contact.into_iter().chain(ready.map(line)).chain(serving).chain(pod).chain(place).collect()
 }

@@ -10,7 +10,7 @@ use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_types::cluster::ClusterReason::{
     self, ClusterChanged, HubDiffers, NamespaceNotAllowed, Removed, UnknownCluster, VersionSkew,
 };
-use konfidence_types::cluster::POD_FAILING;
+use konfidence_types::cluster::{CONNECTED, POD_FAILING};
 use konfidence_types::condition_type::{READY, STALLED};
 use konfidence_types::delivery::condition_type::SIDE_BY_SIDE;
 use konfidence_types::delivery::{DeliveredStage, ReleaseStep};
@@ -95,7 +95,8 @@ async fn look(cluster: &Cluster, rendered: &Rendered, vector: &str) -> Result<St
     let Some(ready) = stage.condition(READY).filter(|it| it.observed_generation == stage.metadata.generation) else {
         return Ok(State::Moves(String::new()));
     };
-    let pod = stage.condition(POD_FAILING).map(|it| format!("; {}", it.message)).unwrap_or_default();
+    let pod = stage.condition(POD_FAILING).filter(|it| it.observed_generation == stage.metadata.generation);
+    let pod = pod.filter(|_| stage.is(CONNECTED)).map(|it| format!("; {}", it.message)).unwrap_or_default();
     let place = rendered.cluster.as_deref().map(|it| format!("; {}", where_to_look(it))).unwrap_or_default();
     match ready.reason.parse() {
         Ok(StageReason::Active) => Ok(State::Serves),
