@@ -117,7 +117,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                             dt { "Cluster" }
                             dd {
                                 code { (cluster.details["cluster"].as_str().unwrap_or_default()) }
-                                // Otherwise the callout has said it.
+                                // A lack of contact is shown in the callout above.
                                 @if cluster.state == FactState::Done { div.dim { (sentence(&cluster.text)) } }
                             }
                         }

@@ -27,7 +27,7 @@ pub(super) struct Hub<'a> {
     pub(super) cluster: &'a Cluster,
     /// The namespace of its controllers, and of the agents' accounts and Leases.
     pub(super) namespace: String,
-    landscape_role: String,
+    stages_role: String,
     definitions_role: String,
 }
 
@@ -58,9 +58,9 @@ impl<'a> Hub<'a> {
                 listed => listed.map_err(|error| cluster.failure(error))?.items,
             };
         let role = |kind: &str| roles.iter().find(|it| it.labels()[ROLE] == kind);
-        let found = role("stages").zip(role("definitions")).and_then(|(landscape, definitions)| {
-            let (namespace, landscape_role) = (landscape.labels().get(NAMESPACE)?.clone(), landscape.name_any());
-            Some(Self { cluster, namespace, landscape_role, definitions_role: definitions.name_any() })
+        let found = role("stages").zip(role("definitions")).and_then(|(stages, definitions)| {
+            let (namespace, stages_role) = (stages.labels().get(NAMESPACE)?.clone(), stages.name_any());
+            Some(Self { cluster, namespace, stages_role, definitions_role: definitions.name_any() })
         });
         found.ok_or_else(|| {
             let remedy = "name the hub with --context, or upgrade its chart with domains.cluster.enabled=true";
@@ -125,7 +125,7 @@ impl<'a> Hub<'a> {
     }
 
     pub(super) async fn grant(&self, grant: &Grant) -> Result<(), Failure> {
-        let mut binding = self.binding(&grant.cluster, "ClusterRole", &self.landscape_role);
+        let mut binding = self.binding(&grant.cluster, "ClusterRole", &self.stages_role);
         binding["metadata"] = json!({"annotations": {label::LANDSCAPE: grant.landscape}});
         self.apply(self.api::<RoleBinding>(&grant.namespace), &grant.cluster, binding).await.map(drop)
     }

@@ -10,7 +10,7 @@ use konfidence_types::{Conditions, StageReason};
 
 use crate::release_steps;
 
-/// Returns the remark that goes with a message of the agent of `cluster`, whose rules write it as if there were no other.
+/// Returns a hint that the objects which a message names are in `cluster`. Delivery's messages do not name a cluster themselves.
 pub fn where_to_look(cluster: &str) -> String {
     format!("its pods, Services and objects of Flux are in the cluster {cluster}, so run `kubectl` and `flux` there")
 }

@@ -12,7 +12,7 @@ use konfidence_sdk_core::kernel::{
     domain_store, keys,
 };
 use konfidence_sdk_core::store::{Key, Object, ObjectStore, Query, StoreError, Version};
-use konfidence_types::cluster::{Anchor, AnchorSpec, CONNECTED, ClusterReason, HELD, POD_FAILING, Pod, RESUME};
+use konfidence_types::cluster::{Anchor, AnchorSpec, CONNECTED, ClusterReason, HELD, Pod, RESUME};
 use konfidence_types::condition_type::{READY, SERVING, STALLED};
 use konfidence_types::delivery::{DeliveredStage, StageVersion, VectorDeployment};
 use konfidence_types::gateway::HttpRoute;
@@ -170,25 +170,10 @@ impl Snapshot {
             }
             (Tie::Follows, _) => {
                 notes.remove(HELD);
-                self.note_pods(stage, &mut notes);
+                pods::note(&self.cluster, stage, self.pods.as_deref(), &mut notes);
                 report(stage, notes, None).or_else(|| self.retire(stage, now, plan))
             }
             _ => None,
-        }
-    }
-
-    /// L25. The pods of a failed release are soon gone, so what was found stays until the Stage is ready or asks for another vector.
-    fn note_pods(&self, stage: &DeliveredStage, notes: &mut Notes) {
-        let is_outdated =
-            stage.condition(POD_FAILING).is_some_and(|it| it.observed_generation != stage.metadata.generation);
-        let found = self.pods.as_ref().zip(pods::waiting_since(stage));
-        match found.map(|(pods, since)| pods::failure(&stage.name_any(), pods, since)) {
-            Some(Some(failure)) => {
-                let message = format!("in the cluster {}, {failure}", self.cluster);
-                notes.set(POD_FAILING, true, ClusterReason::PodNotRunning, message);
-            }
-            None if !is_outdated && !stage.is(READY) => {}
-            _ => notes.remove(POD_FAILING),
         }
     }
 

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_types::cluster::Pod;
+use konfidence_sdk_core::kernel::Notes;
+use konfidence_types::cluster::{ClusterReason, POD_FAILING, Pod};
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::DeliveredStage;
 use konfidence_types::delivery::label::DEPLOYMENT_NAME;
@@ -24,8 +25,22 @@ pub(super) fn waiting_since(stage: &DeliveredStage) -> Option<Timestamp> {
     .then_some(ready.last_transition_time.0)
 }
 
+/// Sets or removes the condition `PodFailing`. `pods` is `None` if they have not been read.
+pub(super) fn note(cluster: &str, stage: &DeliveredStage, pods: Option<&[Arc<Pod>]>, notes: &mut Notes) {
+    let is_outdated =
+        stage.condition(POD_FAILING).is_some_and(|it| it.observed_generation != stage.metadata.generation);
+    match pods.zip(waiting_since(stage)).map(|(pods, since)| failure(&stage.name_any(), pods, since)) {
+        Some(Some(failure)) => {
+            notes.set(POD_FAILING, true, ClusterReason::PodNotRunning, format!("in the cluster {cluster}, {failure}"));
+        }
+        // The pods of a failed release are soon gone, so the cause stays until the Stage is ready or asks for another vector.
+        None if !is_outdated && !stage.is(READY) => {}
+        _ => notes.remove(POD_FAILING),
+    }
+}
+
 /// Describes the newest of `pods` that fails, unless it is another Stage's, or has ended before `since`.
-pub(super) fn failure(stage: &str, pods: &[Arc<Pod>], since: Timestamp) -> Option<String> {
+fn failure(stage: &str, pods: &[Arc<Pod>], since: Timestamp) -> Option<String> {
     let is_current = |pod: &&Arc<Pod>| {
         pod.labels().get(DEPLOYMENT_NAME).is_none_or(|id| stage_of(id) == Some(stage))
             && pod.metadata.deletion_timestamp.is_none()
@@ -38,7 +53,7 @@ pub(super) fn failure(stage: &str, pods: &[Arc<Pod>], since: Timestamp) -> Optio
     failing.max().map(|(_, name, cause)| foreign(&format!("the pod {name} {cause}")))
 }
 
-/// A log may have secrets, so it stays in its cluster.
+/// Returns why the pod with this `status` does not run. It quotes no log, because a log may contain secrets.
 fn cause(status: &Value) -> Option<String> {
     let all = |field: &str| status[field].as_array().into_iter().flatten();
     let said =
