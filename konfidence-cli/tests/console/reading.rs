@@ -152,6 +152,26 @@ async fn a_stage_names_its_cluster_and_is_not_green_without_contact() {
     .await;
 }
 
+/// D66
+#[tokio::test]
+async fn a_stage_shows_the_five_steps_of_a_release_side_by_side() {
+    let server = Server::start("dev --listen 127.0.0.1:0 --console 127.0.0.1:0").await;
+    let (project, dev) = (Project::with_candidates(&server, "twin").await, objects("twin-lab", "stages/dev"));
+    // The controllers leave the status of a Stage in another cluster as the test writes it.
+    server.kube("PATCH", &dev, &json!({"metadata": {"annotations": {"konfidence.cloud/cluster": "eu"}}})).await;
+    let told = |type_, reason, message| json!({"type": type_, "status": "True", "reason": reason, "message": message, "lastTransitionTime": "2026-03-02T05:00:00Z"});
+    let conditions = [told("Connected", "InContact", "in contact"), told("SideBySide", "Verifying", "cart, web")];
+    browser::until(async || {
+        server.kube("PATCH", &format!("{dev}/status"), &json!({"status": {"conditions": conditions}})).await;
+        let page = project.api.send("GET", "/p/twin/stages/lab/dev", "").await.text();
+        let steps = page.split("Steps of the release").nth(1).and_then(|rest| rest.split("</ol>").next());
+        let now: Vec<_> =
+            steps.unwrap_or_default().split("<li").skip(1).map(|it| it.contains("aria-current")).collect();
+        (now == [false, false, true, false, false] && page.contains("cart, web")).then_some(()).ok_or(page)
+    })
+    .await;
+}
+
 #[tokio::test]
 async fn w71_the_history_names_who_rolled_back() {
     let project = Project::with_candidates(Server::shared().await, "back").await;

@@ -320,3 +320,19 @@ fn l18_users_are_not_taken_back_to_a_vector_that_is_being_rolled_back() {
     world.cut(HOUR);
     assert_eq!(weights(&world.route())[0].0, first);
 }
+
+#[test]
+fn l20_a_check_that_fails_after_the_commit_takes_the_stage_back() {
+    let mut world = remote();
+    world.policy(
+        "main",
+        &format!("rollout: {{watch: {{checks: [it], duration: 10m}}, checks: [{{name: it, {QUERY}}}]}}"),
+    );
+    world.answer(prometheus(|_| "0"));
+    world.release(2);
+    world.live(120);
+    assert_eq!((world.state(), world.rollout().is_watched), ((2, 2, 100), true));
+    world.answer(prometheus(|_| "1"));
+    world.live(300);
+    assert_eq!(world.state(), (1, 1, 100));
+}
