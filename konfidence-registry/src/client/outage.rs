@@ -26,7 +26,7 @@ struct Down {
 pub(super) struct Health(watch::Sender<Option<Down>>);
 
 /// The permission for one request.
-pub(super) struct Attempt<'a> {
+pub(super) struct RequestPermit<'a> {
     health: &'a Health,
     is_probe: bool,
 }
@@ -38,7 +38,7 @@ impl Health {
     }
 
     /// Waits until the host is up or this request may probe it. Fails like the last probe if that is after `deadline`.
-    pub(super) async fn admit(&self, deadline: Instant) -> Result<Attempt<'_>, RegistryError> {
+    pub(super) async fn admit(&self, deadline: Instant) -> Result<RequestPermit<'_>, RegistryError> {
         let mut changes = self.0.subscribe();
         loop {
             let (now, mut seen, mut is_probe) = (Instant::now(), None, false);
@@ -49,7 +49,7 @@ impl Health {
                 }
                 false
             });
-            let Some(down) = seen.filter(|_| !is_probe) else { return Ok(Attempt { health: self, is_probe }) };
+            let Some(down) = seen.filter(|_| !is_probe) else { return Ok(RequestPermit { health: self, is_probe }) };
             if now >= deadline || down.probe_at > deadline {
                 return Err(RegistryError::unavailable(down.class));
             }
@@ -58,7 +58,7 @@ impl Health {
     }
 }
 
-impl Attempt<'_> {
+impl RequestPermit<'_> {
     /// Records that the host answered, or how it did not.
     pub(super) fn end(mut self, outage: Option<Outage>) {
         let is_probe = std::mem::take(&mut self.is_probe);
@@ -78,7 +78,7 @@ impl Attempt<'_> {
 }
 
 /// Lets another request probe if this one is cancelled.
-impl Drop for Attempt<'_> {
+impl Drop for RequestPermit<'_> {
     fn drop(&mut self) {
         if self.is_probe {
             self.health.0.send_modify(|state| state.iter_mut().for_each(|down| down.is_probing = false));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::retried::Attempt;
+use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_sdk_core::kernel::{Reader, Seen};
 use konfidence_sdk_core::store::{Key, Query, StoreError};
 use konfidence_types::VectorTemplate;
@@ -32,7 +32,7 @@ pub struct Snapshot {
     pub(super) checks: BTreeMap<Question, Checked>,
     /// Number of checks that have ended in this process, by which Secrets are known to be newer than a failure.
     pub(super) serial: u64,
-    pub(super) push: Option<Attempt<Pushed, Fault>>,
+    pub(super) push: Option<JobAttempt<Pushed, Fault>>,
     /// How far the push has copied components, if it copies any.
     pub(super) progress: Option<String>,
     /// The content of the Secrets, if this decision has read them.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
-use konfidence_sdk_core::internal::retried::Attempt;
+use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_sdk_core::kernel::Seen;
 use konfidence_sdk_core::registry::vector::Content;
 use konfidence_sdk_core::store::{Key, ObjectRef};
@@ -71,7 +71,7 @@ pub(super) enum Origin {
 pub(super) struct Reading {
     /// What starts an attempt. `None` while one runs, and after one has succeeded.
     pub(super) effect: Option<ReadVector>,
-    pub(super) attempt: Option<Attempt<Arc<Content>, String>>,
+    pub(super) attempt: Option<JobAttempt<Arc<Content>, String>>,
 }
 
 /// One wanted object, and what is stored under its name.

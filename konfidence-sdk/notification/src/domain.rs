@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::indexes::LANDSCAPES_BY_NAMESPACE;
-use konfidence_sdk_core::internal::retried::{Attempt, Interrupted, RetriedJob};
+use konfidence_sdk_core::internal::retried::{Interrupted, JobAttempt, RetriedJob};
 use konfidence_sdk_core::kernel::ApiVerb::Get;
 use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, Keys, KindUse, KindVisitor, Reader, domain_store, keys,
@@ -83,7 +83,7 @@ pub struct Snapshot {
     pub(super) notices: Vec<(String, Notice)>,
     /// The names of the project's stages, if the Notifier selects by them.
     pub(super) stages: Vec<String>,
-    pub(super) request: Option<Attempt<Response, Unanswered>>,
+    pub(super) request: Option<JobAttempt<Response, Unanswered>>,
     /// The content of the Secret, once the check has read it.
     pub(super) address: Result<Address, String>,
     pub(super) console: Option<String>,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::Moves;
-use konfidence_sdk_core::internal::retried::{self, Interrupted, RetriedJob};
+use konfidence_sdk_core::internal::retried::{Interrupted, JobAttempt, RetriedJob};
 use konfidence_sdk_core::kernel::{BackOff, Background, DomainKey, NoteStyle, Notes};
 use konfidence_sdk_core::registry::Failure;
 use konfidence_types::pipeline::AccessReason;
@@ -143,22 +143,22 @@ impl<T> Default for Memory<T> {
     }
 }
 
-/// An attempt as one decision sees it.
+/// An attempt to reach a goal, as one decision sees it.
 #[derive(Clone, Debug)]
-pub(super) struct Attempt<T> {
+pub(super) struct GoalAttempt<T> {
     purpose: Purpose,
-    pub(super) run: retried::Attempt<T, Problem>,
+    pub(super) run: JobAttempt<T, Problem>,
 }
 
 impl<T: Clone + Send + 'static> Memory<T> {
     /// Returns the attempt for `goal`, if that is the latest.
-    pub(super) fn attempt(&self, goal: &str) -> Option<Attempt<T>> {
+    pub(super) fn attempt(&self, goal: &str) -> Option<GoalAttempt<T>> {
         let (purpose, task) = self.0.as_ref().filter(|(purpose, _)| purpose.goal == goal)?;
-        Some(Attempt { purpose: purpose.clone(), run: task.attempt() })
+        Some(GoalAttempt { purpose: purpose.clone(), run: task.attempt() })
     }
 
     /// Notes the attempt that a decision has `seen`, and cancels one that is no longer wanted.
-    pub(super) fn decided(&mut self, seen: Option<&Attempt<T>>, now: Timestamp) {
+    pub(super) fn decided(&mut self, seen: Option<&GoalAttempt<T>>, now: Timestamp) {
         match (&mut self.0, seen) {
             (Some((_, task)), Some(seen)) => task.decided(&seen.run, now),
             (latest, _) => *latest = None,
@@ -172,7 +172,7 @@ impl<T: Clone + Send + 'static> Memory<T> {
     }
 }
 
-impl<T> Attempt<T> {
+impl<T> GoalAttempt<T> {
     /// Returns when a failed attempt is repeated.
     pub(super) fn retry_at(&self, purpose: &Purpose, now: Timestamp) -> Timestamp {
         self.run.retry_at(BackOff::PROMPT, now).filter(|_| self.purpose == *purpose).unwrap_or(now)

@@ -12,14 +12,14 @@ use crate::digest::digest;
 
 pub(in crate::auth) const ATTEMPT_LIFETIME: Duration = Duration::from_mins(10);
 
-pub(super) struct Attempt {
+pub(super) struct SignInAttempt {
     /// The browser's cookie, which only that browser and the API see.
     key: hmac::Key,
     /// A random text, the time of its start and the page to return to, joined by dots.
     content: String,
 }
 
-impl Attempt {
+impl SignInAttempt {
     fn new(browser: &str, content: String) -> Self {
         Self { key: hmac::Key::new(hmac::HMAC_SHA256, browser.as_bytes()), content }
     }

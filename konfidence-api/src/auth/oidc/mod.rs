@@ -20,7 +20,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 pub(super) use self::attempt::ATTEMPT_LIFETIME;
-use self::attempt::Attempt;
+use self::attempt::SignInAttempt;
 pub(crate) use self::flags::OidcFlags;
 use super::issuer::{Http, refusal};
 use super::reviews::Expiring;
@@ -91,7 +91,7 @@ impl Provider {
     /// Begins a sign-in, and returns the URL at the issuer that the browser goes to.
     pub(super) async fn begin(&self, browser: &str, page: &str, now: Timestamp) -> Answer<String> {
         let mut url = self.metadata(METADATA_LIFETIME).await?.endpoint("authorization_endpoint")?;
-        let attempt = Attempt::begin(browser, page, now);
+        let attempt = SignInAttempt::begin(browser, page, now);
         let scopes = self.flags.scopes.iter().map(String::as_str).filter(|scope| !matches!(*scope, "" | "openid"));
         url.query_pairs_mut().extend_pairs([
             ("response_type", "code"),
@@ -117,7 +117,7 @@ impl Provider {
         let state = parameter("state").filter(|state| self.ended.get(&digest(state)).is_none());
         let (attempt, page) = browser
             .zip(state)
-            .and_then(|(browser, state)| Attempt::resume(browser, state, now))
+            .and_then(|(browser, state)| SignInAttempt::resume(browser, state, now))
             .ok_or_else(|| unauthenticated("it was used already, has expired, or began in another browser"))?;
         self.ended.insert(digest(attempt.state()), ());
         if parameter("iss").is_some_and(|issuer| issuer != self.issuer) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::{after, trusted};
 use konfidence_sdk_core::event::Severity;
-use konfidence_sdk_core::internal::retried::Attempt;
+use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_sdk_core::internal::vector_version::Version;
 use konfidence_sdk_core::kernel::{Step, Write};
 use konfidence_sdk_core::store::ObjectRef;
@@ -52,7 +52,7 @@ impl Decider<'_> {
 
     /// Takes the next step towards publishing `desired`.
     pub(super) fn converge(&mut self, desired: Desired, latest: Option<&Question>) -> Result<(), Stop> {
-        if self.snapshot.push.as_ref().is_some_and(Attempt::is_running) {
+        if self.snapshot.push.as_ref().is_some_and(JobAttempt::is_running) {
             self.report_progress();
             return Err(Stop::Wait);
         }

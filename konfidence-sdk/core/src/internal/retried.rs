@@ -19,12 +19,12 @@ impl Interrupted for String {
 #[derive(Debug)]
 pub struct RetriedJob<T, E> {
     job: Job<Result<T, E>>,
-    begun: Attempt<T, E>,
+    begun: JobAttempt<T, E>,
 }
 
 /// An attempt as one decision sees it.
 #[derive(Clone, Debug)]
-pub struct Attempt<T, E> {
+pub struct JobAttempt<T, E> {
     /// `None` while it runs.
     pub result: Option<Result<T, E>>,
     /// The result of the attempt before it.
@@ -43,30 +43,30 @@ impl<T: Clone + Send + 'static, E: Clone + Send + Interrupted + 'static> Retried
         work: impl Future<Output = Result<T, E>> + Send + 'static,
     ) -> Self {
         let before = before.map(Self::attempt);
-        let earlier_failures = before.as_ref().map_or(0, Attempt::failures);
+        let earlier_failures = before.as_ref().map_or(0, JobAttempt::failures);
         let earlier = before.and_then(|before| before.result.or(before.earlier));
         Self {
             job: background.spawn([key], work),
-            begun: Attempt { result: None, earlier, earlier_failures, ended: None },
+            begun: JobAttempt { result: None, earlier, earlier_failures, ended: None },
         }
     }
 
-    pub fn attempt(&self) -> Attempt<T, E> {
+    pub fn attempt(&self) -> JobAttempt<T, E> {
         let result = match self.job.state() {
             JobState::Running => None,
             JobState::Done(result) => Some(result),
             JobState::Lost => Some(Err(E::interrupted())),
         };
-        Attempt { result, ..self.begun.clone() }
+        JobAttempt { result, ..self.begun.clone() }
     }
 
     /// Notes what a decision has `seen`. A job has no clock, so its end is the time of the first decision that sees it.
-    pub fn decided(&mut self, seen: &Attempt<T, E>, now: Timestamp) {
+    pub fn decided(&mut self, seen: &JobAttempt<T, E>, now: Timestamp) {
         self.begun.ended = seen.result.as_ref().map(|_| seen.ended(now));
     }
 }
 
-impl<T, E> Attempt<T, E> {
+impl<T, E> JobAttempt<T, E> {
     pub fn is_running(&self) -> bool {
         self.result.is_none()
     }

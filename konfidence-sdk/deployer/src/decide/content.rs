@@ -1,6 +1,6 @@
 //! The read of a vector whose components or config the template names (R89).
 
-use konfidence_sdk_core::internal::retried::Attempt;
+use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_types::deployer::DeployerReason::{Deploying, VectorUnreadable};
 
 use super::Rules;
@@ -18,7 +18,8 @@ impl Rules<'_, '_> {
             Some(due) if self.facts.now < due => self.plan.wake_at(due),
             _ => self.steps.extend(effect.clone().map(|effect| Step::effect(Action::ReadVector, effect))),
         }
-        let read = attempt.as_ref().and_then(Attempt::latest).ok_or((Deploying, "the vector is being read".into()))?;
+        let read =
+            attempt.as_ref().and_then(JobAttempt::latest).ok_or((Deploying, "the vector is being read".into()))?;
         let content = read.as_ref().map_err(|error| (VectorUnreadable, error.clone()))?;
         let values = Placeholders::of_content(&Needs::of(slots.iter().map(|slot| &slot.wanted)), content)?;
         Ok(slots.iter().map(|slot| Slot { wanted: values.fill_object(&slot.wanted), ..slot.clone() }).collect())

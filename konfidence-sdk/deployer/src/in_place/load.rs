@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk_core::internal::marks::{Abort, Marked};
-use konfidence_sdk_core::internal::retried::Attempt;
+use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_sdk_core::internal::stages::application_target;
 use konfidence_sdk_core::internal::{split_vector_id, vector_id};
 use konfidence_sdk_core::kernel::{Reader, controller_of};
@@ -61,7 +61,7 @@ pub(super) struct View {
     pub(super) pods: BTreeMap<String, Arc<Deployment>>,
     pub(super) addresses: BTreeMap<String, String>,
     /// The read of the vector that the Stage asks for, until its attempt has begun.
-    pub(super) reading: Option<Attempt<Arc<Found>, String>>,
+    pub(super) reading: Option<JobAttempt<Arc<Found>, String>>,
 }
 
 impl View {

@@ -24,7 +24,7 @@ use konfidence_types::pipeline::{Environment, Kitchen, NameRef, Order, Preparati
 
 pub use self::order::preparation_name;
 use super::access::Read;
-use super::attempt::{Attempt, Memory, Problem, Purpose, Start};
+use super::attempt::{GoalAttempt, Memory, Problem, Purpose, Start};
 use super::render::{Helm, Rendered, Sources};
 use super::{PipelineStore, Ports, indexes};
 use konfidence_sdk_core::kernel::ApiVerb::{Create, Delete, Get, Patch};
@@ -145,7 +145,7 @@ pub struct Snapshot {
     subject: Subject,
     /// Empty if there is nothing to attempt.
     purpose: Purpose,
-    attempt: Option<Attempt<Outcome>>,
+    attempt: Option<GoalAttempt<Outcome>>,
     /// Set by [`Check::Start`].
     start: Option<Start<Unit, Outcome>>,
 }

@@ -26,7 +26,7 @@ use konfidence_types::pipeline::argocd::AppProject;
 use konfidence_types::pipeline::{Cluster, Environment, Kitchen, Product, Registry};
 
 use super::access::Read;
-use super::attempt::{Attempt, Memory, Purpose, Start};
+use super::attempt::{GoalAttempt, Memory, Purpose, Start};
 use super::keys::REREAD;
 use super::{PipelineStore, Ports, indexes};
 
@@ -134,7 +134,7 @@ pub struct Snapshot {
     subject: Subject,
     purpose: Purpose,
     /// The latest probe. Its result is the address of the server.
-    attempt: Option<Attempt<String>>,
+    attempt: Option<GoalAttempt<String>>,
     /// Set by [`Secrets`].
     start: Option<Start<Unit, String>>,
 }

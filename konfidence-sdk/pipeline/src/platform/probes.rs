@@ -16,7 +16,7 @@ use kube::core::{ObjectMeta, ResourceExt};
 
 use super::{Action, ClusterProbe, Platform, ProbeError, Secrets, Snapshot, Subject, Unit, create, report};
 use crate::access::Read;
-use crate::attempt::{Attempt, Problem, Purpose, STYLE, Start, report_progress};
+use crate::attempt::{GoalAttempt, Problem, Purpose, STYLE, Start, report_progress};
 
 const REGISTRY_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
 const CLUSTER_INTERVAL: SignedDuration = SignedDuration::from_secs(30);
@@ -125,7 +125,7 @@ fn latest<'a>(
     interval: SignedDuration,
     is_ready: bool,
     plan: &mut Plan<Platform>,
-) -> Result<Option<&'a Attempt<String>>, LiveChecks<Secrets>> {
+) -> Result<Option<&'a GoalAttempt<String>>, LiveChecks<Secrets>> {
     let (snapshot, now) = (facts.snapshot, facts.now);
     if let Some(attempt) = &snapshot.attempt {
         let Some(result) = &attempt.run.result else { return Ok(None) };

@@ -60,12 +60,13 @@ pub struct ServingEffect(Effect);
 
 #[derive(Clone, Debug)]
 enum Effect {
-    Ask(Box<Attempt>),
+    Ask(Box<RequestStart>),
     Forget { gone: Vec<Request>, old: Vec<Request> },
 }
 
+/// All that is needed to start a request to the registry.
 #[derive(Clone, Debug)]
-struct Attempt {
+struct RequestStart {
     unit: ServingUnit,
     request: Request,
     progress: Progress,
@@ -89,14 +90,14 @@ impl PartialEq for ServingEffect {
 impl ServingMemory {
     pub(super) fn perform(&mut self, domain: &Servings, effect: &ServingEffect) {
         match &effect.0 {
-            Effect::Ask(attempt) => {
-                let Attempt { unit, request, progress, at, keys, others } = (**attempt).clone();
+            Effect::Ask(start) => {
+                let RequestStart { unit, request, progress, at, keys, others } = (**start).clone();
                 let ports = domain.ports.clone();
                 let before =
                     self.0.get(&request).filter(|(_, before)| before.keys == progress.keys).map(|(task, _)| task);
                 let work = async move { request.send(&ports, &keys, &at, &others).await };
                 let task = RetriedJob::start(&domain.background, unit, before, work);
-                self.0.insert(attempt.request.clone(), (task, progress));
+                self.0.insert(start.request.clone(), (task, progress));
             }
             Effect::Forget { gone, old } => {
                 self.0.retain(|request, _| !gone.contains(request));
@@ -239,9 +240,9 @@ impl<'a> RegistryRequests<'a> {
                 keys: keys.id.clone(),
             };
             let others = others(&request.subject);
-            let attempt =
-                Attempt { unit: unit.clone(), request, progress, at: at.clone(), keys: Arc::clone(keys), others };
-            plan.push(Step::effect(ServingAction::Ask, ServingEffect(Effect::Ask(Box::new(attempt)))));
+            let start =
+                RequestStart { unit: unit.clone(), request, progress, at: at.clone(), keys: Arc::clone(keys), others };
+            plan.push(Step::effect(ServingAction::Ask, ServingEffect(Effect::Ask(Box::new(start)))));
         }
         Ok(plan)
     }

@@ -9,7 +9,7 @@ use konfidence_types::policy::{Check, Job, Outcome};
 use super::job::{self, CheckJob};
 use super::{Checking, Checks, Reading, Run, http, prometheus};
 use crate::clock::after;
-use crate::internal::retried::{Attempt, Interrupted, RetriedJob};
+use crate::internal::retried::{Interrupted, JobAttempt, RetriedJob};
 use crate::kernel::{Background, DomainKey, Facts, Plan, Reader, Step};
 use crate::policy::Action;
 use crate::store::{ObjectStore, StoreError};
@@ -61,7 +61,7 @@ impl Memory {
 pub(in crate::policy) struct Evidence {
     pub(super) run: Option<Run>,
     pub(super) jobs: BTreeMap<String, CheckJob>,
-    pub(super) probes: BTreeMap<String, (Timestamp, Attempt<Reading, Lost>)>,
+    pub(super) probes: BTreeMap<String, (Timestamp, JobAttempt<Reading, Lost>)>,
     /// For a Stage in another cluster, what its agent has read. This process then sends no request and creates no Job.
     pub(super) remote: Option<super::remote::Stored>,
 }

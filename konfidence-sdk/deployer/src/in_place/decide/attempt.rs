@@ -64,7 +64,7 @@ impl Rules<'_> {
             }
             None => {}
         }
-        let found = match reading.and_then(retried::Attempt::latest) {
+        let found = match reading.and_then(retried::JobAttempt::latest) {
             None => Err((Deploying, FETCHING.into())),
             Some(Err(why)) => Err((VectorUnreadable, why.clone())),
             Some(Ok(found)) => (**found).clone().and_then(|it| self.fitting(it)).map_err(|why| (InvalidVector, why)),
