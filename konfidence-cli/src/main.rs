@@ -144,7 +144,7 @@ enum Command {
 impl Command {
     async fn run(self) -> Result<(), Failure> {
         match self {
-            Self::Init(command) => command.run(),
+            Self::Init(command) => Box::pin(command.run()).await,
             Self::Render(command) => command.run().await,
             Self::Push(command) => Box::pin(command.run()).await,
             Self::Preview(command) => Box::pin(command.run()).await,

@@ -1,10 +1,9 @@
 //! Manifests for the embedded server, applied only if all of them are valid.
 //!
-//! What `kubectl apply` accepts is accepted here: [`source`] reads files as people save them, [`document`] parses YAML
+//! What `kubectl apply` accepts is accepted here: [`source`] reads files as people save them, [`yaml`] parses YAML
 //! and JSON, and [`object`] prepares each object for a server-side apply, which is stricter than kubectl's default.
 //! Everything else is validated by the server, which gets the object with all its fields.
 
-mod document;
 mod object;
 mod source;
 #[cfg(test)]
@@ -18,6 +17,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::upgrade::validate;
+use konfidence_sdk::yaml;
 use konfidence_types::kratix::ResourceBinding;
 use konfidence_types::upgrade::UpgradePlan;
 use kube::api::{Patch, PatchParams};
@@ -32,7 +32,6 @@ use crate::failure::{Failure, first_line, one_line};
 use crate::format::complain;
 use crate::name;
 use crate::simulate::gateway;
-pub(crate) use document::{has_duplicate_key, parse_leniently};
 pub(crate) use object::Manifest;
 pub(crate) use source::read as read_text;
 
@@ -96,7 +95,7 @@ async fn read_manifests(paths: Vec<PathBuf>) -> Result<Vec<Manifest>, Failure> {
 
 /// Parses the manifests of a text; `origin` is its name.
 pub(crate) fn parse(origin: &str, text: &str) -> Result<Vec<Manifest>, Failure> {
-    let documents = document::parse(text).map_err(|why| Failure::Other(format!("{origin}: {why}")))?;
+    let documents = yaml::parse(text).map_err(|why| Failure::Other(format!("{origin}: {why}")))?;
     let mut manifests = Vec::new();
     for (at, document) in documents.into_iter().enumerate().filter(|(_, document)| !document.is_null()) {
         object::collect(origin, &format!("document {}", at + 1), document, &mut manifests)?;

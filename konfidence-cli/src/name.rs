@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use konfidence_sdk::naming::{check_namespace_name, check_object_name};
 use konfidence_sdk::promotion::is_version;
 use konfidence_sdk::registry::vector::check_name;
 
@@ -25,15 +26,7 @@ pub(crate) fn path(text: &str) -> Result<PathBuf, String> {
 
 /// Accepts a name of an object, an RFC 1123 subdomain. Any other text could change the path of the request.
 pub(crate) fn object(text: &str) -> Result<String, String> {
-    let edge = |byte: Option<u8>| byte.is_some_and(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit());
-    let inner = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    let legal = |part: &str| edge(part.bytes().next()) && edge(part.bytes().last()) && part.bytes().all(inner);
-    if text.split('.').all(legal) && text.len() <= 253 {
-        Ok(text.to_owned())
-    } else {
-        Err("at most 253 lower-case letters, digits, inner dashes and dots are allowed, no dot beside a dash or dot"
-            .into())
-    }
+    check_object_name(text).map(|()| text.to_owned())
 }
 
 /// Accepts the name of a promotion, alone or with its kind.
@@ -86,10 +79,7 @@ fn of_kind(text: &str, wanted: Kind, form: &str) -> Result<String, String> {
 
 /// Accepts a name of a namespace.
 pub(crate) fn namespace(text: &str) -> Result<String, String> {
-    match object(text) {
-        Ok(name) if name.len() <= 63 && !name.contains('.') => Ok(name),
-        _ => Err("at most 63 lower-case letters, digits and inner dashes are allowed".into()),
-    }
+    check_namespace_name(text).map(|()| text.to_owned())
 }
 
 /// Accepts a text of the form of a vector.

@@ -1,6 +1,7 @@
 //! The registry and signature ports of `konfidence-sdk`, over HTTP and with real cryptography.
 //!
 //! [`HttpRegistry`] is a client of the OCI distribution API, and [`RustCrypto`] signs and verifies for cosign and OCM.
+//! [`HelmProgram`] renders charts.
 //! This program reads a vector:
 //!
 //! ```no_run
@@ -20,6 +21,7 @@
 
 mod client;
 mod crypto;
+mod helm;
 #[cfg(feature = "docker-login")]
 mod login;
 #[cfg(feature = "server")]
@@ -29,6 +31,7 @@ pub mod server;
 pub use client::tls_config;
 pub use client::{HttpOutgoing, HttpRegistry, NamedServer, Settings, is_link_local};
 pub use crypto::RustCrypto;
+pub use helm::{HelmError, HelmProgram};
 #[cfg(feature = "docker-login")]
 pub use login::DockerLogin;
 

@@ -19,8 +19,15 @@
 //! and the time to an ordered plan, and the [`kernel`] does the plan's steps in order and stops at the first conflict.
 //! **Any prefix of a plan is a legal state**, so a crash between two writes needs no repair.
 
+#[cfg(feature = "deployer")]
+pub mod deployer;
 pub mod project;
+#[cfg(feature = "registry")]
+pub mod registry;
 
+#[cfg(feature = "application")]
+#[doc(inline)]
+pub use konfidence_sdk_application as application;
 #[cfg(feature = "assembly")]
 #[doc(inline)]
 pub use konfidence_sdk_assembly as assembly;
@@ -29,19 +36,16 @@ pub use konfidence_sdk_core::__domain_store;
 #[cfg(feature = "policy")]
 #[doc(inline)]
 pub use konfidence_sdk_core::policy;
-#[cfg(feature = "registry")]
-#[doc(inline)]
-pub use konfidence_sdk_core::registry;
 #[doc(inline)]
 pub use konfidence_sdk_core::{
     clock, condition, event, indexes, kernel, naming, outgoing, promotion, store, text, upgrade,
 };
+#[cfg(feature = "registry")]
+#[doc(inline)]
+pub use konfidence_sdk_core::{helm, yaml};
 #[cfg(feature = "delivery")]
 #[doc(inline)]
 pub use konfidence_sdk_delivery as delivery;
-#[cfg(feature = "deployer")]
-#[doc(inline)]
-pub use konfidence_sdk_deployer as deployer;
 #[cfg(feature = "history")]
 #[doc(inline)]
 pub use konfidence_sdk_history as history;

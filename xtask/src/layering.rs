@@ -1,5 +1,5 @@
 //! Layering: crates depend on each other along the arrows of the architecture, types and rules depend on no network
-//! crate, no domain in the SDK's core imports another, and imports inside the API server point down.
+//! crate, no domain in the SDK's core imports another, and imports inside a crate with a table of layers point down.
 
 mod domains;
 mod wording;
@@ -64,7 +64,7 @@ pub(crate) fn check(root: &Path) -> TaskResult {
     violations.extend(unbuilt_tests(root)?);
     violations.extend(domains::omissions(root, crate::facts::get(root)?, &domains));
     violations.extend(wording::violations(root)?);
-    for folder in ["konfidence-api/src", "konfidence-apiserver/src"] {
+    for folder in ["konfidence-api/src", "konfidence-apiserver/src", "konfidence-sdk/application/src"] {
         violations.extend(upward_imports(&read_sources(&root.join(folder))?).iter().map(|it| format!("{folder}/{it}")));
     }
     if violations.is_empty() {

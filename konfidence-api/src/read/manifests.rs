@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use konfidence_sdk::registry::application::Plan;
+use konfidence_sdk::application::format::StagePlan;
 use similar::TextDiff;
 
 /// Maximum number of lines of a difference in a dialog.
@@ -53,7 +53,7 @@ pub fn difference(
 }
 
 /// Returns a line for each thing that an approver has to know about the release of `after`, and cannot see in its objects.
-pub fn remarks(before: Option<&Plan>, after: Option<&Plan>) -> Vec<String> {
+pub fn remarks(before: Option<&StagePlan>, after: Option<&StagePlan>) -> Vec<String> {
     after.iter().flat_map(|plan| plan.remarks(before)).map(|remark| format!("Note: {remark}.")).collect()
 }
 

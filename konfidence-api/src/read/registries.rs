@@ -10,8 +10,8 @@ use futures::FutureExt;
 use futures::future::Shared;
 use konfidence_controllers::domains::Context;
 use konfidence_kube::store::KubeStore;
+use konfidence_sdk::application::format;
 use konfidence_sdk::pipeline::{self, History, KITCHEN, Verifier, kitchen_keys};
-use konfidence_sdk::registry::application;
 use konfidence_sdk::registry::vector::{self, Content, Difference};
 use konfidence_sdk::registry::{Access, Keyring, Location, Logins, Reference, RegistryExt, Repository};
 use konfidence_sdk::store::{Key, ObjectStore, Query};
@@ -233,7 +233,7 @@ impl Registries {
                 Ok(content) => content,
                 Err(why) => return Some(Err(why)),
             };
-            let found = content.and_then(|content| application::find(&content, &vector.parse().ok()?));
+            let found = content.and_then(|content| format::find(&content, &vector.parse().ok()?));
             sides.push(found.map(|it| self.reference(call, &it.to_string()).map_err(|problem| problem.detail)));
         }
         let (registry, logins, name) = (self.context.registry(), self.logins(&call.project), stage.to_owned());
@@ -241,9 +241,9 @@ impl Registries {
             let (logins, mut objects) = (logins()?, [(None, BTreeMap::new()), (None, BTreeMap::new())]);
             for (objects, reference) in objects.iter_mut().zip(sides) {
                 let Some(reference) = reference.transpose()? else { continue };
-                let read = application::read_objects(&*registry, &logins, &reference, &name).await;
+                let read = format::read_objects(&*registry, &logins, &reference, &name).await;
                 let (plan, read) = read.map_err(|it| it.with_flag_remedy())?;
-                *objects = (plan, application::texts(&read));
+                *objects = (plan, format::texts(&read));
             }
             let [before, after] = objects;
             let remarks = manifests::remarks(before.0.as_ref(), after.0.as_ref());

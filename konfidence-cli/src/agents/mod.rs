@@ -6,6 +6,7 @@ mod list;
 mod resume;
 
 use clap::{Args, Subcommand};
+use konfidence_sdk::naming::check_cluster_name;
 use konfidence_sdk::store::{ObjectStore, Query};
 use konfidence_types::Conditions;
 use konfidence_types::cluster::{CLUSTER, ClusterReason};
@@ -18,10 +19,6 @@ use self::access::Hub;
 use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, say};
-use crate::name;
-
-/// Maximum length of the name of a cluster.
-const MAX_NAME: usize = 40;
 
 /// Let other clusters join this one, so that their agents run its Stages
 #[derive(Args)]
@@ -51,11 +48,8 @@ impl Agents {
 }
 
 /// Accepts the name of a cluster.
-pub(crate) fn cluster_name(text: &str) -> Result<String, String> {
-    match name::namespace(text) {
-        Ok(name) if name.len() <= MAX_NAME => Ok(name),
-        _ => Err(format!("the name of a cluster has 1 to {MAX_NAME} lower-case letters, digits and inner hyphens")),
-    }
+fn cluster_name(text: &str) -> Result<String, String> {
+    check_cluster_name(text).map(|()| text.to_owned())
 }
 
 fn cluster_of(stage: &DeliveredStage) -> Option<String> {

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use clap::Args;
 use konfidence_api::{difference, remarks};
+use konfidence_sdk::application::format::{self, StagePlan, texts};
+use konfidence_sdk::application::preflight::risks_of_rollback;
+use konfidence_sdk::application::{Object, RenderedStage};
 use konfidence_sdk::policy::{StageName, has_gone_back};
-use konfidence_sdk::registry::application::{self, Plan, texts};
 use konfidence_sdk::registry::{Reference, vector};
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_types::delivery::condition_type::{IN_PLACE, SIDE_BY_SIDE};
 use konfidence_types::{Stage, VectorPromotion, condition};
 use serde_json::{Value, json};
 
-use super::objects::{Object, images_of};
-use super::source::Rendered;
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
@@ -46,7 +46,8 @@ pub(crate) struct Diff {
 impl Diff {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let (cluster, reader) = (self.cluster.connect().await?, self.registry.reader()?);
+        let cluster = self.cluster.connect().await?;
+        let reader = self.registry.reader()?;
         let key = Key::<VectorPromotion>::new(&cluster.namespace, &self.name);
         let Some(promotion) = cluster.store.get(&key).await.map_err(|error| cluster.read_failure(error))? else {
             let missing = Failure::NotFound(format!(
@@ -57,9 +58,10 @@ impl Diff {
         let name = StageName::target_of(&promotion);
         let stage = cluster.policies().stage(&name).await?;
         let (from, to) = (active(&stage), &promotion.spec.vector);
-        let (before, after) = tokio::try_join!(objects(&reader, from, &name.name), objects(&reader, to, &name.name))?;
-        let mut lines = remarks(before.0.as_ref(), after.0.as_ref());
-        lines.extend(difference(&texts(&before.1), &texts(&after.1), usize::MAX));
+        let ((active_plan, active_objects), (plan, objects)) =
+            tokio::try_join!(objects(&reader, from, &name.name), objects(&reader, to, &name.name))?;
+        let mut lines = remarks(active_plan.as_ref(), plan.as_ref());
+        lines.extend(difference(&texts(&active_objects), &texts(&objects), usize::MAX));
         match self.output {
             Some(format) => format.print(&json!({"stage": name.to_string(), "from": from, "to": to, "lines": lines})),
             None if lines.is_empty() => say(format!("no object of {name} differs")),
@@ -73,7 +75,7 @@ fn active(stage: &Stage) -> &str {
 }
 
 /// Returns the plan and the objects that `vector` has for a stage; none for an empty one.
-async fn objects(reader: &Reader, vector: &str, stage: &str) -> Result<(Option<Plan>, Vec<Value>), Failure> {
+async fn objects(reader: &Reader, vector: &str, stage: &str) -> Result<(Option<StagePlan>, Vec<Value>), Failure> {
     if vector.is_empty() {
         return Ok((None, Vec::new()));
     }
@@ -82,23 +84,21 @@ async fn objects(reader: &Reader, vector: &str, stage: &str) -> Result<(Option<P
     let reference: Reference = vector.parse().map_err(|_| not_pushed())?;
     reader.admit(&reference)?;
     let content = vector::read(&reader.registry, reader, &reference).await?.vector.content;
-    let application = application::find(&content, &reference).ok_or_else(not_pushed)?;
+    let application = format::find(&content, &reference).ok_or_else(not_pushed)?;
     reader.admit(&application)?;
-    Ok(application::read_objects(&reader.registry, reader, &application, stage).await?)
+    Ok(format::read_objects(&reader.registry, reader, &application, stage).await?)
 }
 
 /// Warns of what a push means for a stage, given the vector that it runs. What cannot be read gives no warning.
-pub(super) async fn warn_of_change(cluster: &Cluster, reader: &Reader, stage: &Rendered) {
-    let key = Key::<Stage>::new(&stage.plan.namespace, &stage.stage);
+pub(super) async fn warn_of_change(cluster: &Cluster, reader: &Reader, stage: &RenderedStage) {
+    let key = Key::<Stage>::new(stage.namespace(), stage.name());
     let Ok(Some(stored)) = cluster.store.get(&key).await else { return };
     let is_side_by_side = stored.status.as_ref().is_some_and(|it| condition(&it.conditions, SIDE_BY_SIDE).is_some());
-    if is_side_by_side || stage.plan.layout.copy.is_some() {
-        let (plan, _) = objects(reader, active(&stored), &stage.stage).await.unwrap_or_default();
-        stage
-            .plan
-            .remarks(plan.as_ref())
-            .iter()
-            .for_each(|it| complain(format!("warning: in stage {}, {it}", stage.stage)));
+    if is_side_by_side || stage.plan().layout.copy.is_some() {
+        let (plan, _) = objects(reader, active(&stored), stage.name()).await.unwrap_or_default();
+        for remark in stage.plan().remarks(plan.as_ref()) {
+            complain(format!("warning: in stage {}, {remark}", stage.name()));
+        }
     }
 }
 
@@ -117,16 +117,9 @@ pub(crate) async fn warn_of_stores(cluster: &Cluster, name: &StageName) {
         Ok(both) => both,
         Err(why) => return complain(format!("warning: it is not known whether the image of a store changes: {why}")),
     };
-    let then: Vec<_> = then.into_iter().map(|json| Object::new(json, "")).collect();
-    for store in now.into_iter().map(|json| Object::new(json, "")).filter(|it| it.is_workload() && it.has_claim()) {
-        let older =
-            then.iter().find(|it| it.title() == store.title()).map(|it| images_of(&it.json)).unwrap_or_default();
-        for image in older.difference(&images_of(&store.json)) {
-            complain(format!(
-                "warning: {} has a claim, and goes back to {image}, which may not read its data",
-                store.title()
-            ));
-        }
+    let parse = |all: Vec<Value>| all.into_iter().map(|json| Object::new(json, "")).collect::<Vec<_>>();
+    for risk in risks_of_rollback(&parse(now), &parse(then)) {
+        complain(format!("warning: {risk}"));
     }
 }
 

@@ -3,24 +3,22 @@
 use std::process::Command;
 
 use clap::Args;
+use konfidence_sdk::application::preview_target;
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_types::Conditions;
 use konfidence_types::cluster::CLUSTER;
+use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::delivery::condition_type::{SIDE_BY_SIDE, VECTOR_DEPLOYED};
-use konfidence_types::delivery::{DeploymentResult, DeploymentResults, VectorDeployment};
 use kube::ResourceExt;
 use serde_json::json;
 
-use super::objects::{items, text};
+use super::usage;
 use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain};
 use crate::kind::Kind;
 use crate::name;
 use crate::policy::Subject;
-
-/// Words in the name of a Service that users call.
-const FRONTS: [&str; 6] = ["web", "frontend", "front", "ui", "www", "gateway"];
 
 /// Open the newest vector of a stage on a local port, while it runs side by side
 ///
@@ -54,8 +52,8 @@ impl Preview {
         let cluster = self.cluster.connect().await?;
         let name = self.stage.stage(&cluster).await?;
         let stage = cluster.policies().stage(&name).await?;
-        let (namespace, latest) = (stage.namespace().unwrap_or_default(), stage.status.as_ref());
-        let id = latest.and_then(|it| it.latest_vector_deployment_ref.as_ref()).map(|it| &it.name);
+        let namespace = stage.namespace().unwrap_or_default();
+        let id = stage.status.as_ref().and_then(|status| Some(&status.latest_vector_deployment_ref.as_ref()?.name));
         let deployment = match id {
             Some(id) => cluster.store.get(&Key::<VectorDeployment>::new(&namespace, id)).await?,
             None => None,
@@ -73,7 +71,7 @@ impl Preview {
         if let Some(why) = report {
             complain(format!("warning: {why}"));
         }
-        let (service, port) = choose(results, self.service.as_deref()).map_err(Failure::Usage)?;
+        let (service, port) = preview_target(results, self.service.as_deref()).map_err(usage)?;
         let remote = CLUSTER.read(&stage.metadata).and_then(Result::ok);
         if let Some(format) = self.output {
             let vector = &deployment.spec.vector;
@@ -104,31 +102,4 @@ fn hand_over(command: &mut Command) -> std::io::Result<()> {
     return Err(std::os::unix::process::CommandExt::exec(command));
     #[cfg(not(unix))]
     command.status().map(drop)
-}
-
-/// Returns the vector's own Service and its port.
-fn choose<'a>(results: &'a DeploymentResults, wanted: Option<&str>) -> Result<(&'a str, i64), String> {
-    let is_own = |(name, result): &(&String, &DeploymentResult)| result.spec["K8sName"] != **name;
-    let all: Vec<_> =
-        results.iter().flat_map(|(name, all)| all.iter().map(move |it| (name, it))).filter(is_own).collect();
-    let (name, port) = wanted.map(|it| it.split_once(':').unwrap_or((it, ""))).unzip();
-    let found = match name {
-        Some(wanted) => all.iter().find(|(name, _)| *name == wanted),
-        None => (all.iter().find(|(_, it)| it.spec["Ingress"]["Path"] == "/"))
-            .or_else(|| all.iter().find(|(name, _)| name.split('-').any(|word| FRONTS.contains(&word))))
-            .or_else(|| all.first().filter(|_| results.len() == 1)),
-    };
-    let mut names: Vec<_> = all.iter().map(|(name, _)| name.as_str()).collect();
-    names.dedup();
-    let wrong = name.map(|it| format!("no Service {it} runs side by side; ")).unwrap_or_default();
-    let (name, result) = found
-        .ok_or_else(|| format!("{wrong}name one of the vector's Services with --service: {}", names.join(", ")))?;
-    let port = match port.filter(|port| !port.is_empty()) {
-        Some(port) => port.parse().ok(),
-        None => items(&result.spec["ServicePorts"]).first().and_then(|it| it["port"].as_i64()),
-    };
-    Ok((
-        text(&result.spec["K8sName"]),
-        port.ok_or_else(|| format!("write the number of a TCP port, as in --service {name}:80"))?,
-    ))
 }

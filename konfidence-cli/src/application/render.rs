@@ -1,10 +1,10 @@
 //! `konfidence render`.
 
 use clap::Args;
+use konfidence_sdk::application::{Object, RenderedStage};
 
 use super::config::FileArgs;
 use super::images::ImageArgs;
-use super::layout::copy;
 use super::source;
 use crate::failure::Failure;
 use crate::format::{complain, data};
@@ -12,10 +12,8 @@ use crate::name;
 use crate::vector::RegistryArgs;
 
 /// The comments before the two parts of an application with `sideBySide`.
-const PARTS: [&str; 2] = [
-    "# In place: these objects exist once, and change only after the vector has passed its steps.\n",
-    "# Side by side: these objects exist once for each vector. In the cluster, the pods also get hostAliases for these Services.\n",
-];
+const IN_PLACE: &str = "# In place: these objects exist once, and change only after the vector has passed its steps.\n";
+const SIDE_BY_SIDE: &str = "# Side by side: these objects exist once for each vector. In the cluster, the pods also get hostAliases for these Services.\n";
 
 /// Print the objects that a stage would run, from konfidence.yaml
 ///
@@ -44,37 +42,46 @@ pub(crate) struct Render {
 impl Render {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let config = self.file.load()?;
-        let names: Vec<_> = config.stages.0.iter().map(|(name, _)| name.as_str()).collect();
-        let wanted = self.stage.as_deref().or(names.first().copied()).unwrap_or_default();
-        if !names.contains(&wanted) {
-            let (file, names) = (self.file.path(), names.join(", "));
-            return Err(Failure::Usage(format!("{} has no stage {wanted}: name one of {names}", file.display())));
-        }
-        let mut stages = source::render(&config, Some(wanted))?;
+        let file = self.file.load()?;
+        let all = &file.config.stages;
+        let Some(index) = all.iter().position(|(name, _)| self.stage.as_ref().is_none_or(|wanted| wanted == name))
+        else {
+            let names: Vec<_> = all.iter().map(|(name, _)| name.as_str()).collect();
+            return Err(Failure::Usage(format!(
+                "{} has no stage {}: name one of {}",
+                self.file.path().display(),
+                self.stage.unwrap_or_default(),
+                names.join(", ")
+            )));
+        };
+        let stages = source::render_some(&file, &all[index..=index]).await?;
         // Another stage may have the Deployment, and only all stages together show that a name is a mistake.
-        let is_copied =
-            |name: &String| stages[0].plan.layout.copy.as_ref().is_some_and(|it| it.deployments.contains_key(name));
-        if !config.side_by_side.iter().all(is_copied) {
-            source::render(&config, None)?;
+        if !file.config.side_by_side.iter().all(|name| is_copied(&stages[0], name)) {
+            source::render(&file).await?;
         }
         let reader = self.pin.then(|| self.registry.reader()).transpose()?;
-        self.images.pin(&config, &mut stages, reader.as_ref()).await?;
-        for stage in stages {
-            stage.warnings.iter().for_each(|warning| complain(format!("warning: {warning}")));
-            let copied = copy::objects(&stage);
-            let titles = if copied.is_empty() { ["", ""] } else { PARTS };
-            for (title, objects) in titles.into_iter().zip([copy::rest(&stage), copied]) {
-                for (index, object) in objects.iter().enumerate() {
-                    let text = serde_saphyr::to_string(&object.json).map_err(Failure::other)?;
-                    data(format!(
-                        "---\n{}{}",
-                        if index == 0 { title } else { "" },
-                        text.strip_suffix('\n').unwrap_or(&text)
-                    ))?;
-                }
-            }
+        let pinned = self.images.pin(&file.config, stages, reader.as_ref()).await?;
+
+        let stage = &pinned.stages()[0];
+        for warning in stage.warnings() {
+            complain(format!("warning: {warning}"));
         }
-        Ok(())
+        let copied = stage.objects_side_by_side();
+        print(if copied.is_empty() { "" } else { IN_PLACE }, &stage.objects_in_place())?;
+        print(SIDE_BY_SIDE, &copied)
     }
+}
+
+fn is_copied(stage: &RenderedStage, deployment: &str) -> bool {
+    stage.plan().layout.copy.as_ref().is_some_and(|copy| copy.deployments.contains_key(deployment))
+}
+
+/// Prints objects as YAML documents, with a comment before the first.
+fn print(mut comment: &str, objects: &[Object]) -> Result<(), Failure> {
+    for object in objects {
+        let text = serde_saphyr::to_string(object.json()).map_err(Failure::other)?;
+        data(format!("---\n{comment}{}", text.strip_suffix('\n').unwrap_or(&text)))?;
+        comment = "";
+    }
+    Ok(())
 }

@@ -2,7 +2,7 @@
 //! alone gets none of its watches and rights.
 
 use konfidence_kube::process::Controller;
-use konfidence_sdk::deployer::{InPlace, Settings};
+use konfidence_sdk::application::{Applications, Settings};
 
 use super::deployer::vectors;
 use super::{Assemble, Context, Entry, Parts};
@@ -23,8 +23,8 @@ impl Assemble for Flags {
         if let Some(namespace) = self.application_namespace.as_ref().or(context.namespace.as_ref()) {
             settings.namespace.clone_from(namespace);
         }
-        let in_place = vectors(context).into_iter().fold(InPlace::new(settings), InPlace::with_vectors);
-        parts.run(context.tethered(Controller::new(in_place.clone())));
-        parts.explain_keys(in_place);
+        let applications = vectors(context).into_iter().fold(Applications::new(settings), Applications::with_vectors);
+        parts.run(context.tethered(Controller::new(applications.clone())));
+        parts.explain_keys(applications);
     }
 }

@@ -11,6 +11,8 @@ pub mod clock;
 pub mod condition;
 mod deprecated;
 pub mod event;
+#[cfg(feature = "registry")]
+pub mod helm;
 pub mod indexes;
 pub mod kernel;
 pub mod naming;
@@ -23,3 +25,5 @@ pub mod registry;
 pub mod store;
 pub mod text;
 pub mod upgrade;
+#[cfg(feature = "registry")]
+pub mod yaml;

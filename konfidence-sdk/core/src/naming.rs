@@ -7,6 +7,8 @@
 const NAME_MAX: usize = 253;
 /// Maximum length of a label value, in characters.
 const LABEL_MAX: usize = 63;
+/// Maximum length of the name of a cluster, in characters.
+const CLUSTER_MAX: usize = 40;
 /// Characters of the hash in a shortened name: all of 128 bits.
 const HASH: usize = 25;
 
@@ -108,6 +110,43 @@ pub fn managed_namespace_stem(landscape: &str) -> String {
 pub fn stem_of_managed_namespace(namespace: &str) -> Option<&str> {
     let (stem, hash) = namespace.rsplit_once('-')?;
     (stem.starts_with(MANAGED) && hash.len() == MANAGED_HASH).then_some(stem)
+}
+
+/// Checks the name of an object, which is an RFC 1123 subdomain.
+///
+/// # Errors
+/// What such a name may have.
+pub fn check_object_name(text: &str) -> Result<(), String> {
+    let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
+    let is_label = |part: &str| {
+        part.starts_with(is_plain) && part.ends_with(is_plain) && part.chars().all(|it| is_plain(it) || it == '-')
+    };
+    if text.len() <= NAME_MAX && text.split('.').all(is_label) {
+        return Ok(());
+    }
+    Err("at most 253 lower-case letters, digits, inner dashes and dots are allowed, no dot beside a dash or dot".into())
+}
+
+/// Checks the name of a namespace, which is an RFC 1123 label.
+///
+/// # Errors
+/// What such a name may have.
+pub fn check_namespace_name(text: &str) -> Result<(), String> {
+    if text.len() <= LABEL_MAX && !text.contains('.') && check_object_name(text).is_ok() {
+        return Ok(());
+    }
+    Err("at most 63 lower-case letters, digits and inner dashes are allowed".into())
+}
+
+/// Checks the name under which a cluster joins a hub.
+///
+/// # Errors
+/// What such a name may have.
+pub fn check_cluster_name(text: &str) -> Result<(), String> {
+    if text.len() <= CLUSTER_MAX && check_namespace_name(text).is_ok() {
+        return Ok(());
+    }
+    Err(format!("the name of a cluster has 1 to {CLUSTER_MAX} lower-case letters, digits and inner hyphens"))
 }
 
 /// Returns the first `length` bytes of `text`, or fewer where that would split a character.

@@ -1,5 +1,6 @@
 //! Explanation of a VectorDeployment: its template, each of its objects, and the next step.
 
+use konfidence_sdk_core::internal::deployers::readiness::Readiness;
 use konfidence_sdk_core::kernel::FactState::{self, Blocked, Done, Failed, Note, Waiting};
 use konfidence_sdk_core::kernel::{Explain, Fact, Facts, Plan, Task};
 use konfidence_sdk_core::store::ObjectRef;
@@ -10,7 +11,6 @@ use konfidence_types::deployer::DeployerReason::{self, Deploying, Superseded, Ve
 use konfidence_types::{Condition, Conditions};
 
 use super::decide::{judge, obstacle};
-use super::readiness::Readiness;
 use super::snapshot::{Origin, Slot, Subject, View};
 use super::{Action, Deployer, spec};
 

@@ -1,22 +1,4 @@
-//! The deployer: Flux or Argo CD runs the vector of each VectorDeployment.
-//!
-//! Neither tool can react to a VectorDeployment or report on it. This domain creates their objects from a template that
-//! the cluster's admin wrote, and copies their readiness. Delivery then finds the vector's Services (R7).
-//!
-//! ```text
-//!   DeploymentTarget ── spec.template ──► ConfigMap: one to eight objects with placeholders
-//!                                              │ filled in once for each vector id
-//!                                           ConfigMap: the record, with the digests that the tool has fetched
-//!                                              │ created, and repaired after an edit
-//!   VectorDeployment ──────── owns ──────► OCIRepository, Kustomization, HelmRelease or Application
-//!          ▲                                   │
-//!          └────────── VectorDeployed ─────────┘ ready
-//! ```
-//!
-//! Objects are never deleted here: they go with their VectorDeployment. The rules are in section 10 of
-//! `docs/spec/routing.md`. A pass decides for one VectorDeployment.
-//!
-//! A team's own application needs no template: [`InPlace`] updates it under its own names.
+//! The deployer: Flux or Argo CD runs the vector of each VectorDeployment. `konfidence-sdk/src/deployer.rs` has the overview.
 
 use std::sync::Arc;
 
@@ -31,11 +13,9 @@ mod components;
 mod decide;
 mod domain;
 mod explain;
-mod in_place;
 mod load;
 mod memory;
 mod placeholders;
-mod readiness;
 mod record;
 #[cfg(test)]
 mod sim;
@@ -45,36 +25,21 @@ mod steps;
 mod template;
 #[cfg(test)]
 mod tests;
-mod workload;
 
 #[doc(hidden)]
 pub use components::ReadVector;
-pub use components::VectorSource;
 pub use domain::DeployerStore;
-pub use in_place::{InPlace, InPlaceStore};
+pub use konfidence_sdk_core::internal::deployers::Settings;
+pub use konfidence_sdk_core::internal::deployers::source::VectorSource;
+pub use konfidence_sdk_core::internal::deployers::workload::WorkloadKind;
 #[doc(hidden)]
 pub use memory::Memory;
 #[doc(hidden)]
 pub use snapshot::Snapshot;
 pub use steps::Action;
-pub use workload::WorkloadKind;
 
 /// Value of the label `konfidence.cloud/managed-by` on the objects of this domain.
 pub const MANAGER: &str = "deployer-controller";
-
-/// Configuration of this domain.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Settings {
-    /// The namespace of the templates and the records, which tenants must not be able to write to. `konfidence-system` by default.
-    pub namespace: String,
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self { namespace: "konfidence-system".into() }
-    }
-}
 
 /// The domain of the deployer.
 #[derive(Clone, Debug, Default)]

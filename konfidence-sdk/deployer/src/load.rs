@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
+use konfidence_sdk_core::internal::deployers::{Verdict, workload};
 use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::retried::RetriedJob;
 use konfidence_sdk_core::internal::split_vector_id;
@@ -19,7 +20,7 @@ use kube::core::ResourceExt;
 
 use super::placeholders::{Needs, Placeholders};
 use super::record::Record;
-use super::snapshot::{Origin, Reading, Slot, Subject, Verdict, View, is_given_up, is_owned, keeps_its_objects};
+use super::snapshot::{Origin, Reading, Slot, Subject, View, is_given_up, is_owned, keeps_its_objects};
 use super::template::{self, Objects, Template};
 use super::{DeployerStore, Memory, ReadVector, Settings, Snapshot, WorkloadKind, spec};
 
@@ -142,7 +143,7 @@ fn hash_of(objects: &Objects) -> String {
 async fn running(read: &Read<'_>, deployment: &VectorDeployment) -> Result<Option<Objects>, StoreError> {
     let mut owned = Vec::new();
     for kind in WorkloadKind::ALL {
-        let listed = kind.list(read, &deployment.namespace().unwrap_or_default()).await?;
+        let listed = workload::list(*kind, read, &deployment.namespace().unwrap_or_default()).await?;
         owned.extend(listed.into_iter().filter(|object| is_owned(object, deployment)));
     }
     for object in &mut owned {
@@ -162,7 +163,7 @@ fn plain_vector(vector: &str) -> Result<Reference, String> {
 async fn slots(read: &Read<'_>, namespace: &str, objects: Objects) -> Result<Vec<Slot>, StoreError> {
     let mut slots = Vec::new();
     for (kind, wanted) in objects {
-        let stored = kind.get(read, namespace, wanted.metadata.name.as_deref().unwrap_or_default()).await?;
+        let stored = workload::get(kind, read, namespace, wanted.metadata.name.as_deref().unwrap_or_default()).await?;
         slots.push(Slot { kind, wanted, stored });
     }
     Ok(slots)

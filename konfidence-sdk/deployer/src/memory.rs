@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::event::{Event, Severity};
+use konfidence_sdk_core::internal::deployers::readiness::Readiness;
+use konfidence_sdk_core::internal::deployers::{STYLE, write_id};
 use konfidence_sdk_core::internal::retried::RetriedJob;
 use konfidence_sdk_core::kernel::{RefusedWrites, Report, Task, WriteId};
 use konfidence_sdk_core::registry::vector::Content;
@@ -13,9 +15,7 @@ use konfidence_sdk_core::store::ObjectRef;
 use konfidence_types::deployer::DeployerEvent;
 use serde_json::Value;
 
-use super::readiness::Readiness;
 use super::snapshot::{Slot, Subject};
-use super::steps::{STYLE, write_id};
 use super::{Action, Deployer, Snapshot};
 
 /// Minimum time between two equal updates of an object, so that a writer who keeps undoing them causes few writes.

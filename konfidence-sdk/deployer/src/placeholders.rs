@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::deployers::Verdict;
 use konfidence_sdk_core::internal::split_vector_id;
 use konfidence_sdk_core::registry::vector::{Config, Content};
 use konfidence_types::delivery::VectorDeployment;
@@ -10,8 +11,6 @@ use konfidence_types::deployer::DeployerReason::{ComponentNotFound, InvalidVecto
 use konfidence_types::deployer::Workload;
 use kube::core::ResourceExt;
 use serde_json::{Value, json};
-
-use super::snapshot::Verdict;
 
 /// What a placeholder `${component.NAME.FIELD}` can ask for.
 const FIELDS: [&str; 3] = ["repository", "version", "digest"];

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
+use konfidence_sdk_core::internal::deployers::readiness::Readiness;
+use konfidence_sdk_core::internal::deployers::{Verdict, workload};
 use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_sdk_core::kernel::Seen;
 use konfidence_sdk_core::registry::vector::Content;
@@ -10,14 +12,10 @@ use konfidence_sdk_core::store::{Key, ObjectRef};
 use konfidence_types::Conditions;
 use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::delivery::condition_type::{SUPERSEDED, VECTOR_DEPLOYED};
-use konfidence_types::deployer::{DeployerReason, Workload};
+use konfidence_types::deployer::Workload;
 
-use super::readiness::Readiness;
 use super::record::Record;
 use super::{ReadVector, WorkloadKind};
-
-/// A reason of `VectorDeployed`, and its message.
-pub(super) type Verdict = (DeployerReason, String);
 
 /// All that one decision reads from the store.
 pub struct Snapshot(pub(super) Subject);
@@ -97,7 +95,7 @@ impl Slot {
     }
 
     pub(super) fn object(&self) -> ObjectRef {
-        self.kind.object(self.wanted.metadata.namespace.as_deref().unwrap_or_default(), self.name())
+        workload::reference(self.kind, self.wanted.metadata.namespace.as_deref().unwrap_or_default(), self.name())
     }
 
     pub(super) fn found(&self) -> Option<&Workload> {

@@ -1,44 +1,12 @@
-//! The fields of Flux's and Argo CD's specs that the deployer sets or leaves to users (R92 to R94).
+//! The fields of Flux's and Argo CD's specs that the deployer adds to a template (R92 to R94).
 
+use konfidence_sdk_core::internal::deployers::readiness::is_ready_in_flux;
+pub(super) use konfidence_sdk_core::internal::deployers::spec::{is_suspended, repaired, without_suspension};
 use konfidence_sdk_core::registry::Digest;
 use konfidence_types::deployer::Workload;
 use serde_json::{Value, json};
 
 use super::WorkloadKind::{self, Application, HelmRelease, Kustomization, OciRepository};
-use super::readiness::is_ready_in_flux;
-
-/// The field by which `flux suspend` stops Flux. It is a user's, and is neither recorded nor repaired.
-const SUSPEND: &str = "suspend";
-
-/// Returns the defaults that Flux's definitions add to every spec. Any other addition of a server costs each process one
-/// write without effect.
-fn defaults(kind: WorkloadKind) -> Value {
-    match kind {
-        OciRepository => json!({"provider": "generic", "timeout": "60s"}),
-        Kustomization => json!({"force": false}),
-        HelmRelease | Application => Value::Null,
-    }
-}
-
-pub(super) fn is_suspended(object: &Workload) -> bool {
-    object.spec[SUSPEND] == true
-}
-
-pub(super) fn without_suspension(mut spec: Value) -> Value {
-    spec.as_object_mut().map(|fields| fields.remove(SUSPEND));
-    spec
-}
-
-/// Returns the spec that `stored` is to have: `wanted`, with the stored suspension and defaults.
-pub(super) fn repaired(kind: WorkloadKind, wanted: &Value, stored: &Workload) -> Value {
-    let (defaults, mut spec) = (defaults(kind), without_suspension(wanted.clone()));
-    for (name, value) in stored.spec.as_object().into_iter().flatten() {
-        if name == SUSPEND || (defaults.get(name) == Some(value) && wanted.get(name).is_none()) {
-            spec[name] = value.clone();
-        }
-    }
-    spec
-}
 
 /// Returns `wanted` with the digest that the tool has resolved its tag to, if it has no digest yet. Flux and Argo CD
 /// follow a tag that is pushed again, and would serve other content under the vector's id.
@@ -69,7 +37,7 @@ pub(super) fn without_waiting(kind: WorkloadKind, wanted: &Value) -> Value {
     match kind {
         Kustomization => merged(wanted, &json!({"wait": null, "healthChecks": null})),
         HelmRelease => merged(wanted, &json!({"install": {"disableWait": true}, "upgrade": {"disableWait": true}})),
-        OciRepository | Application => wanted.clone(),
+        _ => wanted.clone(),
     }
 }
 

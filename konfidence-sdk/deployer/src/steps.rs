@@ -2,11 +2,10 @@
 
 use std::fmt;
 
-use k8s_openapi::api::core::v1::ConfigMap;
-use konfidence_sdk_core::condition::Moves;
 use konfidence_sdk_core::event::Severity;
-use konfidence_sdk_core::kernel::{self, Guard, NoteStyle, Notes, OnFailure, WriteId};
-use konfidence_sdk_core::store::{Key, ObjectRef, Version};
+use konfidence_sdk_core::internal::deployers::{REPORT_REFUSAL, STYLE, version_of_record, workload};
+use konfidence_sdk_core::kernel::{self, Guard, Notes};
+use konfidence_sdk_core::store::{Key, ObjectRef};
 use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::deployer::DeployerEvent;
 use serde_json::{Value, json};
@@ -16,12 +15,6 @@ use super::{Deployer, DeployerStore, WorkloadKind};
 
 pub(super) type Step = kernel::Step<Deployer>;
 pub(super) type Write = kernel::Write<dyn DeployerStore>;
-
-/// Messages quote Flux and Argo CD, so they are escaped and bounded.
-pub(super) const STYLE: NoteStyle = NoteStyle::new("Deploy", Moves::OnReason).one_line(8 * 1024);
-
-/// A new value of this annotation has Flux reconcile an object at once.
-pub(super) const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
 
 /// Meaning of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,14 +57,8 @@ impl fmt::Display for Action {
     }
 }
 
-/// Identifies a write, apart from the times in which its attempts differ.
-pub(super) fn write_id<S: ?Sized>(write: &kernel::Write<S>) -> WriteId {
-    WriteId::of(write, &["lastTransitionTime", REQUESTED_AT])
-}
-
-/// Returns the step of a write. A refusal is shown in the status, so the next decision has to learn of it.
 pub(super) fn write(action: Action, write: Write) -> Step {
-    Step::write(action, write).on_failure(OnFailure { refused: kernel::Then::DecideAgain, ..OnFailure::STRICT })
+    Step::write(action, write).on_failure(REPORT_REFUSAL)
 }
 
 pub(super) fn report(deployment: &VectorDeployment, notes: Notes) -> Step {
@@ -81,7 +68,7 @@ pub(super) fn report(deployment: &VectorDeployment, notes: Notes) -> Step {
 
 pub(super) fn create(deployment: &VectorDeployment, slot: &Slot) -> Step {
     let (reason, note) = (DeployerEvent::ObjectCreated.as_str(), format!("{} was created", slot.title()));
-    let step = write(Action::Create(slot.kind), slot.kind.create(slot.wanted.clone()));
+    let step = write(Action::Create(slot.kind), workload::create(slot.kind, slot.wanted.clone()));
     step.event(STYLE.event(ObjectRef::of(deployment), Severity::Normal, reason, note))
 }
 
@@ -98,8 +85,6 @@ pub(super) fn confirm_deployment(key: &Key<VectorDeployment>, read: Option<&Vect
 
 /// Returns a guard that the record is as it was read. After an older one, a repair would take a pin away.
 pub(super) fn confirm_record(view: &View) -> Step {
-    fn version(record: Option<&ConfigMap>) -> Value {
-        record.map(Version::of).map(|it| json!([it.uid, it.resource_version])).unwrap_or_default()
-    }
-    Step::guard(Action::ConfirmRecord, Guard::holds(&view.record_key, version, version(view.stored_record.as_deref())))
+    let read = version_of_record(view.stored_record.as_deref());
+    Step::guard(Action::ConfirmRecord, Guard::holds(&view.record_key, version_of_record, read))
 }

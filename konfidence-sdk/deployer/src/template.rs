@@ -2,6 +2,7 @@
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::deployers::workload;
 use konfidence_sdk_core::kernel::controller_reference;
 use konfidence_types::delivery::VectorDeployment;
 use konfidence_types::deployer::{MAX_OBJECTS, TEMPLATE_KEY, TEMPLATE_LABEL, Workload};
@@ -77,11 +78,11 @@ fn in_object(number: usize, why: &str) -> String {
 
 fn kind_of(object: &Value) -> Result<WorkloadKind, String> {
     let [api_version, name] = ["apiVersion", "kind"].map(|field| object[field].as_str().unwrap_or_default());
-    let Some(kind) = WorkloadKind::ALL.iter().find(|kind| kind.resource().kind == name) else {
+    let Some(kind) = WorkloadKind::ALL.iter().find(|kind| workload::resource(**kind).kind == name) else {
         let allowed: Vec<_> = WorkloadKind::ALL.iter().map(ToString::to_string).collect();
         return Err(format!("has the kind {name:?}, which is not one of {}", allowed.join(", ")));
     };
-    let expected = kind.resource().api_version;
+    let expected = workload::resource(*kind).api_version;
     if api_version != expected {
         return Err(format!("has the apiVersion {api_version:?} instead of {expected}"));
     }

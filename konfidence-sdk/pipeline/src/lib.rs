@@ -51,6 +51,9 @@ mod views;
 
 pub use access::DEFAULT_REGISTRY;
 pub use keys::{KITCHEN, SIGNING_SECRET};
+pub use konfidence_sdk_core::helm::{Helm, Release};
+#[doc(hidden)]
+pub use konfidence_sdk_core::internal::respelling::in_standard_yaml;
 pub use operations::{
     Deployment, History, Link, Promoted, RecordCheck, RecordKind, RecordState, Refusal, Subject, Unchanged, User,
     Verifier, history, kitchen_keys, promote, vote, withdraw,
@@ -62,9 +65,7 @@ pub use platform::{ClusterProbe, Platform, ProbeError};
 pub use ports::Ports;
 pub use records::{APPROVAL_RECORD, DEPLOYMENT_RECORD, PROMOTION_RECORD};
 pub use render::objects::rendered_objects;
-#[doc(hidden)]
-pub use render::yaml::in_standard_yaml;
-pub use render::{Helm, MAX_BYTES, RENDERED, Release, product_revision};
+pub use render::{MAX_BYTES, RENDERED, product_revision};
 #[doc(inline)]
 pub use serving::{ServingAction, ServingUnit, Servings, Transition, application_name};
 pub use settings::Settings;

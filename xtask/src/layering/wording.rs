@@ -12,8 +12,8 @@ const EXCEPTIONS: [(&str, usize); 10] = [
     // They read the messages of another program or of a library.
     ("api/src/routes/mod.rs", 1),
     ("cli/src/dev.rs", 1),
-    ("cli/src/manifest/document.rs", 2),
     ("kube/src/store/answer.rs", 1),
+    ("sdk/core/src/yaml.rs", 2),
     // They lay a message out in lines.
     ("cli/src/upgrade/draw.rs", 1),
     ("sdk/assembly/src/explain.rs", 1),

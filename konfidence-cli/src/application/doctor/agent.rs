@@ -4,6 +4,8 @@ use jiff::SignedDuration;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::coordination::v1::Lease;
 use konfidence_kube::election::lease_name;
+use konfidence_sdk::application::RenderedStage;
+use konfidence_sdk::application::setup::file_of;
 use konfidence_sdk::store::{Key, Namespace, ObjectStore, Query};
 use konfidence_types::cluster::Anchor;
 use konfidence_types::cluster::lease::OUTAGE;
@@ -12,9 +14,7 @@ use kube::ResourceExt;
 
 use super::installation::{Installation, arguments};
 use super::logins;
-use crate::application::init::file_of;
 use crate::application::preflight::{self, Finding, State};
-use crate::application::source::Rendered;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 
@@ -37,7 +37,8 @@ async fn is_landscape(cluster: &Cluster, namespace: &str) -> Result<bool, Failur
 }
 
 pub(super) async fn findings(cluster: &Cluster, agent: &Deployment) -> Vec<Finding> {
-    let (name, home) = (name_of(agent), agent.namespace().unwrap_or_default());
+    let name = name_of(agent);
+    let home = agent.namespace().unwrap_or_default();
     let mut findings = vec![match cluster.store.get(&Key::<Lease>::new(&home, lease_name("agent"))).await {
         Ok(lease) => {
             // What a former leader has noted says nothing.
@@ -91,11 +92,13 @@ pub(super) async fn application(
     logins: &logins::Check<'_>,
     installation: &Installation,
     agent: &Deployment,
-    stages: &[Rendered],
+    stages: &[RenderedStage],
 ) -> Result<Vec<Finding>, Failure> {
-    let (cluster, name, mut findings) = (logins.cluster, name_of(agent), Vec::new());
-    for stage in stages.iter().filter(|it| it.cluster.as_deref() == Some(name)) {
-        let namespace = &stage.plan.namespace;
+    let cluster = logins.cluster;
+    let name = name_of(agent);
+    let mut findings = Vec::new();
+    for stage in stages.iter().filter(|it| it.cluster() == Some(name)) {
+        let namespace = stage.namespace();
         if !flag(agent, "--namespaces").any(|it| it == namespace) {
             let remedy = format!(
                 "run `konfidence cluster join {name} --landscape` on the hub, and upgrade the agent with the new values"
@@ -106,15 +109,15 @@ pub(super) async fn application(
             ));
         } else if is_landscape(cluster, namespace).await? {
             let anchors = cluster.store.list(&Query::<Anchor>::within(namespace)).await?.items;
-            let (found, adoption) =
+            let (found, handover) =
                 preflight::in_namespace(cluster, stage, anchors.iter().any(|it| it.spec.active.is_some())).await;
-            findings.extend(found.into_iter().chain(adoption.into_iter().flat_map(|it| it.findings)));
+            findings.extend(found.into_iter().chain(handover.map(|handover| handover.finding)));
             findings.extend(preflight::secret_values(cluster, stage).await?);
             findings.extend(logins.of_controllers(installation, namespace).await);
             findings.extend([logins.of_flux(stage).await, preflight::excess(cluster, namespace).await]);
         }
     }
-    if stages.iter().all(|it| it.cluster.as_deref() != Some(name)) {
+    if stages.iter().all(|it| it.cluster() != Some(name)) {
         findings.push(Finding::new(State::Note, format!("no stage of this application runs in the cluster {name}")));
     }
     Ok(findings)

@@ -1,6 +1,7 @@
 //! The logins of the three that use the registry: the user, Konfidence and Flux. Each is tried from this machine.
 
 use k8s_openapi::api::core::v1::{Namespace, Secret, ServiceAccount};
+use konfidence_sdk::application::RenderedStage;
 use konfidence_sdk::registry::{Keyring, Location, Logins, Prefix, Reference, Registry, RegistryError};
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use konfidence_types::label;
@@ -9,7 +10,6 @@ use kube::{Api, ResourceExt};
 
 use super::installation::{Installation, arguments, pod};
 use crate::application::preflight::{Finding, State, apply_setup, get};
-use crate::application::source::Rendered;
 use crate::cluster::Cluster;
 use crate::vector::Reader;
 
@@ -26,7 +26,7 @@ impl Check<'_> {
     }
 
     /// The project is the one that the namespace `home` names, or else that namespace.
-    pub(super) async fn of_controllers(&self, installation: &Installation, home: &String) -> Vec<Finding> {
+    pub(super) async fn of_controllers(&self, installation: &Installation, home: &str) -> Vec<Finding> {
         let Some(controllers) = installation.controllers() else {
             return vec![Finding::unknown(
                 "Konfidence's login",
@@ -35,7 +35,8 @@ impl Check<'_> {
         };
         let namespace = get(self.cluster, &ApiResource::erase::<Namespace>(&()), "", home).await;
         let project = namespace.ok().flatten().and_then(|it| it.labels().get(label::PROJECT).cloned());
-        let (project, repository) = (project.as_ref().unwrap_or(home), self.repository.repository());
+        let project = project.as_deref().unwrap_or(home);
+        let repository = self.repository.repository();
         let prefixes =
             arguments(controllers).filter_map(|it| it.strip_prefix("--registry=")).flat_map(|it| it.split(','));
         let is_admitted =
@@ -46,18 +47,16 @@ impl Check<'_> {
         });
         let volumes = pod(controllers).into_iter().flat_map(|pod| pod.volumes.iter().flatten());
         let secrets = volumes.filter_map(|volume| volume.secret.as_ref()?.secret_name.clone()).collect();
-        let (namespace, remedy) = (
-            controllers.namespace().unwrap_or_default(),
-            "name a Secret with a login in the chart's registries.loginSecret",
-        );
+        let namespace = controllers.namespace().unwrap_or_default();
+        let remedy = "name a Secret with a login in the chart's registries.loginSecret";
         vec![
             Finding::unless(lack, format!("Konfidence may read {parent}")),
             self.with_secrets("Konfidence", &namespace, secrets, remedy).await,
         ]
     }
 
-    pub(super) async fn of_flux(&self, stage: &Rendered) -> Finding {
-        let namespace = &*stage.plan.namespace;
+    pub(super) async fn of_flux(&self, stage: &RenderedStage) -> Finding {
+        let namespace = stage.namespace();
         let account = match Api::<ServiceAccount>::namespaced(self.cluster.client.clone(), namespace)
             .get_opt(APPLICATION_ACCOUNT)
             .await
@@ -81,8 +80,8 @@ impl Check<'_> {
     }
 
     async fn with_secrets(&self, who: &str, namespace: &str, names: Vec<String>, remedy: &str) -> Finding {
-        let (secrets, mut keyring) =
-            (Api::<Secret>::namespaced(self.cluster.client.clone(), namespace), Keyring::default());
+        let secrets = Api::<Secret>::namespaced(self.cluster.client.clone(), namespace);
+        let mut keyring = Keyring::default();
         for name in names {
             match secrets.get_opt(&name).await {
                 // A Secret without a login, such as one with a certificate, adds nothing.

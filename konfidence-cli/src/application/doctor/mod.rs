@@ -6,16 +6,18 @@ mod installation;
 mod logins;
 
 use clap::Args;
+use konfidence_sdk::application::RenderedStage;
+use konfidence_sdk::application::config::FILE;
 use konfidence_types::Stage;
 use konfidence_types::delivery::condition_type::IN_PLACE;
 use kube::api::ApiResource;
 
 use self::gateway::GatewayArgs;
 use self::installation::Installation;
-use super::config::{Config, FILE, FileArgs};
-use super::objects::items;
+use super::config::{ConfigFile, FileArgs};
+use super::items;
 use super::preflight::{self, APPLY_SETUP, Finding, State, get};
-use super::source::{self, Rendered};
+use super::source;
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, say};
@@ -55,12 +57,13 @@ impl Doctor {
             let findings = self.gateway.examine(&self.cluster.connect().await?, self.registry.ca_files()).await?;
             return self.report(&findings);
         }
-        let config = (!self.file.is_absent()).then(|| self.file.load()).transpose()?;
-        self.cluster.namespace = self.cluster.namespace.take().or(config.as_ref().map(|it| it.project.clone()));
+        let file = (!self.file.is_absent()).then(|| self.file.load()).transpose()?;
+        let config = file.as_ref().map(|file| &file.config);
+        self.cluster.namespace = self.cluster.namespace.take().or(config.map(|config| config.project.clone()));
         let cluster = self.cluster.connect().await?;
         let installation = Installation::read(&cluster).await?;
-        let runs_stages = config.as_ref().is_none_or(|it| it.stages.0.iter().any(|(_, stage)| stage.cluster.is_none()));
-        let has_agents = config.iter().flat_map(|it| &it.stages.0).any(|(_, stage)| stage.cluster.is_some());
+        let runs_stages = config.is_none_or(|it| it.stages.iter().any(|(_, stage)| stage.cluster.is_none()));
+        let has_agents = config.is_some_and(|it| it.stages.iter().any(|(_, stage)| stage.cluster.is_some()));
         if has_agents && installation.is_absent() {
             let lack = "this cluster has neither an agent nor a hub: install one as docs/clusters/guide.md says, or name another with --context";
             return self.report(&[Finding::new(State::Missing, lack)]);
@@ -69,8 +72,8 @@ impl Doctor {
         if let Some(deployment) = installation.agent() {
             findings.extend(agent::findings(&cluster, deployment).await);
         }
-        match &config {
-            Some(config) => findings.extend(self.application(&cluster, &installation, config).await?),
+        match &file {
+            Some(file) => findings.extend(self.application(&cluster, &installation, file).await?),
             None => findings
                 .push(Finding::new(State::Note, format!("there is no {FILE} here, so no application was checked"))),
         }
@@ -97,10 +100,11 @@ impl Doctor {
         &self,
         cluster: &Cluster,
         installation: &Installation,
-        config: &Config,
+        file: &ConfigFile,
     ) -> Result<Vec<Finding>, Failure> {
-        let (stages, reader) = (source::render(config, None)?, self.registry.reader()?);
-        let repository = config.repository("application").map_err(Failure::Other)?;
+        let stages = source::render(file).await?;
+        let reader = self.registry.reader()?;
+        let repository = file.config.repository("application")?;
         reader.admit(&repository)?;
         let logins = logins::Check { cluster, reader: &reader, repository: &repository };
         if let Some(deployment) = installation.agent() {
@@ -110,24 +114,24 @@ impl Doctor {
             preflight::project(cluster).await.unwrap_or_else(|why| Finding::unknown("the project", why)),
             logins.of_user().await,
         ];
-        if !installation.is_embedded && stages.iter().any(|stage| stage.cluster.is_none()) {
+        if !installation.is_embedded && stages.iter().any(|stage| stage.cluster().is_none()) {
             findings.extend(logins.of_controllers(installation, &cluster.namespace).await);
         }
         for stage in &stages {
-            let (found, adoption) = preflight::examine(cluster, stage).await;
-            let exists = stage.cluster.is_none() && found.first().is_some_and(|it| it.state == State::Ok);
-            findings.extend(found.into_iter().chain(adoption.into_iter().flat_map(|it| it.findings)));
+            let (found, handover) = preflight::examine(cluster, stage).await;
+            let exists = stage.cluster().is_none() && found.first().is_some_and(|it| it.state == State::Ok);
+            findings.extend(found.into_iter().chain(handover.map(|handover| handover.finding)));
             if exists {
                 findings.extend(
                     landscape(cluster, stage)
                         .await
-                        .unwrap_or_else(|why| vec![Finding::unknown(format!("stage {}", stage.stage), why)]),
+                        .unwrap_or_else(|why| vec![Finding::unknown(format!("stage {}", stage.name()), why)]),
                 );
                 findings.push(logins.of_flux(stage).await);
             }
             // That server allows everything to everyone.
             if exists && !installation.is_embedded {
-                findings.push(preflight::excess(cluster, &stage.plan.namespace).await);
+                findings.push(preflight::excess(cluster, stage.namespace()).await);
             }
         }
         Ok(findings)
@@ -135,8 +139,9 @@ impl Doctor {
 }
 
 /// Checks that the controllers have taken the Stage on, and that its secret values exist.
-async fn landscape(cluster: &Cluster, stage: &Rendered) -> Result<Vec<Finding>, Failure> {
-    let (name, namespace) = (&stage.stage, &stage.plan.namespace);
+async fn landscape(cluster: &Cluster, stage: &RenderedStage) -> Result<Vec<Finding>, Failure> {
+    let name = stage.name();
+    let namespace = stage.namespace();
     let stored = get(cluster, &ApiResource::erase::<Stage>(&()), namespace, name).await?;
     let is_in_place =
         stored.is_some_and(|it| items(&it.data["status"]["conditions"]).iter().any(|it| it["type"] == IN_PLACE));

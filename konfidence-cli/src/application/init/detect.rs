@@ -1,219 +1,187 @@
-//! What `init` concludes from a folder: its kind, the overlays or values of each stage, its namespaces and its migrations.
+//! What `init` concludes from a folder: its kind, and the overlays or values of each stage.
 
 use std::path::Path;
 
-use konfidence_sdk::registry::application::SecretKey;
+use konfidence_sdk::application::config::{ChartSource, Paths, Route, Stage};
+use konfidence_sdk::application::format::SecretKey;
+use konfidence_sdk::application::{Config, RenderedStage, setup};
+use serde_json::json;
 
 use super::Init;
-use crate::application::config::{ChartSource, Config, Paths, Route, Stage, Stages};
-use crate::application::layout::fitness;
-use crate::application::objects::{Object, items};
-use crate::application::source::{self, Rendered, has_kustomization, unread_folders, values};
+use crate::application::config::ConfigFile;
+use crate::application::source::{self, has_kustomization, unread_folders};
+use crate::application::usage;
 use crate::failure::Failure;
 use crate::format::complain;
 
 /// Names that mean the same stage.
 const SYNONYMS: [&[&str]; 4] =
     [&["dev", "development"], &["test", "testing"], &["stage", "staging"], &["prod", "production"]];
-/// Words in the name or the command of a Job that changes a schema.
-const MIGRATING: [&str; 5] = ["migrat", "flyway", "liquibase", "alembic", "schema"];
 
 fn spellings(stage: &str) -> impl Iterator<Item = &str> {
     let synonyms = SYNONYMS.into_iter().find(|names| names.contains(&stage)).unwrap_or_default();
     [stage].into_iter().chain(synonyms.iter().copied())
 }
 
-/// Returns the last part of a registry's path, which names the application.
-pub(super) fn application_name(registry: &str) -> &str {
-    registry.trim_end_matches('/').rsplit('/').next().unwrap_or_default()
-}
-
-/// Returns the names of the Deployments that can run side by side in every stage that has them.
-pub(super) fn proposal(stages: &[Rendered]) -> Vec<String> {
-    let judged: Vec<_> =
-        stages.iter().flat_map(fitness::propose).filter(|(it, ..)| it.kind() == "Deployment").collect();
-    let names: std::collections::BTreeSet<_> = judged.iter().map(|(it, ..)| it.name()).collect();
-    let is_fit = |name: &&str| judged.iter().all(|(it, is_fit, _)| *is_fit || it.name() != *name);
-    names.into_iter().filter(is_fit).map(str::to_owned).collect()
-}
-
 /// Renders all stages. The remedies for a route are edits of `konfidence.yaml`, which does not exist yet.
-fn render(config: &Config) -> Result<Vec<Rendered>, Failure> {
-    source::render(config, None).map_err(|failure| {
-        let mut unrouted = config.clone();
-        let routes = unrouted.stages.0.iter_mut().filter_map(|(_, stage)| stage.route.take()).count();
-        if routes == 0 || source::render(&unrouted, None).is_err() {
-            return failure;
-        }
-        Failure::Other(format!("{failure}; for that, run `init` without --gateway, and add `route` to konfidence.yaml"))
-    })
+async fn render(file: &ConfigFile) -> Result<Vec<RenderedStage>, Failure> {
+    let failure = match source::render(file).await {
+        Ok(stages) => return Ok(stages),
+        Err(failure) => failure,
+    };
+    let mut unrouted = file.clone();
+    let routes = unrouted.config.stages.iter_mut().filter_map(|(_, stage)| stage.route.take()).count();
+    if routes == 0 || source::render(&unrouted).await.is_err() {
+        return Err(failure);
+    }
+    Err(Failure::Other(format!(
+        "{failure}; for that, run `init` without --gateway, and add `route` to konfidence.yaml"
+    )))
+}
+
+/// Returns the last value that an option of the form `STAGE=VALUE` has for `stage`.
+fn given_for(stage: &str, option: &[(String, String)]) -> Option<String> {
+    option.iter().rfind(|(name, _)| name == stage).map(|(_, value)| value.clone())
+}
+
+/// Returns the value of `STAGE=VALUE`, if that is for `stage`.
+fn value_for<'a>(stage: &str, text: &'a str) -> Option<&'a str> {
+    text.strip_prefix(stage)?.strip_prefix('=')
 }
 
 impl Init {
-    pub(super) fn detect(&self) -> Result<(Config, Vec<Rendered>), Failure> {
-        let mut config = self.describe()?;
-        config.check().map_err(Failure::Usage)?;
-        let options = [("set", &self.set), ("set-string", &self.set_string)];
-        let options: Vec<_> =
-            options.iter().flat_map(|(name, all)| all.iter().map(move |it| format!("--{name}={it}"))).collect();
-        if !options.is_empty() {
-            if config.chart.is_none() {
-                return Err(Failure::Usage("--set is for a chart, and PATH has no Chart.yaml: leave it out".into()));
-            }
-            for index in 0..config.stages.0.len() {
-                config.stages.0[index].1.set =
-                    values::evaluate(&config, &config.stages.0[index].1, &options).map_err(Failure::Other)?;
-            }
+    /// Returns what the options and the files say, with the stages as they render for that.
+    pub(super) async fn detect(&self) -> Result<(ConfigFile, Vec<RenderedStage>), Failure> {
+        let mut file = ConfigFile { config: self.describe()?, ..ConfigFile::default() };
+        file.config.check().map_err(usage)?;
+        self.evaluate_set(&mut file).await?;
+        let stages = render(&file).await?;
+
+        let before = json!(file.config);
+        self.take_proposals(&mut file.config, &stages);
+        if before == json!(file.config) {
+            return Ok((file, stages));
         }
-        let (stages, before) = (render(&config)?, serde_json::json!(config));
-        self.follow_manifests(&mut config, &stages);
+        self.make_room_for_project(&mut file.config);
+        file.config.check().map_err(usage)?;
+        let stages = source::render(&file).await?;
+        Ok((file, stages))
+    }
+
+    /// Writes what `--set` and `--set-string` change into `set` of each stage.
+    async fn evaluate_set(&self, file: &mut ConfigFile) -> Result<(), Failure> {
+        let mut options: Vec<_> = self.set.iter().map(|value| format!("--set={value}")).collect();
+        options.extend(self.set_string.iter().map(|value| format!("--set-string={value}")));
+        if options.is_empty() {
+            return Ok(());
+        }
+        if file.config.chart.is_none() {
+            return Err(Failure::Usage("--set is for a chart, and PATH has no Chart.yaml: leave it out".into()));
+        }
+        let mut stages = file.config.stages.clone();
+        for (_, stage) in &mut stages {
+            stage.set = source::evaluate_options(file, stage, &options).await.map_err(Failure::Other)?;
+        }
+        file.config.stages = stages;
+        Ok(())
+    }
+
+    /// Fills in what the options leave open from what was rendered.
+    fn take_proposals(&self, config: &mut Config, stages: &[RenderedStage]) {
+        setup::propose_namespaces(config, stages);
+        if self.migration.is_empty() {
+            config.migrations = setup::propose_migrations(stages);
+        }
         if let Some(named) = &self.side_by_side {
-            config.side_by_side = if named.is_empty() { proposal(&stages) } else { named.clone() };
+            config.side_by_side = if named.is_empty() { setup::propose_side_by_side(stages) } else { named.clone() };
             if config.side_by_side.is_empty() {
                 complain("warning: no Deployment is proposed to run side by side, so all is updated in place");
             }
         }
-        if before == serde_json::json!(config) {
-            return Ok((config, stages));
-        }
-        self.make_room_for_project(&mut config);
-        config.check().map_err(Failure::Usage)?;
-        let stages = source::render(&config, None)?;
-        Ok((config, stages))
     }
 
     /// Returns what the options and the names of the files say.
     fn describe(&self) -> Result<Config, Failure> {
         let paths = if self.paths.is_empty() { vec![".".to_owned()] } else { self.paths.clone() };
-        if let Some(missing) = paths.iter().find(|path| !Path::new(path).exists()) {
-            let or =
-                self.side_by_side.as_ref().map(|_| format!(", or write --side-by-side={missing}")).unwrap_or_default();
-            return Err(Failure::Usage(format!(
-                "{missing} does not exist: name the folder of the chart or the manifests{or}"
-            )));
+        self.check_options(&paths)?;
+        let mut config = Config::default();
+        config.registry = self.registry.clone().unwrap_or_default();
+        if !config.repository("vector").map_err(usage)?.path().contains('/') {
+            let example = format!("{}/shop", config.registry);
+            return Err(Failure::Usage(format!("--registry needs a path for this application, such as {example}")));
         }
-        let named = self.namespace.iter().chain(&self.overlay).chain(&self.cluster).map(|(stage, _)| stage.as_str());
-        let of_values =
-            self.values.iter().filter(|it| !Path::new(it).exists()).filter_map(|it| Some(it.split_once('=')?.0));
-        let of_gateways = self.gateway.iter().filter_map(|it| Some(it.split_once('=')?.0));
-        if let Some(unknown) =
-            named.chain(of_values).chain(of_gateways).find(|name| self.stages.iter().all(|stage| stage != name))
-        {
-            return Err(Failure::Usage(format!("there is no stage {unknown}: add it to --stages")));
-        }
-        let (registry, root) = (self.registry.clone().unwrap_or_default(), Path::new(&paths[0]));
-        let name = application_name(&registry).replace(['.', '_'], "-");
-        let mut config = Config {
-            project: self.project.clone().unwrap_or(name.clone()),
-            registry,
-            migrations: self.migration.clone(),
-            ..Config::default()
-        };
-        if !config.repository("vector").map_err(Failure::Usage)?.path().contains('/') {
-            return Err(Failure::Usage(format!(
-                "--registry needs a path for this application, such as {}/shop",
-                config.registry
-            )));
-        }
-        let is_chart = paths.len() == 1 && root.join("Chart.yaml").is_file();
-        let release = self.release.clone().unwrap_or(name);
-        let mut stages = Vec::new();
+        let name = config.application_name().replace(['.', '_'], "-");
+        let release = self.release.as_ref().unwrap_or(&name);
+        config.project.clone_from(self.project.as_ref().unwrap_or(&name));
+        config.migrations.clone_from(&self.migration);
+
+        let only_path = Some(Path::new(&paths[0])).filter(|_| paths.len() == 1);
+        let chart = only_path.filter(|path| path.join("Chart.yaml").is_file());
+        let overlays = only_path.filter(|_| chart.is_none());
         for name in &self.stages {
-            let given =
-                |all: &[(String, String)]| all.iter().rfind(|(stage, _)| stage == name).map(|(_, value)| value.clone());
-            let secret = |path: &String| {
-                let key = path.replace(|it: char| !it.is_ascii_alphanumeric() && !".-_".contains(it), "");
-                (path.clone(), SecretKey::new(format!("{release}-values"), key))
-            };
-            let path = given(&self.overlay).or_else(|| overlay(root, name).filter(|_| !is_chart && paths.len() == 1));
-            let (namespace, values) = (given(&self.namespace), Paths::of(self.values_of(root, name, is_chart)));
-            let secrets = self.secret.iter().map(secret).collect();
-            let own = self.gateway.iter().rev().find_map(|it| it.strip_prefix(name.as_str())?.strip_prefix('='));
-            let gateway = own.or(self.gateway.iter().rfind(|it| !it.contains('=')).map(String::as_str));
-            let route = gateway.map(|gateway| Route { gateway: gateway.into(), ..Route::default() });
-            stages.push((
-                name.clone(),
-                Stage {
-                    namespace,
-                    cluster: given(&self.cluster),
-                    path: path.map(Paths::One),
-                    values,
-                    secrets,
-                    route,
-                    ..Stage::default()
-                },
-            ));
+            config.stages.push((name.clone(), self.stage(name, release, chart, overlays)));
         }
-        if !is_chart && paths.len() == 1 && root.is_dir() && !has_kustomization(root) {
-            check_folders(root, &stages)?;
+        if let Some(folder) = overlays.filter(|path| path.is_dir() && !has_kustomization(path)) {
+            check_folders(folder, &config.stages)?;
         }
-        config.stages = Stages(stages);
-        if is_chart {
-            config.chart = Some(ChartSource { path: paths[0].clone(), release: Some(release) });
-        } else {
-            config.manifests = Paths::of(paths);
+        match chart {
+            Some(_) => config.chart = Some(ChartSource::new(&paths[0], release)),
+            None => config.manifests = Paths::of(paths),
         }
         self.make_room_for_project(&mut config);
         Ok(config)
     }
 
+    /// Refuses a path that does not exist, and an option for a stage that does not.
+    fn check_options(&self, paths: &[String]) -> Result<(), Failure> {
+        if let Some(missing) = paths.iter().find(|path| !Path::new(path).exists()) {
+            let remedy = "name the folder of the chart or the manifests";
+            let or = self.side_by_side.as_ref().map(|_| format!(", or write --side-by-side={missing}"));
+            return Err(Failure::Usage(format!("{missing} does not exist: {remedy}{}", or.unwrap_or_default())));
+        }
+        let for_stages = self.namespace.iter().chain(&self.overlay).chain(&self.cluster);
+        let mut named: Vec<_> = for_stages.map(|(stage, _)| stage.as_str()).collect();
+        let perhaps_for_stages = self.values.iter().filter(|file| !Path::new(file).exists()).chain(&self.gateway);
+        named.extend(perhaps_for_stages.filter_map(|text| Some(text.split_once('=')?.0)));
+        match named.into_iter().find(|name| self.stages.iter().all(|stage| stage != name)) {
+            Some(unknown) => Err(Failure::Usage(format!("there is no stage {unknown}: add it to --stages"))),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the entry of a stage. `chart` and `overlays` are the folders in which its own files are looked for.
+    fn stage(&self, name: &str, release: &str, chart: Option<&Path>, overlays: Option<&Path>) -> Stage {
+        let mut stage = Stage::default();
+        stage.namespace = given_for(name, &self.namespace);
+        stage.cluster = given_for(name, &self.cluster);
+        stage.path = given_for(name, &self.overlay).or_else(|| find_overlay(overlays?, name)).map(Paths::One);
+        stage.values = Paths::of(self.values_of(name, chart));
+        for path in &self.secret {
+            let key = path.replace(|letter: char| !letter.is_ascii_alphanumeric() && !".-_".contains(letter), "");
+            stage.secrets.insert(path.clone(), SecretKey::new(format!("{release}-values"), key));
+        }
+        let own_gateway = self.gateway.iter().rev().find_map(|text| value_for(name, text));
+        let common_gateway = self.gateway.iter().rfind(|text| !text.contains('='));
+        stage.route = own_gateway.or(common_gateway.map(String::as_str)).map(Route::on);
+        stage
+    }
+
     /// Returns the files of values for all stages, and then those for `stage` alone.
-    fn values_of(&self, chart: &Path, stage: &str, is_chart: bool) -> Vec<String> {
-        let (common, own): (Vec<_>, Vec<_>) =
-            self.values.iter().cloned().partition(|it| Path::new(it).exists() || !it.contains('='));
-        let mut own: Vec<_> =
-            own.iter().filter_map(|it| Some(it.strip_prefix(stage)?.strip_prefix('=')?.to_owned())).collect();
-        if own.is_empty() && is_chart {
-            let stems = spellings(stage)
-                .flat_map(|it| ["values-", "values.", "values_", "values/"].map(|before| format!("{before}{it}")));
-            let names: Vec<_> = stems.flat_map(|stem| [format!("{stem}.yaml"), format!("{stem}.yml")]).collect();
-            let folders = [Some(Path::new("")), chart.parent(), Some(chart)].into_iter().flatten();
-            let found =
-                folders.flat_map(|folder| names.iter().map(|name| folder.join(name))).find(|file| file.is_file());
-            own.extend(found.map(|file| file.display().to_string()).filter(|file| !common.contains(file)));
+    fn values_of(&self, stage: &str, chart: Option<&Path>) -> Vec<String> {
+        let (common, for_stages): (Vec<_>, Vec<_>) =
+            self.values.iter().cloned().partition(|text| Path::new(text).exists() || !text.contains('='));
+        let mut own: Vec<_> = for_stages.iter().filter_map(|text| value_for(stage, text)).map(str::to_owned).collect();
+        if own.is_empty() {
+            own.extend(chart.and_then(|chart| find_values(chart, stage)).filter(|file| !common.contains(file)));
         }
         [common, own].concat()
     }
 
-    /// Takes the namespaces and the migrations from what was rendered.
-    fn follow_manifests(&self, config: &mut Config, stages: &[Rendered]) {
-        // Where all stages have the same manifests, the application most likely runs as the last stage.
-        for (index, rendered) in stages.iter().enumerate().rev() {
-            let is_free = |name: &&String| {
-                *name != "default" && config.stages.0.iter().all(|(_, it)| it.namespace.as_ref() != Some(name))
-            };
-            let named = rendered.moved_from.as_ref().filter(is_free).cloned();
-            let namespace = &mut config.stages.0[index].1.namespace;
-            *namespace = namespace.take().or(named);
-        }
-        let looks_migrating = |job: &Object| {
-            let containers = items(&job.pod()["containers"]).iter();
-            let text = containers
-                .flat_map(|it| [&it["image"], &it["command"], &it["args"]])
-                .fold(job.name().to_owned(), |text, it| text + &it.to_string());
-            job.is_job()
-                && (config.chart.is_none() || job.hook().is_none())
-                && !job.varies
-                && MIGRATING.iter().any(|word| text.contains(word))
-        };
-        let found: Vec<_> = stages
-            .iter()
-            .flat_map(|it| &it.objects)
-            .filter(|it| self.migration.is_empty() && looks_migrating(it))
-            .collect();
-        for job in found {
-            if config.migrations.iter().all(|known| known != job.name()) {
-                config.migrations.push(job.name().into());
-            }
-        }
-    }
-
     /// An application often runs in the namespace of its own name, which the project cannot share.
     fn make_room_for_project(&self, config: &mut Config) {
-        if self.project.is_none()
-            && config.stages.0.iter().any(|(_, it)| it.namespace.as_ref() == Some(&config.project))
+        if self.project.is_none() && config.stages.iter().any(|(_, it)| it.namespace.as_ref() == Some(&config.project))
         {
-            for (name, stage) in &mut config.stages.0 {
+            for (name, stage) in &mut config.stages {
                 stage.namespace.get_or_insert_with(|| format!("{}-{name}", config.project));
             }
             config.project.push_str("-releases");
@@ -221,7 +189,20 @@ impl Init {
     }
 }
 
-fn overlay(root: &Path, stage: &str) -> Option<String> {
+/// Returns a file such as `values-STAGE.yaml` in the working folder, beside the chart or in it.
+fn find_values(chart: &Path, stage: &str) -> Option<String> {
+    let mut names = Vec::new();
+    for spelling in spellings(stage) {
+        for prefix in ["values-", "values.", "values_", "values/"] {
+            names.extend(["yaml", "yml"].map(|extension| format!("{prefix}{spelling}.{extension}")));
+        }
+    }
+    let folders = [Some(Path::new("")), chart.parent(), Some(chart)].into_iter().flatten();
+    let found = folders.flat_map(|folder| names.iter().map(|name| folder.join(name))).find(|file| file.is_file())?;
+    Some(found.display().to_string())
+}
+
+fn find_overlay(root: &Path, stage: &str) -> Option<String> {
     let parents = ["overlays/", "overlay/", "environments/", "envs/", "env/", "stages/", ""];
     let mut paths = spellings(stage).flat_map(|name| parents.map(|parent| format!("{parent}{name}")));
     paths.find(|path| has_kustomization(&root.join(path)))

@@ -1,19 +1,20 @@
 //! `konfidence init`: from a folder to `konfidence.yaml` and `setup.yaml` (D16).
 
 mod detect;
-mod setup;
-mod survey;
 
+use std::collections::BTreeSet;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
+use konfidence_sdk::application::config::{FILE, SETUP_FILE};
+use konfidence_sdk::application::{Config, RenderedStage, setup, warnings};
 
-pub(super) use self::setup::file_of;
-use super::config::{Config, FILE, SETUP};
-use super::{push, source};
+use super::config::ConfigFile;
+use super::source;
 use crate::failure::Failure;
 use crate::format::{complain, say};
-use crate::{logins, name};
+use crate::{logins, manifest, name};
 
 const HEADER: &str =
     "# How Konfidence releases this application. `konfidence schema` prints the schema of this file, for editors.\n";
@@ -109,48 +110,65 @@ fn for_stage(text: &str) -> Result<(String, String), String> {
 
 impl Init {
     /// Runs the command.
-    pub(crate) fn run(self) -> Result<(), Failure> {
-        let existing = [FILE, SETUP].into_iter().find(|file| Path::new(file).symlink_metadata().is_ok());
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let existing = [FILE, SETUP_FILE].into_iter().find(|file| Path::new(file).symlink_metadata().is_ok());
         if let Some(file) = existing.filter(|_| !self.force && !self.setup_only) {
-            let remedy = format!("--force replaces it, and --setup-only writes {SETUP} again from {FILE}");
+            let remedy = format!("--force replaces it, and --setup-only writes {SETUP_FILE} again from {FILE}");
             return Err(Failure::Refused(format!("{file} exists already: {remedy}")));
         }
         let authority = match &self.ca_file {
             Some(file) => Some(logins::read_certificates(file)?),
-            None if self.setup_only => setup::stored_authority(),
+            None if self.setup_only => stored_authority(),
             None => None,
         };
-        let (config, stages) = if self.setup_only {
-            let config = Config::load(Path::new(FILE))?;
-            let stages = source::render(&config, None)?;
-            (config, stages)
+        let (ConfigFile { config, .. }, stages) = if self.setup_only {
+            let file = ConfigFile::load(Path::new(FILE))?;
+            let stages = source::render(&file).await?;
+            (file, stages)
         } else {
-            self.detect()?
+            self.detect().await?
         };
-        survey::lines(&config, &stages).iter().try_for_each(say)?;
-        for warning in &push::warnings(&config, &stages) {
+        setup::survey(&config, &stages).iter().try_for_each(say)?;
+        for warning in warnings(&stages) {
             complain(format!("warning: {warning}"));
         }
 
-        let setups = setup::files(&config, &stages, authority.as_deref())?;
-        let mut described = format!("{HEADER}{}", serde_saphyr::to_string(&config).map_err(Failure::other)?);
-        let proposed = detect::proposal(&stages).join(", ");
-        if config.side_by_side.is_empty() && !proposed.is_empty() {
-            described = format!("{described}{PROPOSAL}# sideBySide: [{proposed}]\n");
+        let mut files = setup::files(&config, &stages, authority.as_deref())?;
+        if !self.setup_only {
+            files.insert(0, (FILE.to_owned(), text_of(&config, &stages)?));
         }
-        let has_agents = setups.len() > 1;
-        let files: Vec<_> =
-            (!self.setup_only).then(|| (FILE.to_owned(), described)).into_iter().chain(setups).collect();
         for (file, text) in &files {
-            std::fs::write(file, text).map_err(|error| Failure::Other(format!("cannot write {file}: {error}")))?;
+            fs::write(file, text).map_err(|error| Failure::Other(format!("cannot write {file}: {error}")))?;
         }
         say("")?;
         say(format!("wrote {}", files.iter().map(|(file, _)| &**file).collect::<Vec<_>>().join(" and ")))?;
-        if has_agents {
+        if stages.iter().any(|stage| stage.cluster().is_some()) {
             say(
                 "each further setup file is for the admin of the cluster in its name, which joins with `konfidence cluster join`",
             )?;
         }
-        say(format!("next: `kubectl apply -f {SETUP}` as an admin, `konfidence doctor`, and `konfidence push --wait`"))
+        say(format!(
+            "next: `kubectl apply -f {SETUP_FILE}` as an admin, `konfidence doctor`, and `konfidence push --wait`"
+        ))
     }
+}
+
+/// Returns the text of `konfidence.yaml`. What could run side by side is a comment in it, until a person confirms that.
+fn text_of(config: &Config, stages: &[RenderedStage]) -> Result<String, Failure> {
+    let text = format!("{HEADER}{}", serde_saphyr::to_string(config).map_err(Failure::other)?);
+    let proposed = setup::propose_side_by_side(stages).join(", ");
+    if proposed.is_empty() || !config.side_by_side.is_empty() {
+        return Ok(text);
+    }
+    Ok(format!("{text}{PROPOSAL}# sideBySide: [{proposed}]\n"))
+}
+
+/// Returns the authority that the present setup files have. Any cluster's counts, because one may have been renamed since.
+fn stored_authority() -> Option<String> {
+    let names =
+        fs::read_dir(".").into_iter().flatten().flatten().filter_map(|entry| entry.file_name().into_string().ok());
+    let is_of_cluster = |name: &String| name.split('.').nth(1).is_some_and(|cluster| setup::file_of(cluster) == *name);
+    let of_clusters: BTreeSet<_> = names.filter(is_of_cluster).collect();
+    let mut files = [SETUP_FILE.to_owned()].into_iter().chain(of_clusters);
+    files.find_map(|file| setup::authority_in(&manifest::read_text(Path::new(&file)).ok()?))
 }

@@ -1,27 +1,26 @@
 //! What a cluster must have before a release (D12). `push` refuses on a lack, and `doctor` lists them all.
 
 mod adoption;
-mod quota;
 mod remote;
 mod rights;
 
 use std::fmt::Display;
 
 use futures::future::join_all;
-use k8s_openapi::api::core::v1::{Namespace, Secret};
+use k8s_openapi::api::core::v1::{Namespace, ResourceQuota, Secret};
+use konfidence_sdk::application::RenderedStage;
+use konfidence_sdk::application::preflight::shortages;
+use konfidence_sdk::application::setup::{TEMPLATE, file_of};
 use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::annotation::HOSTS;
 use konfidence_types::gateway::Gateway;
 use konfidence_types::{Stage, VectorTemplate, label};
-use kube::api::{ApiResource, DynamicObject};
+use kube::api::{ApiResource, DynamicObject, ListParams};
 use kube::{Api, ResourceExt};
 use serde::Serialize;
 
-pub(super) use self::adoption::Adoption;
+pub(super) use self::adoption::Handover;
 pub(super) use self::rights::excess;
-use super::init::file_of;
-use super::push::TEMPLATE;
-use super::source::Rendered;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
@@ -29,9 +28,9 @@ use crate::format::complain;
 pub(super) const APPLY_SETUP: &str = "have an admin run `kubectl apply -f setup.yaml`";
 
 /// Returns that remedy for what the namespace of `stage` lacks in the cluster in which it runs.
-pub(super) fn apply_setup(stage: &Rendered) -> String {
-    let remote = |cluster: &String| format!("have an admin of {cluster} run `kubectl apply -f {}`", file_of(cluster));
-    stage.cluster.as_ref().map_or(APPLY_SETUP.into(), remote)
+pub(super) fn apply_setup(stage: &RenderedStage) -> String {
+    let remote = |cluster: &str| format!("have an admin of {cluster} run `kubectl apply -f {}`", file_of(cluster));
+    stage.cluster().map_or(APPLY_SETUP.into(), remote)
 }
 
 #[derive(Serialize, Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,6 +62,13 @@ impl Finding {
         lack.map_or_else(|| Self::new(State::Ok, fine), |lack| Self::new(State::Missing, lack))
     }
 
+    /// Gives it the state `to` if it has the state `from`.
+    fn regrade(&mut self, from: State, to: State) {
+        if self.state == from {
+            self.state = to;
+        }
+    }
+
     pub(super) fn unknown(what: impl Display, why: impl Display) -> Self {
         Self::new(State::Unknown, format!("cannot check {what}: {why}"))
     }
@@ -88,40 +94,51 @@ pub(super) async fn get(
 /// Fails with every lack that is certain, and returns the installations that the release takes over.
 pub(super) async fn require(
     cluster: &Cluster,
-    stages: &[Rendered],
+    stages: &[RenderedStage],
     skips_adoption: bool,
-) -> Result<Vec<Adoption>, Failure> {
+) -> Result<Vec<Handover>, Failure> {
     let (project, examined) =
         tokio::join!(project(cluster), join_all(stages.iter().map(|stage| examine(cluster, stage))));
-    let (mut lacks, mut adoptions) =
-        (Vec::from_iter(Some(project?).filter(|it| it.state == State::Missing)), Vec::new());
-    for (index, (findings, adoption)) in examined.into_iter().enumerate() {
-        let of_adoption = adoption.iter().flat_map(|it| it.findings.clone()).filter(|_| !skips_adoption);
-        // The first stage takes the vector at once, so nobody could look at its installation later.
-        let is_urgent = |it: &Finding| index == 0 && it.state == State::Unknown;
-        let of_adoption =
-            of_adoption.map(|it| if is_urgent(&it) { Finding { state: State::Missing, ..it } } else { it });
-        // A CI job may not read Secrets. Those of a later stage can still be created before its approval.
-        let values = match stages[index].cluster {
-            None => secret_values(cluster, &stages[index]).await.unwrap_or_default().into_iter(),
-            Some(_) => Vec::new().into_iter(),
-        };
-        let values = values
-            .map(|it| if index > 0 && it.state == State::Missing { Finding { state: State::Note, ..it } } else { it });
-        for finding in findings.into_iter().chain(of_adoption).chain(values) {
-            match finding.state {
-                State::Missing => lacks.push(finding),
-                State::Unknown | State::Note => complain(format!("warning: {}", finding.text)),
-                State::Ok => {}
+    let mut findings = vec![project?];
+    let mut handovers = Vec::new();
+    for (index, (stage, (of_stage, handover))) in stages.iter().zip(examined).enumerate() {
+        findings.extend(of_stage);
+        if let Some(mut finding) = handover.as_ref().map(|it| it.finding.clone()).filter(|_| !skips_adoption) {
+            // The first stage takes the vector at once, so nobody could look at its installation later.
+            if index == 0 {
+                finding.regrade(State::Unknown, State::Missing);
+            }
+            findings.push(finding);
+        }
+        handovers.extend(handover);
+        if stage.cluster().is_none() {
+            // A CI job may not read Secrets. Those of a later stage can still be created before its approval.
+            for mut finding in secret_values(cluster, stage).await.unwrap_or_default() {
+                if index > 0 {
+                    finding.regrade(State::Missing, State::Note);
+                }
+                findings.push(finding);
             }
         }
-        adoptions.extend(adoption);
     }
-    let Some(last) = lacks.pop() else { return Ok(adoptions) };
-    for lack in &lacks {
-        complain(format!("error: {}", lack.text));
+    refuse_lacks(findings).map(|()| handovers)
+}
+
+/// Prints the warnings among the findings, and fails if there is a lack.
+fn refuse_lacks(findings: Vec<Finding>) -> Result<(), Failure> {
+    let mut lacks = Vec::new();
+    for finding in findings {
+        match finding.state {
+            State::Missing => lacks.push(finding.text),
+            State::Unknown | State::Note => complain(format!("warning: {}", finding.text)),
+            State::Ok => {}
+        }
     }
-    Err(Failure::Refused(format!("{}; nothing was pushed", last.text)))
+    let Some(last) = lacks.pop() else { return Ok(()) };
+    for lack in lacks {
+        complain(format!("error: {lack}"));
+    }
+    Err(Failure::Refused(format!("{last}; nothing was pushed")))
 }
 
 pub(super) async fn project(cluster: &Cluster) -> Result<Finding, Failure> {
@@ -132,21 +149,19 @@ pub(super) async fn project(cluster: &Cluster) -> Result<Finding, Failure> {
 }
 
 /// Checks one stage. Until its first release, it also compares what runs there with what is to run.
-pub(super) async fn examine(cluster: &Cluster, stage: &Rendered) -> (Vec<Finding>, Option<Adoption>) {
-    let (name, namespace, project) = (&stage.stage, &stage.plan.namespace, &cluster.namespace);
-    let (namespaces, stages) = (ApiResource::erase::<Namespace>(&()), ApiResource::erase::<Stage>(&()));
+pub(super) async fn examine(cluster: &Cluster, stage: &RenderedStage) -> (Vec<Finding>, Option<Handover>) {
+    let name = stage.name();
+    let namespace = stage.namespace();
+    let project = &cluster.namespace;
+    let namespaces = ApiResource::erase::<Namespace>(&());
+    let stages = ApiResource::erase::<Stage>(&());
     let found = tokio::try_join!(get(cluster, &namespaces, "", namespace), get(cluster, &stages, namespace, name));
     let has_consented = |it: &DynamicObject| {
         let names_project = |name| it.labels().get(name) == Some(project);
         names_project(label::ADOPTABLE_BY) || (names_project(label::PARENT) && it.labels().contains_key(label::KEEP))
     };
     let lack = match found {
-        Err(why) => {
-            return (
-                vec![Finding::new(State::Missing, format!("stage {name} cannot be read: {why}; {APPLY_SETUP}"))],
-                None,
-            );
-        }
+        Err(why) => format!("stage {name} cannot be read: {why}; {APPLY_SETUP}"),
         Ok((None, _)) => format!(
             "stage {name} has no namespace {namespace}: run `konfidence init --setup-only` if the stage is new, and {APPLY_SETUP}"
         ),
@@ -165,7 +180,7 @@ pub(super) async fn examine(cluster: &Cluster, stage: &Rendered) -> (Vec<Finding
                 "Stage {name} lacks the host {host} of its route: run `konfidence init --setup-only`, and {APPLY_SETUP}"
             )
         }
-        Ok((_, Some(ref found))) if stage.cluster.is_some() || found.annotations().contains_key(CLUSTER.name()) => {
+        Ok((_, Some(ref found))) if stage.cluster().is_some() || found.annotations().contains_key(CLUSTER.name()) => {
             return (remote::findings(stage, found), None);
         }
         Ok((_, Some(found))) => return in_namespace(cluster, stage, !found.data["status"]["active"].is_null()).await,
@@ -176,43 +191,53 @@ pub(super) async fn examine(cluster: &Cluster, stage: &Rendered) -> (Vec<Finding
 /// Checks what the namespace of a stage needs in the cluster in which it runs.
 pub(super) async fn in_namespace(
     cluster: &Cluster,
-    stage: &Rendered,
+    stage: &RenderedStage,
     is_released: bool,
-) -> (Vec<Finding>, Option<Adoption>) {
-    let (mut findings, room, adoption) =
-        tokio::join!(rights::lacks(cluster, stage), quota::room(cluster, stage), async {
-            if is_released { None } else { Adoption::of(cluster, stage).await }
-        });
-    findings.insert(
-        0,
-        Finding::new(State::Ok, format!("stage {} has the namespace {}", stage.stage, stage.plan.namespace)),
-    );
-    findings.extend(room.into_iter().chain(missing_gateway(cluster, stage).await));
-    (findings, adoption)
+) -> (Vec<Finding>, Option<Handover>) {
+    let handover = async { if is_released { None } else { Handover::of(cluster, stage).await } };
+    let (rights, quotas, handover) = tokio::join!(rights::lacks(cluster, stage), quotas(cluster, stage), handover);
+    let mut findings =
+        vec![Finding::new(State::Ok, format!("stage {} has the namespace {}", stage.name(), stage.namespace()))];
+    findings.extend(rights);
+    findings.extend(quotas);
+    findings.extend(missing_gateway(cluster, stage).await);
+    (findings, handover)
+}
+
+/// A quota that cannot be read is no finding, because the release itself reports one that is too small.
+async fn quotas(cluster: &Cluster, stage: &RenderedStage) -> Vec<Finding> {
+    if stage.plan().layout.copy.is_none() {
+        return Vec::new();
+    }
+    let api = Api::<ResourceQuota>::namespaced(cluster.client.clone(), stage.namespace());
+    let quotas = api.list(&ListParams::default()).await.map(|listed| listed.items).unwrap_or_default();
+    let found = quotas.iter().flat_map(|quota| shortages(stage, quota));
+    found.map(|it| Finding::new(if it.is_lasting { State::Missing } else { State::Note }, it.message)).collect()
 }
 
 /// A Gateway that cannot be read is no finding, because a CI job has no rights in its namespace.
-async fn missing_gateway(cluster: &Cluster, stage: &Rendered) -> Option<Finding> {
-    let (namespace, name, _) = stage.route.as_ref()?.gateway()?;
+async fn missing_gateway(cluster: &Cluster, stage: &RenderedStage) -> Option<Finding> {
+    let (namespace, name, _) = stage.route()?.gateway()?;
     get(cluster, &ApiResource::erase::<Gateway>(&()), namespace, name).await.ok()?.is_none().then(|| {
         let remedy =
             format!("create it, or correct `route.gateway`, run `konfidence init --setup-only`, and {APPLY_SETUP}");
         Finding::new(
             State::Missing,
-            format!("there is no Gateway {namespace}/{name} for stage {}: {remedy}", stage.stage),
+            format!("there is no Gateway {namespace}/{name} for stage {}: {remedy}", stage.name()),
         )
     })
 }
 
-fn lacking_host<'a>(stage: &'a Rendered, stored: &DynamicObject) -> Option<&'a String> {
+fn lacking_host<'a>(stage: &'a RenderedStage, stored: &DynamicObject) -> Option<&'a String> {
     let hosts = stored.annotations().get(HOSTS).map_or("", String::as_str);
-    stage.hosts.iter().find(|host| !hosts.split(',').any(|it| it.trim().eq_ignore_ascii_case(host)))
+    stage.hosts().iter().find(|host| !hosts.split(',').any(|it| it.trim().eq_ignore_ascii_case(host)))
 }
 
 /// Checks that each value that comes from a Secret exists.
-pub(super) async fn secret_values(cluster: &Cluster, stage: &Rendered) -> Result<Vec<Finding>, Failure> {
-    let (namespace, mut findings) = (&stage.plan.namespace, Vec::new());
-    for (path, source) in stage.plan.chart.iter().flat_map(|chart| &chart.secrets) {
+pub(super) async fn secret_values(cluster: &Cluster, stage: &RenderedStage) -> Result<Vec<Finding>, Failure> {
+    let namespace = stage.namespace();
+    let mut findings = Vec::new();
+    for (path, source) in stage.plan().chart.iter().flat_map(|chart| &chart.secrets) {
         let (secret, key) = (&source.name, &source.key);
         let stored = get(cluster, &ApiResource::erase::<Secret>(&()), namespace, secret).await?;
         let lack = stored.is_none_or(|it| it.data["data"][key].is_null()).then(|| {

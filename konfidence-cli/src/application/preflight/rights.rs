@@ -6,13 +6,12 @@ use futures::future::try_join_all;
 use k8s_openapi::api::authorization::v1::{
     LocalSubjectAccessReview, ResourceAttributes, SubjectAccessReview, SubjectAccessReviewSpec,
 };
+use konfidence_sdk::application::RenderedStage;
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use kube::Api;
 use kube::api::{ObjectMeta, PostParams};
 
 use super::{Finding, apply_setup};
-use crate::application::objects::Object;
-use crate::application::source::Rendered;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 
@@ -54,40 +53,44 @@ async fn may_create(
     Ok(status.map_err(|error| cluster.failure(error))?.is_some_and(|status| status.allowed))
 }
 
-pub(super) async fn lacks(cluster: &Cluster, stage: &Rendered) -> Vec<Finding> {
-    let own = stage.plan.namespace.as_str();
-    let place = |it: &Object| {
-        let resource = it.resource();
-        ((!it.is_cluster_wide()).then(|| it.namespace().unwrap_or(own).to_owned()), resource.group, resource.plural)
-    };
-    let needed: BTreeSet<_> = stage.objects.iter().map(place).collect();
-    let (local, others): (Vec<_>, Vec<_>) =
-        needed.iter().partition(|(namespace, ..)| namespace.as_deref() == Some(own));
-    let (account, mut findings) = (format!("the account {APPLICATION_ACCOUNT} of {own}"), Vec::new());
-    let remedies = [
-        format!("run `konfidence init --setup-only`, and {}", apply_setup(stage)),
-        "these are outside of its namespace, so an admin has to bind it to a role for them, or apply those objects instead".to_owned(),
-    ];
-    for ((needed, remedy), place) in
-        [local, others].iter().zip(remedies).zip(["in", "outside of"]).filter(|((needed, _), _)| !needed.is_empty())
-    {
-        let asked = needed
-            .iter()
-            .map(|(namespace, group, plural)| may_create(cluster, own, namespace.as_deref(), (group, plural)));
-        findings.push(match try_join_all(asked).await {
-            Ok(answers) => {
-                let denied = needed.iter().zip(answers).filter(|(_, is_allowed)| !is_allowed);
-                let denied: Vec<_> = denied
-                    .map(|((_, group, plural), _)| format!("{plural}.{group}").trim_end_matches('.').to_owned())
-                    .collect();
-                let lack =
-                    (!denied.is_empty()).then(|| format!("{account} may not write {}: {remedy}", denied.join(", ")));
-                Finding::unless(lack, format!("{account} may write the application's kinds {place} that namespace"))
-            }
-            Err(why) => Finding::unknown(format!("the rights of {account}"), why),
-        });
+/// The namespace of an object unless it has none, its API group, and its plural.
+type Needed<'a> = (Option<&'a str>, String, String);
+
+pub(super) async fn lacks(cluster: &Cluster, stage: &RenderedStage) -> Vec<Finding> {
+    let own = stage.namespace();
+    let mut needed = BTreeSet::new();
+    for object in stage.objects() {
+        let namespace = (!object.is_cluster_wide()).then(|| object.namespace().unwrap_or(own));
+        let resource = object.resource();
+        needed.insert((namespace, resource.group, resource.plural));
+    }
+    let (inside, outside): (Vec<_>, Vec<_>) = needed.into_iter().partition(|(namespace, ..)| *namespace == Some(own));
+    let mut findings = Vec::new();
+    if !inside.is_empty() {
+        let remedy = format!("run `konfidence init --setup-only`, and {}", apply_setup(stage));
+        findings.push(check(cluster, own, &inside, "in", &remedy).await);
+    }
+    if !outside.is_empty() {
+        let remedy = "these are outside of its namespace, so an admin has to bind it to a role for them, or apply those objects instead";
+        findings.push(check(cluster, own, &outside, "outside of", remedy).await);
     }
     findings
+}
+
+/// Checks that the account of the namespace `own` may create all that is `needed`.
+async fn check(cluster: &Cluster, own: &str, needed: &[Needed<'_>], place: &str, remedy: &str) -> Finding {
+    let account = format!("the account {APPLICATION_ACCOUNT} of {own}");
+    let asking = needed.iter().map(|(namespace, group, plural)| may_create(cluster, own, *namespace, (group, plural)));
+    let answers = match try_join_all(asking).await {
+        Ok(answers) => answers,
+        Err(why) => return Finding::unknown(format!("the rights of {account}"), why),
+    };
+    let mut denied = Vec::new();
+    for ((_, group, plural), _) in needed.iter().zip(answers).filter(|(_, is_allowed)| !is_allowed) {
+        denied.push(if group.is_empty() { plural.clone() } else { format!("{plural}.{group}") });
+    }
+    let lack = (!denied.is_empty()).then(|| format!("{account} may not write {}: {remedy}", denied.join(", ")));
+    Finding::unless(lack, format!("{account} may write the application's kinds {place} that namespace"))
 }
 
 /// Checks that the account cannot create a `Kustomization`, which without an account would run as Flux itself.

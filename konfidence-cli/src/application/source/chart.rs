@@ -1,151 +1,127 @@
-//! A chart, rendered twice by `helm template` from the very archive that is pushed (D3, D8).
+//! The folder of a chart, the files of its values, and the runs of Helm.
 
-use std::collections::BTreeMap;
-use std::io::Write;
-use std::process::Command;
+use std::fs::{self, File};
+use std::io::{ErrorKind, Read};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use konfidence_sdk::registry::application::Chart;
-use serde_json::Value;
+use glob::{MatchOptions, Pattern};
+use konfidence_registry::{HelmError, HelmProgram};
+use konfidence_sdk::application::RenderedStage;
+use konfidence_sdk::application::chart::{Folder, Package, Rendering, values};
+use konfidence_sdk::application::config::{Paths, Stage};
+use konfidence_sdk::application::format::MAX_BYTES;
+use konfidence_sdk::helm::Release;
+use serde_json::{Map, Value};
+use walkdir::{DirEntry, WalkDir};
 
-use super::generated::{BUILD, Comparison, PLACEHOLDERS};
-use super::package::{Package, pattern};
-use super::program::{self, Fault};
-use super::{Rendered, in_parallel, parse, patch, values};
-use crate::application::artifacts;
-use crate::application::config::{Config, Stage};
-use crate::application::objects::{Object, text};
+use super::{check_link, too_large};
+use crate::application::config::ConfigFile;
+use crate::failure::Failure;
 use crate::manifest;
 
-/// Helm stores a release, with the chart but without its subcharts, as Base64 in a Secret of at most 1 MiB.
-const MAX_RELEASE_BYTES: usize = 768 << 10;
 const REMEDIES: &str = "if it lacks a value, give that in the stage's `values` or `set` (`init --values` or `--set`), or if it \
                         is secret, name its path in the stage's `secrets` (`init --secret`)";
+/// As for Helm, a star does not match a slash.
+const MATCHING: MatchOptions =
+    MatchOptions { case_sensitive: true, require_literal_separator: true, require_literal_leading_dot: false };
 
-pub(super) fn render(config: &Config, package: &Package, stage: &Stage, rendered: &mut Rendered) -> Result<(), String> {
-    let given = values::of_stage(config, stage)?;
-    let nulls: Vec<_> =
-        values::leaves(&given).into_iter().filter(|(_, it)| it.is_null()).map(|(keys, _)| keys).collect();
-    let (package, mut values) = (package.without_defaults(&nulls)?, given.clone());
-    for keys in &nulls {
-        values::put(&mut values, keys, None);
-    }
-    let (release, archive) = (config.release().unwrap_or_default(), package.pack()?);
-
-    if archive.len() > MAX_RELEASE_BYTES && package.without_subcharts().pack()?.len() > MAX_RELEASE_BYTES {
-        let limit = MAX_RELEASE_BYTES >> 10;
-        return Err(format!(
-            "the chart's own files pack to more than {limit} KiB, which Helm cannot store: move large ones into an image"
-        ));
-    }
-
-    // The second run differs in all that may differ in the cluster: the version, the secret values, and the time.
-    let reads_clock =
-        package.templates.values().any(|it| it.contains("now") && pattern(r"\{\{[^}]*\bnow\b").is_match(it));
-    let (other, namespace) = (package.with_build(BUILD).pack()?, &rendered.plan.namespace);
-    let template = |(archive, placeholder): (&[u8], &str)| {
-        let mut file = tempfile::Builder::new().suffix(".tgz").tempfile().map_err(|error| error.to_string())?;
-        file.write_all(archive).map_err(|error| error.to_string())?;
-        let mut command = Command::new("helm");
-        command.args(["template", &release]).arg(file.path()).args([
-            "--namespace",
-            namespace,
-            "--skip-tests",
-            "--values=-",
-        ]);
-        command.args(stage.secrets.keys().map(|path| format!("--set-string={path}={placeholder}")));
-        helm(&mut command, &values, REMEDIES)
-    };
-    let runs = [(&archive[..], PLACEHOLDERS[0]), (&other[..], PLACEHOLDERS[1])];
-    let outputs = if reads_clock {
-        let first = template(runs[0]);
-        std::thread::sleep(Duration::from_secs(1));
-        vec![first, template(runs[1])]
-    } else {
-        in_parallel(runs.into(), template)
-    };
-    let [first, second] = &outputs[..] else { return Ok(()) };
-    rendered.objects = objects(first.as_ref()?, &mut rendered.warnings)?;
-    let second = second.as_ref().map_err(|why| {
-        format!("Flux appends a digest to the chart's version, as in 1.0.0+{BUILD}, and with that {why}")
-    })?;
-    let second = objects(second, &mut Vec::new())?;
-
-    let artifact = artifacts::chart(&package.metadata, archive.into());
-    let (secrets, digest) = (stage.secrets.clone(), artifact.digest());
-    rendered.plan.chart = Some(Chart::new(digest, release, values, secrets));
-    (rendered.chart, rendered.chart_name) = (Some(artifact), text(&package.metadata["name"]).to_owned());
-    compare(&package, &second, rendered)?;
-    if package.has_definitions() {
-        rendered
-            .warnings
-            .push("the chart's folder crds is not installed: have an admin apply it, with `helm show crds`".into());
-    }
-    Ok(())
+pub(super) fn read(folder: &Path) -> Result<Package, Failure> {
+    let origin = folder.display().to_string();
+    let package = read_folder(folder).and_then(|files| Ok(files.into_package(&origin)?));
+    package.map_err(|why| Failure::Other(format!("chart {origin}: {why}")))
 }
 
-/// Runs Helm with `values` as its input. `remedy` follows its message.
-pub(super) fn helm(command: &mut Command, values: &Value, remedy: &str) -> Result<String, String> {
-    program::run(command, &values.to_string()).map_err(|fault| match fault {
-        Fault::Missing => "a chart needs helm, which is not in $PATH: install Helm 3.12 or newer".into(),
-        Fault::Failed(why) => format!("the chart does not render: {}; {remedy}", why.trim_start_matches("Error: ")),
+/// Reads the files that `.helmignore` leaves.
+fn read_folder(folder: &Path) -> Result<Folder, String> {
+    let rules = fs::read_to_string(folder.join(".helmignore")).unwrap_or_default();
+    let relative =
+        |entry: &DirEntry| entry.path().strip_prefix(folder).unwrap_or(entry.path()).to_string_lossy().into_owned();
+    let is_left_out = |entry: &DirEntry| {
+        entry.file_name() == ".git" || is_ignored(&rules, &relative(entry), entry.file_type().is_dir())
+    };
+    let mut files = Folder::default();
+    for entry in WalkDir::new(folder).follow_links(true).min_depth(1).into_iter().filter_entry(|it| !is_left_out(it)) {
+        let entry = entry.map_err(|error| format!("{error}; correct the path, or name it in .helmignore"))?;
+        check_link(entry.path(), folder)?;
+        if entry.file_type().is_file() {
+            let mut content = Vec::new();
+            let read =
+                File::open(entry.path()).and_then(|file| file.take(MAX_BYTES as u64 + 1).read_to_end(&mut content));
+            read.map_err(|error| format!("{}: {error}", entry.path().display()))?;
+            files.add(&relative(&entry), content)?;
+        }
+    }
+    Ok(files)
+}
+
+/// Applies the rules of a `.helmignore`. As for Helm, a negated rule ignores all that it does not match.
+fn is_ignored(rules: &str, path: &str, is_folder: bool) -> bool {
+    let lines = rules.trim_start_matches('\u{feff}').lines().map(str::trim);
+    lines.filter(|line| !line.is_empty() && !line.starts_with('#')).any(|rule| {
+        let (is_negated, rule) = rule.strip_prefix('!').map_or((false, rule), |rest| (true, rest));
+        let (needs_folder, rule) = rule.strip_suffix('/').map_or((false, rule), |rest| (true, rest));
+        let subject = if rule.contains('/') { path } else { path.rsplit('/').next().unwrap_or(path) };
+        let pattern = Pattern::new(&rule.trim_start_matches('/').replace("[^", "[!"));
+        let matches = (is_folder || !needs_folder) && pattern.is_ok_and(|it| it.matches_with(subject, MATCHING));
+        is_negated != matches
     })
 }
 
-/// Returns the objects in the output of Helm, which writes the name of the template before each.
-fn objects(output: &str, warnings: &mut Vec<String>) -> Result<Vec<Object>, String> {
-    let mut objects = Vec::new();
-    for part in format!("\n{output}").split("\n---\n# Source: ").skip(1) {
-        let (origin, text) = part.split_once('\n').unwrap_or((part, ""));
-        // The line break before the next part belongs to this one, and may be the end of a block of text.
-        let text = format!("{text}\n");
-        if manifest::has_duplicate_key(&text) {
-            warnings.push(format!("{origin} has a key twice, which Helm accepts and Flux refuses: remove one"));
-        }
-        objects.extend(parse(&text, origin)?);
-    }
-    Ok(objects)
+pub(super) async fn render(
+    file: &ConfigFile,
+    package: &Package,
+    name: &str,
+    stage: &Stage,
+) -> Result<RenderedStage, String> {
+    let rendering = Rendering::new(&file.config, name, package, &read_values(file, stage)?)?;
+    let [first, second] = rendering.releases();
+    let outputs = if rendering.reads_clock() {
+        let first = helm(first, REMEDIES).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        [first, helm(second, REMEDIES).await]
+    } else {
+        tokio::join!(helm(first, REMEDIES), helm(second, REMEDIES)).into()
+    };
+    Ok(rendering.finish(&file.config, outputs)?)
 }
 
-/// Hides what the chart generates, and has Flux restore what its version of the chart would change.
-fn compare(package: &Package, second: &[Object], rendered: &mut Rendered) -> Result<(), String> {
-    let mut unmatched = BTreeMap::<_, Vec<&Object>>::new();
-    second.iter().rev().for_each(|it| unmatched.entry((it.origin.clone(), it.kind().to_owned())).or_default().push(it));
-    let (build, lookups) = (text(&package.metadata["version"]).split_once('+').map(|it| it.1), lookups(package));
-    for object in &mut rendered.objects {
-        let other = unmatched.get_mut(&(object.origin.clone(), object.kind().to_owned())).and_then(Vec::pop);
-        let other =
-            other.ok_or_else(|| format!("{} gives other objects each time: make it deterministic", object.origin))?;
-        let comparison = Comparison::of(&mut object.json, &other.json, build);
-        let file = object.origin.rsplit_once("templates/").map_or("", |(_, file)| file);
-        let mut sources = package.templates.iter().filter(|(path, _)| path.ends_with(&format!("templates/{file}")));
-        let looks_up = sources.any(|(_, source)| lookups.iter().any(|word| source.contains(word)));
-        object.reads_cluster = comparison.has_secret || looks_up;
-        object.varies = comparison.is_generated || object.reads_cluster;
-        if !comparison.restored.is_empty() {
-            patch(rendered.plan.chart.as_mut(), object, &comparison.restored.into());
-        }
-        let is_upgraded = object.hook().is_none_or(|phases| phases.contains("upgrade"));
-        if object.is("", &["Secret"]) && comparison.has_generated_data && !looks_up && is_upgraded {
-            rendered.regenerated.push(object.name().to_owned());
-            rendered.warnings.push(format!(
-                "{} gets another generated value with every upgrade: name that value in the stage's `secrets`, or keep it \
-                 with `lookup` in {}",
-                object.title(),
-                object.origin
-            ));
-        }
-    }
-    Ok(())
+/// Returns what the `options` of Helm, such as `--set`, change in the values of `stage`.
+pub(in crate::application) async fn evaluate_options(
+    file: &ConfigFile,
+    stage: &Stage,
+    options: &[String],
+) -> Result<Map<String, Value>, String> {
+    let probe = values::probe(read_values(file, stage)?, options)?;
+    Ok(values::changed_by(&probe, &helm(&probe, "correct --set").await?)?)
 }
 
-/// Returns the words by which a template reads the cluster: `lookup`, and the names of the helpers that lead to it.
-fn lookups(package: &Package) -> Vec<String> {
-    let helpers = package.templates.values().flat_map(|text| text.split("define \"").skip(1));
-    let mut helpers: Vec<_> = helpers.filter_map(|rest| rest.split_once('"')).collect();
-    let mut words = vec!["lookup ".to_owned()];
-    while let Some(index) = helpers.iter().position(|(_, body)| words.iter().any(|word| body.contains(word))) {
-        words.push(format!("\"{}\"", helpers.swap_remove(index).0));
+fn read_values(file: &ConfigFile, stage: &Stage) -> Result<Value, String> {
+    let mut contents = Vec::new();
+    for path in stage.values.iter().flat_map(Paths::all).map(|path| locate_values(file, path)) {
+        let text = manifest::read_text(&path).map_err(|why| format!("{why}; correct the stage's values"))?;
+        contents.push(values::parse(&text).map_err(|why| format!("{}: {why}", path.display()))?);
     }
-    words
+    Ok(values::of_stage(stage, contents))
+}
+
+/// A file of values that is not beside `konfidence.yaml` may be in the chart.
+fn locate_values(file: &ConfigFile, path: &str) -> PathBuf {
+    let beside = file.locate(path);
+    let in_chart = file.config.chart.as_ref().map(|chart| file.locate(&chart.path).join(path));
+    in_chart.filter(|in_chart| !beside.exists() && in_chart.exists()).unwrap_or(beside)
+}
+
+/// Runs `helm template`. `remedy` follows its message.
+async fn helm(release: &Release, remedy: &str) -> Result<String, String> {
+    let why = match HelmProgram::at("helm").template(release).await {
+        Ok(output) => return Ok(String::from_utf8_lossy(&output).into_owned()),
+        Err(HelmError::Start(error)) if error.kind() == ErrorKind::NotFound => {
+            return Err("a chart needs helm, which is not in $PATH: install Helm 3.12 or newer".into());
+        }
+        Err(HelmError::Refused(why)) => why,
+        Err(HelmError::TooLarge) => too_large("its output"),
+        Err(error) => error.to_string(),
+    };
+    Err(format!("the chart does not render: {why}; {remedy}"))
 }

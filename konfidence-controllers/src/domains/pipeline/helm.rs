@@ -1,21 +1,15 @@
-//! The program `helm`, run within limits, because a chart is a tenant's program (K109).
+//! Helm for the charts of tenants: within limits, and with namespaces that take turns (K109).
 
 use std::collections::HashMap;
-use std::fmt::Write;
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::env;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
-use std::{env, fs, io};
 
 use async_trait::async_trait;
-use konfidence_sdk::pipeline::{Helm, MAX_BYTES, Release};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
-use tokio::process::{Child, Command};
+use konfidence_registry::{HelmError, HelmProgram};
+use konfidence_sdk::helm::{Helm, MAX_BYTES, Release, confine_schemas};
 use tokio::sync::Semaphore;
-use tokio::time::sleep;
-
-use super::schemas;
 
 /// Maximum number of programs that run at a time.
 const CONCURRENCY: usize = 4;
@@ -23,16 +17,10 @@ const CONCURRENCY: usize = 4;
 const PER_NAMESPACE: usize = CONCURRENCY - 1;
 /// Timeout for one run.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum resident memory of one run, in MiB. It is sampled, so only the container's limit is a hard bound.
-const MAX_MEMORY_MIB: u64 = 1024;
-/// Time between two samples of the memory.
-const SAMPLE: Duration = Duration::from_millis(50);
-/// Maximum length of the error output that is kept, in bytes.
-const MAX_ERROR: u64 = 16 << 10;
 /// Path of the program in the image.
 const IN_IMAGE: &str = "/helm";
 
-pub(super) struct HelmProgram {
+pub(super) struct TenantHelm {
     /// The value of `--helm`.
     named: Option<PathBuf>,
     timeout: Duration,
@@ -41,7 +29,7 @@ pub(super) struct HelmProgram {
     admitted: Mutex<HashMap<String, Weak<Semaphore>>>,
 }
 
-impl HelmProgram {
+impl TenantHelm {
     pub(super) fn new(named: Option<PathBuf>) -> Self {
         Self { named, timeout: TIMEOUT, running: Semaphore::new(CONCURRENCY), admitted: Mutex::default() }
     }
@@ -66,123 +54,38 @@ impl HelmProgram {
                 .to_owned()
         })
     }
-
-    async fn finish(&self, mut child: Child, values: &str) -> Result<String, String> {
-        let (id, stdin, stdout, stderr) = (child.id(), child.stdin.take(), child.stdout.take(), child.stderr.take());
-        let send = async {
-            // Helm reads no values if it refuses the chart, and says why on its error output.
-            _ = stdin.ok_or("helm has no input")?.write_all(values.as_bytes()).await;
-            Ok::<_, String>(())
-        };
-        let end = async {
-            let ((), output, errors) = tokio::try_join!(send, read_output(stdout), read_errors(stderr))?;
-            let status = child.wait().await.map_err(|error| format!("helm was lost: {error}"))?;
-            match errors.find("Error: ").map(|at| errors[at + "Error: ".len()..].split("\n\nUse --debug")) {
-                _ if status.success() => {
-                    String::from_utf8(output).map_err(|_| "the chart's output is not UTF-8".into())
-                }
-                Some(mut parts) => Err(format!("helm template failed: {}", one_line(parts.next().unwrap_or_default()))),
-                None => Err(format!("helm template ended with {status}: {}", one_line(&errors))),
-            }
-        };
-        // Dropping the child kills it.
-        tokio::select! {
-            ended = end => ended,
-            () = sleep(self.timeout) => {
-                Err(format!("helm template did not end within {} s: check the chart for a loop", self.timeout.as_secs()))
-            }
-            () = outgrows_memory(id) => {
-                Err(format!("helm template took more than {MAX_MEMORY_MIB} MiB of memory: check the chart for a loop"))
-            }
-        }
-    }
 }
 
 #[async_trait]
-impl Helm for HelmProgram {
+impl Helm for TenantHelm {
     async fn template(&self, release: &Release) -> Result<String, String> {
-        let (program, admission) = (self.find()?, self.admission(&release.tenant));
+        let program = self.find()?;
+        let admission = self.admission(&release.tenant);
         let _permits = (admission.acquire().await, self.running.acquire().await);
-        let unwritable =
-            |error| format!("cannot write the chart into {}: {error}; set TMPDIR", env::temp_dir().display());
-        let folder = tempfile::tempdir().map_err(unwritable)?;
-        let mut chart = release.chart.clone();
+        let mut release = release.clone();
         if !release.skip_schema_validation {
-            chart = tokio::task::spawn_blocking(move || schemas::confine(&chart))
-                .await
-                .map_err(|it| it.to_string())??
-                .into();
+            let chart = release.chart.clone();
+            let confined =
+                tokio::task::spawn_blocking(move || confine_schemas(&chart)).await.map_err(|it| it.to_string())?;
+            let remedy = "correct that, or set render.helm.skipSchemaValidation";
+            release.chart =
+                confined.map_err(|error| format!("the chart's schemas cannot be read: {error}; {remedy}"))?.into();
         }
-        fs::write(folder.path().join("chart.tgz"), chart).map_err(unwritable)?;
-        let child = start(&program, folder.path(), release);
-        let child = child.map_err(|error| format!("cannot start {}: {error}; check --helm", program.display()))?;
-        self.finish(child, &as_yaml(&release.values.to_string())).await
-    }
-}
-
-/// Escapes the characters of a JSON text that Helm's YAML parser would take for line breaks, or refuse.
-fn as_yaml(json: &str) -> String {
-    let mut yaml = String::with_capacity(json.len());
-    for letter in json.chars() {
-        match letter {
-            '\x7f'..='\u{9f}' | '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}' => {
-                _ = write!(yaml, "\\u{:04x}", u32::from(letter));
+        match HelmProgram::at(&program).confined(self.timeout).template(&release).await {
+            Ok(output) => String::from_utf8(output).map_err(|_| "the chart's output is not UTF-8".into()),
+            Err(HelmError::Start(error)) => Err(format!("cannot start {}: {error}; check --helm", program.display())),
+            Err(HelmError::TooLarge) => {
+                Err(format!("the chart renders more than {} MiB: split the Product", MAX_BYTES >> 20))
             }
-            _ => yaml.push(letter),
+            Err(error) => Err(error.to_string()),
         }
-    }
-    yaml
-}
-
-fn start(program: &Path, folder: &Path, release: &Release) -> io::Result<Child> {
-    let mut command = Command::new(program);
-    command.env_clear().current_dir(folder).kill_on_drop(true);
-    // Helm spends a fifth of a short run on collecting garbage. Near the second value it collects as often as it has to.
-    command.env("GOGC", "400").env("GOMEMLIMIT", "400MiB");
-    command.args(["template", "--skip-tests", "--values=-"]);
-    command.args(release.skip_schema_validation.then_some("--skip-schema-validation"));
-    command.args(release.capabilities.kube_version.iter().map(|version| format!("--kube-version={version}")));
-    command.args(release.capabilities.api_versions.iter().map(|api| format!("--api-versions={api}")));
-    command.arg(format!("--namespace={}", release.namespace)).args(release.include_crds.then_some("--include-crds"));
-    // The name is a tenant's text, which must not be read as a flag.
-    command.args(["--", &release.name, "./chart.tgz"]);
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
-}
-
-async fn read_output(output: Option<impl AsyncRead + Unpin>) -> Result<Vec<u8>, String> {
-    let (mut output, mut bytes) = (output.ok_or("helm has no output")?.take(MAX_BYTES as u64 + 1), Vec::new());
-    output.read_to_end(&mut bytes).await.map_err(|error| format!("cannot read from helm: {error}"))?;
-    if bytes.len() > MAX_BYTES {
-        return Err(format!("the chart renders more than {} MiB: split the Product", MAX_BYTES >> 20));
-    }
-    Ok(bytes)
-}
-
-/// Returns the beginning of the error output, and discards the rest so that Helm is not blocked.
-async fn read_errors(errors: Option<impl AsyncRead + Unpin>) -> Result<String, String> {
-    let (mut errors, mut bytes) = (errors.ok_or("helm has no error output")?.take(MAX_ERROR), Vec::new());
-    _ = errors.read_to_end(&mut bytes).await;
-    _ = tokio::io::copy(&mut errors.into_inner(), &mut tokio::io::sink()).await;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
-}
-
-fn one_line(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
-}
-
-/// Waits until the process has too much resident memory. Without `/proc` it waits for ever.
-async fn outgrows_memory(process: Option<u32>) {
-    let resident_kib = || {
-        let status = fs::read_to_string(format!("/proc/{}/status", process?)).ok()?;
-        status.split_once("VmRSS:")?.1.split_whitespace().next()?.parse::<u64>().ok()
-    };
-    while resident_kib().is_none_or(|kib| kib <= MAX_MEMORY_MIB << 10) {
-        sleep(SAMPLE).await;
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use real_apiserver::tools;
     use serde_json::json;
 
@@ -201,9 +104,9 @@ mod tests {
         Release::new(packed.stdout.into(), "till", "bakery", json!({"flour": "spelt"}))
     }
 
-    fn real_helm() -> Option<HelmProgram> {
+    fn real_helm() -> Option<TenantHelm> {
         let path = env::split_paths(&tools::path()).map(|it| it.join("helm")).find(|it| it.is_file());
-        tools::has(&["helm"], "rendering of charts").then(|| HelmProgram::new(path))
+        tools::has(&["helm"], "rendering of charts").then(|| TenantHelm::new(path))
     }
 
     #[tokio::test]
@@ -284,7 +187,7 @@ mod tests {
         let endless = release("{{ range 1000000000000 }}{{ end }}", &[]);
         assert!(helm.template(&endless).await.unwrap_err().contains("did not end within 1 s"));
 
-        let error = HelmProgram::new(Some("/nonexistent".into())).template(&endless).await.unwrap_err();
+        let error = TenantHelm::new(Some("/nonexistent".into())).template(&endless).await.unwrap_err();
         assert!(error.starts_with("cannot start /nonexistent") && error.ends_with("check --helm"), "{error}");
     }
 }

@@ -4,7 +4,6 @@ mod explain;
 mod helm;
 mod metrics;
 mod probe;
-mod schemas;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,7 +11,7 @@ use std::sync::Arc;
 use konfidence_kube::process::Controller;
 use konfidence_sdk::pipeline::{Orders, Platform, Ports, Servings, Settings};
 
-use self::helm::HelmProgram;
+use self::helm::TenantHelm;
 use self::metrics::PipelineMetrics;
 use super::{Assemble, Context, Entry, Parts};
 use crate::arguments::{namespace_name, path};
@@ -66,7 +65,7 @@ impl Assemble for Flags {
             .with_hosts(context.hosts())
             .with_shared_login(context.shared_login());
         let metrics = Arc::new(context.metrics.registry.add(PipelineMetrics::register));
-        let orders = Orders::new(shared.clone(), Arc::new(HelmProgram::new(self.helm.clone())));
+        let orders = Orders::new(shared.clone(), Arc::new(TenantHelm::new(self.helm.clone())));
         parts.run(Controller::new(orders).observed_by(metrics.clone()));
         let servings =
             Controller::new(Servings::new(shared.clone(), context.clock.clone())).observed_by(metrics.clone());

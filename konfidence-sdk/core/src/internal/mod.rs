@@ -3,12 +3,18 @@
 #[macro_use]
 pub mod ablation;
 pub mod annotations;
+#[cfg(feature = "registry")]
+pub mod archive;
 pub mod calendar;
+#[cfg(feature = "registry")]
+pub mod deployers;
 mod ids;
 pub mod lent;
 mod lists;
 pub mod marks;
 mod private;
+#[cfg(feature = "registry")]
+pub mod respelling;
 pub mod retried;
 #[cfg(feature = "sim")]
 pub mod simulated;

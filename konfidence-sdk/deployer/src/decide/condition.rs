@@ -1,5 +1,7 @@
 //! The condition `VectorDeployed`, and what its message tells a user to do (R82).
 
+use konfidence_sdk_core::internal::deployers::readiness::Readiness;
+use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::Conditions;
 use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
@@ -12,9 +14,8 @@ use kube::core::ResourceExt;
 
 use super::{Rules, delaying};
 use crate::WorkloadKind;
-use crate::readiness::Readiness;
-use crate::snapshot::{Slot, Verdict, View, is_deployed};
-use crate::steps::{self, STYLE};
+use crate::snapshot::{Slot, View, is_deployed};
+use crate::steps;
 
 impl Rules<'_, '_> {
     /// Returns the verdict on `slots`. Those with a title in `changed` are about to get another spec.
@@ -85,7 +86,7 @@ fn remedy_of_stall(slot: &Slot, view: &View) -> String {
         WorkloadKind::OciRepository => format!("flux -n {namespace} reconcile source oci {name}"),
         WorkloadKind::Kustomization => format!("flux -n {namespace} reconcile kustomization {name}"),
         WorkloadKind::HelmRelease => format!("flux -n {namespace} reconcile helmrelease {name} --reset"),
-        WorkloadKind::Application => format!("argocd app sync {namespace}/{name}"),
+        _ => format!("argocd app sync {namespace}/{name}"),
     };
     format!("remove the cause and run `{retry}`, or promote another vector")
 }

@@ -1,13 +1,14 @@
 //! The read of a vector whose components or config the template names (R89).
 
+use konfidence_sdk_core::internal::deployers::Verdict;
+use konfidence_sdk_core::internal::deployers::source::RETRIES;
 use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_types::deployer::DeployerReason::{Deploying, VectorUnreadable};
 
 use super::Rules;
 use crate::Action;
-use crate::components::RETRIES;
 use crate::placeholders::{Needs, Placeholders};
-use crate::snapshot::{Reading, Slot, Verdict};
+use crate::snapshot::{Reading, Slot};
 use crate::steps::Step;
 
 impl Rules<'_, '_> {

@@ -16,13 +16,14 @@ mod content;
 mod objects;
 mod record;
 
+use konfidence_sdk_core::internal::deployers::{Verdict, write_id};
+use konfidence_sdk_core::kernel::{Facts, Plan, RefusedWrite, Task};
 use konfidence_types::deployer::DeployerReason::WriteRefused;
 
 pub(super) use self::objects::obstacle;
-use super::snapshot::{Slot, Subject, Verdict, View, has_run, is_given_up};
-use super::steps::{self, Step, write_id};
+use super::snapshot::{Slot, Subject, View, has_run, is_given_up};
+use super::steps::{self, Step};
 use super::{Action, Deployer};
-use konfidence_sdk_core::kernel::{Facts, Plan, RefusedWrite, Task};
 
 pub(super) fn decide(facts: &Facts<'_, Deployer>) -> Plan<Deployer> {
     match &facts.snapshot.0 {

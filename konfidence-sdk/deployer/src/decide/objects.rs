@@ -3,15 +3,16 @@
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::deployers::readiness::Readiness;
+use konfidence_sdk_core::internal::deployers::{REQUESTED_AT, Verdict, workload, write_id};
 use konfidence_sdk_core::kernel::Seen;
 use konfidence_types::deployer::DeployerReason::{InvalidTemplate, NameOccupied};
 use konfidence_types::deployer::Workload;
 use konfidence_types::label;
 
 use super::Rules;
-use crate::readiness::Readiness;
-use crate::snapshot::{Slot, Verdict, View, is_given_up, is_owned};
-use crate::steps::{self, REQUESTED_AT, write_id};
+use crate::snapshot::{Slot, View, is_given_up, is_owned};
+use crate::steps;
 use crate::{Action, MANAGER, WorkloadKind, spec};
 
 /// Interval at which an object is read again that no watch reports, because it lacks our label.
@@ -59,7 +60,7 @@ impl Rules<'_, '_> {
         if repaired == stored.spec {
             return Ok(false);
         }
-        let write = slot.kind.edit(stored, |object| object.spec = repaired);
+        let write = workload::edit(slot.kind, stored, |object| object.spec = repaired);
         let (memory, id) = (self.facts.memory, write_id(&write));
         if memory.has_no_effect(slot, &id) {
             return Ok(false);
@@ -85,7 +86,7 @@ impl Rules<'_, '_> {
         if let Some(due) = due.filter(|due| now < *due && *due <= after(now, FETCH_AGAIN * 2)) {
             self.plan.wake_at(due);
         } else {
-            let write = slot.kind.edit(stored, |object| {
+            let write = workload::edit(slot.kind, stored, |object| {
                 object.metadata.annotations.get_or_insert_default().insert(REQUESTED_AT.into(), format!("{now:.0}"));
             });
             // Flux tries again by itself, so a refusal changes no verdict.
@@ -99,7 +100,7 @@ pub(crate) fn obstacle(slot: &Slot, view: &View) -> Option<Verdict> {
     let (kind, name) = (slot.kind, slot.name());
     match &slot.stored {
         Seen::NotServed => {
-            let (api_version, tool) = (kind.resource().api_version, kind.tool());
+            let (api_version, tool) = (workload::resource(kind).api_version, workload::tool(kind));
             let unserved = format!("the cluster does not serve {kind} of {api_version}");
             Some((InvalidTemplate, format!("{unserved}, which the template {} has; install {tool}", view.template)))
         }

@@ -4,6 +4,7 @@ use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::event::Severity;
+use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
 use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::split_vector_id;
 use konfidence_sdk_core::kernel::{Facts, Plan};
@@ -14,8 +15,8 @@ use konfidence_types::deployer::Workload;
 
 use super::{Rules, delaying};
 use crate::record::Record;
-use crate::snapshot::{Origin, Slot, Verdict};
-use crate::steps::{self, STYLE, Write};
+use crate::snapshot::{Origin, Slot};
+use crate::steps::{self, Write};
 use crate::{Action, Deployer, WorkloadKind, spec};
 
 /// How long a record outlasts its VectorDeployment. Delivery creates a deleted one of the active vector again (R5), which

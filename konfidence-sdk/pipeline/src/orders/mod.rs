@@ -20,19 +20,20 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_types::pipeline::{Environment, Kitchen, NameRef, Order, Preparation, Product, Registry, Serving};
-
-pub use self::order::preparation_name;
-use super::access::Read;
-use super::attempt::{GoalAttempt, Memory, Problem, Purpose, Start};
-use super::render::{Helm, Rendered, Sources};
-use super::{PipelineStore, Ports, indexes};
+use konfidence_sdk_core::helm::Helm;
 use konfidence_sdk_core::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, DomainKey, Facts, Failure, KindUse, KindVisitor, LiveChecks, Plan, Step,
 };
 use konfidence_sdk_core::registry::Digest;
 use konfidence_sdk_core::store::{Key, StoreError, Version};
+use konfidence_types::pipeline::{Environment, Kitchen, NameRef, Order, Preparation, Product, Registry, Serving};
+
+pub use self::order::preparation_name;
+use super::access::Read;
+use super::attempt::{GoalAttempt, Memory, Problem, Purpose, Start};
+use super::render::{Rendered, Sources};
+use super::{PipelineStore, Ports, indexes};
 
 /// The reconciler of Products, Orders and the signatures of Preparations.
 #[derive(Clone)]

@@ -1,12 +1,11 @@
 //! The layers of sources and artifacts: tar archives with gzip, read and written in memory (K88).
 
 use std::collections::BTreeMap;
-use std::io::{self, Read};
-use std::path::Component;
+use std::io;
+use std::path::{Component, Path};
 
 use flate2::Compression;
-use flate2::read::MultiGzDecoder;
-use flate2::write::GzEncoder;
+use konfidence_sdk_core::internal::archive::{self, Owner};
 
 use super::{MAX_BYTES, yaml};
 
@@ -81,44 +80,23 @@ pub(super) fn flat_name(path: &str) -> String {
 
 /// Calls `visit` with the path of each entry, and with its content if it is a regular file.
 fn entries(layer: &[u8], mut visit: impl FnMut(&[String], Option<&[u8]>) -> Result<(), String>) -> Result<(), String> {
-    let broken = |error: io::Error| format!("the source is not a tar archive with gzip: {error}");
-    let mut unpacked = Vec::new();
-    MultiGzDecoder::new(layer).take(MAX_BYTES as u64 + 1).read_to_end(&mut unpacked).map_err(broken)?;
-    if unpacked.len() > MAX_BYTES {
+    let unpacked = archive::unpack(layer, &mut (MAX_BYTES as u64));
+    let Some(entries) = unpacked.map_err(|error| format!("the source is not a tar archive with gzip: {error}"))? else {
         return Err(format!("the source unpacks to more than {} MiB: make it smaller", MAX_BYTES >> 20));
-    }
-    for entry in tar::Archive::new(&unpacked[..]).entries().map_err(broken)? {
-        let mut entry = entry.map_err(broken)?;
-        let path = entry.path().map_err(broken)?.into_owned();
-        let names = path.components().filter(|it| *it != Component::CurDir).map(|component| match component {
+    };
+    for (path, content) in entries {
+        let components = Path::new(&path).components().filter(|it| *it != Component::CurDir);
+        let names = components.map(|component| match component {
             Component::Normal(name) => Ok(name.to_string_lossy().into_owned()),
-            _ => Err(format!("the source has the path {}, which leaves its archive: pack it again", path.display())),
+            _ => Err(format!("the source has the path {path}, which leaves its archive: pack it again")),
         });
-        let names = names.collect::<Result<Vec<_>, _>>()?;
-        let (kind, mut content) = (entry.header().entry_type(), Vec::new());
-        if kind.is_file() {
-            entry.read_to_end(&mut content).map_err(broken)?;
-        }
-        if !kind.is_dir() {
-            visit(&names, kind.is_file().then_some(&content))?;
-        }
+        visit(&names.collect::<Result<Vec<_>, _>>()?, content.as_deref())?;
     }
     Ok(())
 }
 
-/// Packs files without times or owners, so that equal files give equal bytes.
 pub(super) fn pack(files: &Files) -> io::Result<Vec<u8>> {
-    let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::default()));
-    for (name, text) in files {
-        let mut header = tar::Header::new_gnu();
-        header.set_size(text.len() as u64);
-        header.set_mode(0o644);
-        header.set_mtime(0);
-        header.set_uid(0);
-        header.set_gid(0);
-        archive.append_data(&mut header, name, text.as_bytes())?;
-    }
-    archive.into_inner()?.finish()
+    archive::pack(files, Owner::Zero, Compression::default())
 }
 
 #[cfg(test)]

@@ -22,10 +22,10 @@ pub(super) mod yaml;
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
-use bytes::Bytes;
-use konfidence_types::pipeline::{Capabilities, HelmRender, Image, Layout, PipelineEvent, Product};
-use serde_json::Value;
+use konfidence_sdk_core::helm::{Helm, Release};
+use konfidence_sdk_core::internal::list;
+use konfidence_sdk_core::registry::{Artifact, Bytes, Digest, Location, Registry, RegistryExt, media_type};
+use konfidence_types::pipeline::{HelmRender, Image, Layout, PipelineEvent, Product};
 
 use self::archive::Files;
 pub(super) use self::intent::Intent;
@@ -35,8 +35,6 @@ use self::source::Source;
 pub(super) use self::source::Sources;
 use super::access::{Reach, Routes};
 use super::attempt::Problem;
-use konfidence_sdk_core::internal::list;
-use konfidence_sdk_core::registry::{Artifact, Digest, Location, Registry, RegistryExt, media_type};
 
 /// Maximum size of a source and of its rendered manifests, unpacked (K109).
 pub const MAX_BYTES: usize = 32 << 20;
@@ -46,52 +44,6 @@ pub const RENDERED: &str = "application/vnd.kokumi.rendered.v1";
 
 /// Maximum length of the name of a release, which Helm sets.
 const MAX_RELEASE_NAME: usize = 53;
-
-/// The renderer of charts.
-#[async_trait]
-pub trait Helm: Send + Sync {
-    /// Returns the output of `helm template`, or a message for the author of the chart. Dropping the future stops the work.
-    async fn template(&self, release: &Release) -> Result<String, String>;
-}
-
-/// What one run of `helm template` gets.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Release {
-    /// The chart's archive. Its size and its paths have been checked.
-    pub chart: Bytes,
-    /// Name of the release.
-    pub name: String,
-    /// The target namespace.
-    pub namespace: String,
-    /// The values, as an object.
-    pub values: Value,
-    /// Whether the chart's folder `crds` is rendered too.
-    pub include_crds: bool,
-    /// The namespace of the Order, so that namespaces can take turns.
-    pub tenant: String,
-    /// What the chart is told about the cluster.
-    pub capabilities: Capabilities,
-    /// Whether the values are not validated against the chart's schemas.
-    pub skip_schema_validation: bool,
-}
-
-impl Release {
-    /// Describes a release without the chart's definitions.
-    pub fn new(chart: Bytes, name: &str, namespace: &str, values: Value) -> Self {
-        let (name, namespace) = (name.to_owned(), namespace.to_owned());
-        Self {
-            chart,
-            name,
-            tenant: namespace.clone(),
-            namespace,
-            values,
-            include_crds: false,
-            capabilities: Capabilities::default(),
-            skip_schema_validation: false,
-        }
-    }
-}
 
 /// All that one render needs.
 #[derive(Clone)]

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use konfidence_sdk_core::internal::respelling::in_standard_yaml;
 use serde_json::Value;
 
 use super::archive;
-use super::yaml::in_standard_yaml;
 
 /// Returns the objects in the layer of a Preparation's artifact as YAML, by `KIND NAME` or `KIND NAMESPACE/NAME`.
 ///

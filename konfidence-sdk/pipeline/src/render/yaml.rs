@@ -10,8 +10,9 @@ use std::fmt::Write;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use konfidence_sdk_core::internal::respelling::respell;
 use serde_json::Value;
-use serde_saphyr::granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, Tag};
+use serde_saphyr::granit_parser::{Event, Options, Parser, ScalarStyle, Tag};
 
 use super::MAX_BYTES;
 
@@ -234,43 +235,6 @@ pub(super) fn parse(text: &str, first_line: usize, budget: &mut Budget) -> Resul
         // Each repetition counts, so that a large document with many such places cannot take hours.
         let respelled = respell(&text, &error).filter(|text| budget.spend(text.len()).is_ok());
         text = respelled.ok_or_else(|| at(error.marker().line(), error.info()))?.into();
-    }
-}
-
-/// Returns the text in YAML 1.2, if `error` is about a spelling that only the parser of Kubernetes accepts.
-fn respell(text: &str, error: &ScanError) -> Option<String> {
-    let (before, rest) = text.split_at_checked(error.marker().byte_offset()?)?;
-    match error.kind() {
-        ErrorKind::CommentNotSeparated => Some(format!("{before} #{}", rest.strip_prefix('#')?)),
-        ErrorKind::PlainScalarStartsWithDashFlowIndicator => Some(format!("{before}\"-\"{}", rest.strip_prefix('-')?)),
-        ErrorKind::UnknownQuotedScalarEscape => {
-            let (mut letters, mut scalar) = (rest.strip_prefix('"')?.chars(), String::new());
-            loop {
-                match letters.next()? {
-                    '"' => break,
-                    '\\' => match letters.next()? {
-                        '\'' => scalar.push('\''),
-                        escaped => scalar.extend(['\\', escaped]),
-                    },
-                    letter => scalar.push(letter),
-                }
-            }
-            Some(format!("{before}\"{scalar}\"{}", letters.as_str())).filter(|respelled| respelled != text)
-        }
-        _ => None,
-    }
-}
-
-/// Returns `text` without the spellings that only the parser of Kubernetes accepts, such as `"it\'s"`. Lines keep their numbers.
-#[doc(hidden)]
-pub fn in_standard_yaml(text: &str) -> Cow<'_, str> {
-    let (mut text, mut budget) = (Cow::from(text), Budget::default());
-    loop {
-        let error = Parser::new_from_str(&text).find_map(Result::err);
-        match error.and_then(|error| respell(&text, &error)).filter(|text| budget.spend(text.len()).is_ok()) {
-            Some(respelled) => text = respelled.into(),
-            None => return text,
-        }
     }
 }
 

@@ -17,7 +17,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use self::objects::Objects;
 use self::trials::Trials;
 use super::installation::Installation;
-use crate::application::objects::items;
+use crate::application::items;
 use crate::application::preflight::{Finding, get};
 use crate::cluster::Cluster;
 use crate::failure::Failure;

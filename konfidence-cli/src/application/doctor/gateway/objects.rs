@@ -10,7 +10,7 @@ use kube::api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, Po
 use kube::{Api, Resource};
 use serde_json::{Value, json};
 
-use crate::application::objects::items;
+use crate::application::items;
 use crate::application::preflight::{Finding, State};
 use crate::cluster::Cluster;
 use crate::failure::Failure;

@@ -1,0 +1,242 @@
+//! The next record: an attempt goes through its phases, or is given up, and the application returns (D23 to D35).
+
+use jiff::SignedDuration;
+use konfidence_sdk_core::clock::after;
+use konfidence_sdk_core::event::Severity;
+use konfidence_sdk_core::internal::deployers::source::RETRIES;
+use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::internal::retried::JobAttempt;
+use konfidence_types::deployer::DeployerEvent::MigrationSucceeded;
+use konfidence_types::deployer::DeployerReason::{Deploying, InvalidVector, VectorUnreadable};
+use konfidence_types::extension::ADOPTED;
+
+use super::Rules;
+use super::phases::FETCHING;
+use crate::deploy::progress::Progress;
+use crate::deploy::read::ReadApplication;
+use crate::deploy::record::{Phase, Release, ReleaseAttempt, Way};
+use crate::deploy::steps::{Action, Step};
+
+/// How much longer than Flux a phase waits, so that Flux's own message with the cause usually arrives first.
+const GRACE: SignedDuration = SignedDuration::from_secs(30);
+
+impl Rules<'_> {
+    pub(super) fn advance(&mut self) {
+        if self.view.stored.map.is_some() {
+            self.next.stage = self.draft.facts.key.name().into();
+            self.next.is_left = false;
+        }
+        self.follow_stage();
+        self.note_readiness();
+        let is_imminent = match (self.next.attempt.clone(), self.wanted_vector()) {
+            (Some(attempt), wanted) => self.follow(&attempt, wanted.as_ref() == Some(&attempt.id)),
+            (None, Some(id)) => self.begin(id),
+            (None, None) => false,
+        };
+        if !is_imminent {
+            self.return_to_active();
+        }
+        self.tend_copies();
+        self.adjust();
+        self.next.tidy();
+    }
+
+    /// Returns the id of the vector that the Stage asks for, unless that is active or aborted.
+    fn wanted_vector(&self) -> Option<String> {
+        self.view.current().filter(|id| self.view.abort().is_none() && self.next.active.as_ref() != Some(id))
+    }
+
+    /// Takes over which vector delivery has made active. A Stage without one, as after a restore, keeps the recorded one.
+    fn follow_stage(&mut self) {
+        let Some(active) = self.view.active().filter(|id| self.next.active.as_deref() != Some(id)) else { return };
+        let has_run = self.next.attempt.take_if(|it| it.id == active && it.phase == Phase::Done).is_some();
+        self.next.active = has_run.then(|| active.to_owned());
+    }
+
+    /// Reads the vector, and begins its attempt. Returns whether its update may follow at once.
+    fn begin(&mut self, id: String) -> bool {
+        self.read_vector_if_due();
+        let found = match self.view.reading.as_ref().and_then(JobAttempt::latest) {
+            None => Err((Deploying, FETCHING.into())),
+            Some(Err(why)) => Err((VectorUnreadable, why.clone())),
+            Some(Ok(found)) => (**found).clone().and_then(|it| self.fitting(it)).map_err(|why| (InvalidVector, why)),
+        };
+        match found {
+            Ok(release) => {
+                self.next.stage = self.draft.facts.key.name().into();
+                self.next.attempts += 1;
+                self.enter(&id, Phase::Fetch, &release, false);
+                self.next.releases.insert(id, release);
+                true
+            }
+            Err((reason, message)) => {
+                self.holdup = Some((reason, message));
+                reason == Deploying
+            }
+        }
+    }
+
+    fn read_vector_if_due(&mut self) {
+        let view = self.view;
+        let now = self.draft.facts.now;
+        let due = view.reading.as_ref().map_or(Some(now), |reading| reading.retry_at(RETRIES, now));
+        if due.is_some_and(|due| self.has_come(due)) {
+            let stage = self.draft.facts.key.clone();
+            let read = ReadApplication { vector: view.stage.spec.vector.clone(), stage, project: view.project.clone() };
+            self.draft.plan.push(Step::effect(Action::ReadVector, read));
+        }
+    }
+
+    /// Refuses another release name, and a switch between a chart and manifests (D25).
+    ///
+    /// Flux would uninstall the release of the old name, and neither tool takes over the other's inventory.
+    fn fitting(&self, release: Release) -> Result<Release, String> {
+        let running = self.view.stored.applications().map(|(_, object)| object.spec["releaseName"].as_str());
+        let recorded = self.next.installed_release().map(Release::helm_name);
+        let Some(other) = running.chain(recorded).find(|name| *name != release.helm_name()) else { return Ok(release) };
+        let describe = |name: Option<&str>| name.map_or("manifests".into(), |name| format!("the Helm release {name}"));
+        Err(format!(
+            "the application runs as {}, and the vector has {}, which would replace its objects; restore that in \
+             konfidence.yaml, or use another namespace",
+            describe(other),
+            describe(release.helm_name())
+        ))
+    }
+
+    /// Moves an attempt on, or ends it. Returns whether its vector is installed, or is about to be.
+    fn follow(&mut self, attempt: &ReleaseAttempt, is_wanted: bool) -> bool {
+        let Some(release) = self.next.releases.get(&attempt.id).cloned() else { return false };
+        let attempt = &self.with_limit_on_shortage(attempt, &release);
+        self.next.attempt = Some(attempt.clone());
+        let progress = self.progress_of(attempt, &release);
+        if let (Phase::Migration(index), Progress::Ready) = (attempt.phase, &progress) {
+            self.next.remember(&release.vector, |done| done.migrations = index + 1);
+            let note = format!("the migration {} of {} has succeeded", release.migration(index), release.vector);
+            self.events.push(self.event(Severity::Normal, MigrationSucceeded, note));
+        }
+        if !is_wanted {
+            // A migration that runs is neither cut off nor joined by another one, and its success is recorded.
+            let is_running = matches!(progress, Progress::Working(_) | Progress::Retrying(_));
+            if matches!(attempt.phase, Phase::Migration(_)) && is_running {
+                return false;
+            }
+            self.next.attempt = None;
+            return self.wanted_vector().is_some();
+        }
+        match progress {
+            Progress::Ready => self.leave(attempt, &release),
+            // An active vector cannot be aborted. Its attempt only rebuilds a record that was lost.
+            Progress::Failed(why) if self.view.active() != Some(&attempt.id) => {
+                self.failure = Some(self.describe_failure(attempt, &release, &why));
+            }
+            Progress::Retrying(_) if attempt.phase == Phase::Fetch => return false,
+            _ => {}
+        }
+        let unhindered = self.next.attempt.as_ref().filter(|_| self.holdup.is_none());
+        unhindered.is_some_and(|attempt| attempt.phase == Phase::Fetch || attempt.has_installed())
+    }
+
+    /// Goes on from a phase that has succeeded.
+    fn leave(&mut self, attempt: &ReleaseAttempt, release: &Release) {
+        let id = &attempt.id;
+        let mut is_in_place = attempt.is_in_place;
+        if attempt.phase == Phase::Fetch {
+            is_in_place = self.goes_in_place(id, release);
+            if !self.pass_gates(attempt, release, is_in_place) {
+                return;
+            }
+            self.spare_adopted_stores(release);
+            self.ask_for_copy(id, release);
+        }
+        let Some(phase) = self.phase_after(attempt, release, is_in_place) else { return };
+        self.enter(id, phase, release, is_in_place);
+        match phase {
+            Phase::Update => self.install(id, release, self.way_of(release), false),
+            Phase::Settle if is_in_place => self.install(id, release, Way::Adjust, true),
+            Phase::Settle => self.install(id, release, self.way_of(release), true),
+            Phase::Done => self.next.remember(&release.vector, |done| done.has_run = true),
+            _ => {}
+        }
+    }
+
+    /// Returns the phase that follows the present one of `attempt` (D23, D55 to D58).
+    fn phase_after(&self, attempt: &ReleaseAttempt, release: &Release, is_in_place: bool) -> Option<Phase> {
+        let migration = self.next_migration(release, is_in_place);
+        let is_new_copy = !is_in_place && self.view.active() != Some(&attempt.id);
+        Some(match attempt.phase {
+            Phase::Fetch if migration.is_some() || is_new_copy => Phase::Stores,
+            Phase::Stores | Phase::Migration(_) if let Some(index) = migration => Phase::Migration(index),
+            Phase::Fetch | Phase::Stores | Phase::Migration(_) if is_in_place => Phase::Update,
+            Phase::Update if release.copy().is_none() => Phase::Done,
+            Phase::Fetch | Phase::Stores | Phase::Migration(_) | Phase::Update => Phase::Prepare,
+            Phase::Prepare => Phase::Start,
+            Phase::Start => Phase::Verify,
+            Phase::Verify if self.has_pods_in_place_of(release) => Phase::Switch,
+            Phase::Switch => Phase::Drain,
+            Phase::Verify | Phase::Drain => Phase::Settle,
+            Phase::Settle => Phase::Done,
+            Phase::Done => return None,
+        })
+    }
+
+    /// Returns the index of the next Job that has to run before the pods of `release` (D27).
+    fn next_migration(&self, release: &Release, is_in_place: bool) -> Option<usize> {
+        let runs_migrations = match self.way_of(release) {
+            Way::Forward => true,
+            // The first release of a chart has its migrations among its objects.
+            Way::First => release.plan.chart.is_none(),
+            Way::Again | Way::Return | Way::Adjust => false,
+        };
+        // In place, Helm runs its hooks itself.
+        let jobs = if is_in_place { release.plan.migrations.len() } else { release.plan.jobs().count() };
+        let succeeded = self.next.done(&release.vector).map_or(0, |done| done.migrations);
+        (runs_migrations && succeeded < jobs).then_some(succeeded)
+    }
+
+    /// Returns how the vector of an attempt comes to be installed.
+    fn way_of(&self, release: &Release) -> Way {
+        let is_remembered = self.next.done(&release.vector).is_some_and(|done| done.has_run);
+        let is_in_history = self.view.stage.status.iter().any(|status| status.vector_history.contains(&release.vector));
+        if is_remembered || is_in_history {
+            Way::Again
+        } else if self.next.active.is_some() {
+            Way::Forward
+        } else {
+            Way::First
+        }
+    }
+
+    /// Leaves out the pins that would only restart the stores of an installation that is taken over (D24).
+    fn spare_adopted_stores(&mut self, release: &Release) {
+        if self.next.installed.is_none() && self.view.stage.value(&ADOPTED) == Some(true) {
+            self.next.adopted = release.plan.images.iter().filter(|pin| pin.only_pins_store).cloned().collect();
+        }
+    }
+
+    /// Returns whether all of a vector is updated in place first: if it has no copy, is the first, or needs Helm (D59).
+    fn goes_in_place(&self, id: &str, release: &Release) -> bool {
+        if release.copy().is_none() {
+            return true;
+        }
+        // The active vector of a record that was lost runs side by side already.
+        if self.view.active() == Some(id) {
+            return false;
+        }
+        self.next.active_release().is_none_or(|active| release.plan.needs_helm_for(&active.plan).is_some())
+    }
+
+    fn enter(&mut self, id: &str, phase: Phase, release: &Release, is_in_place: bool) {
+        let since = self.draft.facts.now;
+        let mut time = release.plan.timeout.as_signed_duration();
+        // Flux may first finish its wait for the vector that it is still working on.
+        if let Some((installed, earlier)) = self.next.installation()
+            && !installed.is_ready()
+            && matches!(phase, Phase::Update | Phase::Prepare | Phase::Settle)
+        {
+            time = time.saturating_add(earlier.plan.timeout.as_signed_duration());
+        }
+        let has_deadline = !matches!(phase, Phase::Verify | Phase::Drain | Phase::Done);
+        let deadline = has_deadline.then(|| after(after(since, time), GRACE));
+        self.next.attempt = Some(ReleaseAttempt { id: id.into(), phase, since, deadline, is_in_place });
+    }
+}

@@ -1,0 +1,164 @@
+//! How far the present phase of an attempt is, and what its failure means for a user (D34, D55 to D57).
+
+use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk_core::clock::after;
+use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_types::GoDuration;
+use konfidence_types::deployer::COPY_LABEL;
+use konfidence_types::extension::DRAIN_PERIOD;
+
+use super::Rules;
+use crate::deploy::copy::{RunningCopy, object_name};
+use crate::deploy::flux::{Role, suffix};
+use crate::deploy::progress::{Progress, Slot};
+use crate::deploy::record::{Phase, Release, ReleaseAttempt};
+
+/// How long Flux may fail to apply the objects. A webhook may be down, but a missing right stays missing.
+const PATIENCE: SignedDuration = SignedDuration::from_secs(30);
+/// How long a Deployment may fail to create pods. The previous vector may still hold a part of the quota.
+const PATIENCE_WITH_PODS: SignedDuration = SignedDuration::from_secs(75);
+/// How long pods that have lost their users go on running, unless the Stage names a time.
+const DRAIN: SignedDuration = SignedDuration::from_secs(30);
+
+/// The report both while we read a vector and while Flux does. A restart forgets our read, and must not undo a report.
+pub(super) const FETCHING: &str = "the vector is being fetched";
+
+/// What a phase waits for, and for how long after its start failures of that are tolerated.
+type Awaited = (Progress, Option<SignedDuration>);
+
+fn unready<'a>(slots: impl IntoIterator<Item = &'a Slot>) -> Option<Awaited> {
+    slots.into_iter().find_map(|slot| match slot.progress() {
+        Progress::Ready => None,
+        progress => Some((progress, slot.has_tried().then_some(PATIENCE))),
+    })
+}
+
+fn working(text: &str) -> Awaited {
+    (Progress::Working(text.into()), None)
+}
+
+impl Rules<'_> {
+    /// Returns how far the present phase is. One that has reached its deadline has failed.
+    pub(super) fn progress_of(&mut self, attempt: &ReleaseAttempt, release: &Release) -> Progress {
+        let Some((progress, patience)) = self.awaited(attempt, release) else { return Progress::Ready };
+        match progress {
+            Progress::Retrying(why) if patience.is_some_and(|time| self.has_come(after(attempt.since, time))) => {
+                Progress::Failed(why)
+            }
+            Progress::Working(why) | Progress::Retrying(why)
+                if attempt.deadline.is_some_and(|it| self.has_come(it)) =>
+            {
+                Progress::Failed(format!("it has reached its timeout of {}: {why}", release.plan.timeout))
+            }
+            progress => progress,
+        }
+    }
+
+    /// Returns whether `time` has come, and otherwise asks for a pass then.
+    pub(super) fn has_come(&mut self, time: Timestamp) -> bool {
+        if self.draft.facts.now < time {
+            self.draft.plan.wake_at(time);
+        }
+        time <= self.draft.facts.now
+    }
+
+    pub(super) fn drain_period(&self) -> SignedDuration {
+        self.view.stage.value(&DRAIN_PERIOD).map_or(DRAIN, GoDuration::as_signed_duration)
+    }
+
+    /// Returns what the present phase waits for, or `None` if it has succeeded.
+    fn awaited(&mut self, attempt: &ReleaseAttempt, release: &Release) -> Option<Awaited> {
+        let view = self.view;
+        let with_role = |role| view.slots.iter().filter(move |slot| slot.wanted.role == role);
+        // The objects of Flux follow the stored record, so only that can be judged by them.
+        let running = view.stored.record.copy_of(release);
+        let name_of_copy = running.map(|running| object_name(&running.copy().id));
+        let of_copy = unready(with_role(Role::Copy).filter(|slot| Some(slot.name()) == name_of_copy.as_deref()));
+        match attempt.phase {
+            Phase::Fetch => {
+                unready(with_role(Role::Source).filter(|it| release.artifacts().contains(&it.wanted.digest)))
+            }
+            Phase::Stores | Phase::Migration(_) => unready(with_role(Role::Preparation)),
+            Phase::Update | Phase::Switch | Phase::Settle => self.awaited_of_installation(),
+            Phase::Prepare if running.is_none_or(|it| it.addresses.len() < it.copy().services.len()) => {
+                of_copy.or(Some(working("the Services of the vector have no addresses yet")))
+            }
+            Phase::Prepare => self.awaited_of_installation().filter(|_| self.has_pods_in_place_of(release)),
+            Phase::Start => of_copy.or_else(|| self.awaited_of_pods(running?)),
+            Phase::Verify => match running.and_then(|running| self.shortage(running)) {
+                Some((_, why)) => Some(working(&why)),
+                None if self.may_settle(&attempt.id) => None,
+                None => Some(working("it goes through the steps of the policy")),
+            },
+            Phase::Drain => {
+                let has_ended = self.has_come(after(attempt.since, self.drain_period()));
+                (!has_ended).then(|| working("the pods that ran in place finish their requests"))
+            }
+            Phase::Done => None,
+        }
+    }
+
+    fn awaited_of_installation(&self) -> Option<Awaited> {
+        let adjusting =
+            || (!self.has_last_adjustments()).then(|| working("the Services have yet to move to their pods"));
+        unready(self.view.slot(Role::Application)).or_else(adjusting)
+    }
+
+    /// Returns what the first Deployment of a copy waits for. One that cannot create its pods comes before the others.
+    fn awaited_of_pods(&self, running: &RunningCopy) -> Option<Awaited> {
+        let unready = running.copy().deployments.keys().filter_map(|name| self.awaited_of_deployment(running, name));
+        unready.min_by_key(|(_, patience)| patience.is_none())
+    }
+
+    fn awaited_of_deployment(&self, running: &RunningCopy, name: &str) -> Option<Awaited> {
+        let own = running.copy().name_of(name);
+        let wanted = running.replicas(name).max(self.need(running, name));
+        let ready = self.view.ready_replicas(&own);
+        if ready >= wanted {
+            return None;
+        }
+        let mut conditions = self.view.pods.get(&own).into_iter().flat_map(|deployment| &deployment.status.conditions);
+        let Some(failure) = conditions.find(|it| it.type_ == "ReplicaFailure" && it.status == "True") else {
+            return Some(working(&format!("Deployment {own} has {ready} of {wanted} replicas ready")));
+        };
+        let remedy = "a quota has to hold the workloads of `sideBySide` twice, or three times with `keepPrevious`";
+        let why = format!("Deployment {own} cannot create its pods ({}); {remedy}", foreign(&failure.message));
+        Some((Progress::Retrying(why), Some(PATIENCE_WITH_PODS)))
+    }
+
+    pub(super) fn describe_failure(&self, attempt: &ReleaseAttempt, release: &Release, why: &str) -> String {
+        let kubectl = format!("kubectl -n {}", self.draft.facts.key.namespace());
+        let hook = if release.plan.chart.is_some() {
+            format!(", and for a hook `{kubectl} logs job/NAME`")
+        } else {
+            String::new()
+        };
+        match attempt.phase {
+            Phase::Fetch => format!(
+                "Flux cannot fetch the vector, and nothing has changed: {why}; `konfidence doctor` checks its login"
+            ),
+            Phase::Stores => format!("the stores for the migrations are not ready: {why}; see `{kubectl} get pods`"),
+            Phase::Migration(index) => {
+                let job = release.migration(index);
+                let suffix = suffix(&attempt.id, self.next.attempts);
+                format!(
+                    "the migration {job} has failed, and no workload has changed: {why}; see `{kubectl} logs job/{job}{suffix}`"
+                )
+            }
+            Phase::Prepare => {
+                format!("the vector cannot be put beside the active one: {why}; see `{kubectl} get events`")
+            }
+            Phase::Start | Phase::Verify => {
+                let id = release.copy().map_or("", |copy| &copy.id);
+                let objects = format!("deployments,pods -l {COPY_LABEL}={id}");
+                format!("the pods of the vector are not ready: {why}; see `{kubectl} describe {objects}`")
+            }
+            Phase::Switch | Phase::Drain | Phase::Settle => format!(
+                "the vector has passed its steps, but the rest of the application cannot follow it, so users go back to \
+                 the active vector: {why}; see `{kubectl} get events`{hook}"
+            ),
+            Phase::Update | Phase::Done => format!("the update has failed: {why}; see `{kubectl} get events`{hook}"),
+        }
+    }
+}

@@ -1,0 +1,288 @@
+//! The objects of Flux that a record asks for (D32).
+//!
+//! A vector gives paths, values, images and patches. The account, the namespace and all else is fixed here, so a tenant
+//! can do only what the landscape's account can (D36).
+
+use konfidence_sdk_core::internal::deployers::workload;
+use konfidence_sdk_core::internal::deployers::workload::WorkloadKind::{
+    self, HelmRelease, Kustomization, OciRepository,
+};
+use konfidence_sdk_core::naming::fnv;
+use konfidence_sdk_core::registry::{Digest, media_type};
+use konfidence_types::delivery::label::DEPLOYMENT_NAME;
+use konfidence_types::deployer::{APPLICATION_ACCOUNT, APPLICATION_OBJECT, Workload};
+use serde_json::{Value, json};
+
+use super::copy::{self, RunningCopy};
+use super::record::{Installed, Phase, Record, Release, Way};
+use crate::format::{Chart, Part, Patch, Pin, split_image};
+use crate::object::{Property, kinds_with};
+
+/// The annotations that keep Flux and Helm from deleting an object, each with its value.
+const KEEP_IN_FLUX: (&str, &str) = ("kustomize.toolkit.fluxcd.io/prune", "disabled");
+const KEEP_IN_HELM: (&str, &str) = ("helm.sh/resource-policy", "keep");
+/// Marks the objects that got one of those from us, and not from their author.
+const KEPT_BY_US: &str = "konfidence.cloud/kept";
+
+/// What an object of Flux is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    Source,
+    /// It creates the stores or runs a migration, and is suspended at all other times.
+    Preparation,
+    Application,
+    Copy,
+}
+
+/// One wanted object.
+#[derive(Clone, Debug)]
+pub(super) struct Wanted {
+    pub(super) kind: WorkloadKind,
+    pub(super) role: Role,
+    pub(super) object: Workload,
+    /// The digest of the artifact that it fetches or applies.
+    pub(super) digest: Digest,
+}
+
+/// All that the objects depend on.
+pub(super) struct FluxObjects<'a> {
+    pub(super) record: &'a Record,
+    pub(super) namespace: &'a str,
+    /// The Secret with the authority of the registry.
+    pub(super) authority: Option<&'a str>,
+}
+
+/// Returns the end of the names of a migration's Job and config. Another attempt has another Job.
+pub(super) fn suffix(id: &str, attempt: u32) -> String {
+    format!("-{}", fnv(&format!("{id}/{attempt}"), 8))
+}
+
+fn source_name(digest: Digest) -> String {
+    format!("{APPLICATION_OBJECT}-{:.12}", digest.hex())
+}
+
+impl FluxObjects<'_> {
+    /// Returns the wanted objects, sources first.
+    pub(super) fn all(&self) -> Vec<Wanted> {
+        let record = self.record;
+        let mut all = Vec::<Wanted>::new();
+        for release in record.releases.values().chain(record.copies.values().map(|running| &running.release)) {
+            for digest in release.artifacts() {
+                if all.iter().all(|source| source.digest != digest) {
+                    all.push(self.source(release, digest));
+                }
+            }
+        }
+        all.extend(self.preparation());
+        all.extend(self.application());
+        all.extend(record.copies.values().map(|running| self.copy(running)));
+        all
+    }
+
+    pub(super) fn application(&self) -> Option<Wanted> {
+        let (installed, release) = self.record.installation()?;
+        Some(match &release.plan.chart {
+            Some(chart) => self.helm_release(release, chart, installed),
+            None => self.kustomization(release, installed),
+        })
+    }
+
+    /// Its Deployments tell sooner than Flux whether it is ready. It does not prune, so a record that was lost and begins with
+    /// the Services again stops no pod.
+    fn copy(&self, running: &RunningCopy) -> Wanted {
+        let part = if running.is_started { Part::Copy } else { Part::CopyServices };
+        let mut spec = self.applying(&running.release, part, &[]);
+        spec["wait"] = Value::Null;
+        spec["prune"] = false.into();
+        spec["deletionPolicy"] = "Delete".into();
+        spec["patches"] = running.patches(self.namespace).into();
+        self.wanted(Kustomization, Role::Copy, copy::object_name(&running.copy().id), running.release.digest, spec)
+    }
+
+    fn wanted(&self, kind: WorkloadKind, role: Role, name: String, digest: Digest, mut spec: Value) -> Wanted {
+        spec["serviceAccountName"] = APPLICATION_ACCOUNT.into();
+        // A write is a merge patch, which cannot store null, and the server may drop an empty list.
+        if let Some(fields) = spec.as_object_mut() {
+            fields.retain(|_, field| !field.is_null() && *field != json!([]));
+        }
+        let resource = workload::resource(kind);
+        let mut object = Workload::default();
+        object.api_version = resource.api_version;
+        object.kind = resource.kind;
+        object.metadata.namespace = Some(self.namespace.into());
+        object.metadata.name = Some(name);
+        object.metadata.labels = Some(self.record.labels());
+        object.spec = spec;
+        Wanted { kind, role, object, digest }
+    }
+
+    /// An artifact has a source of its own, so one write of the application changes source, values and patches together.
+    fn source(&self, release: &Release, digest: Digest) -> Wanted {
+        let is_chart = digest != release.digest;
+        let spec = json!({
+            "interval": "24h",
+            "url": format!("oci://{}/{}", release.parent, if is_chart { "chart" } else { &release.name }),
+            "ref": {"digest": digest},
+            "layerSelector": is_chart.then(|| json!({"mediaType": media_type::HELM_CHART, "operation": "copy"})),
+            "insecure": release.is_http.then_some(true),
+            "certSecretRef": self.authority.filter(|_| !release.is_http).map(|name| json!({"name": name})),
+        });
+        self.wanted(OciRepository, Role::Source, source_name(digest), digest, spec)
+    }
+
+    /// Returns the spec that applies one part of a release.
+    fn applying(&self, release: &Release, part: Part, left_out: &[Pin]) -> Value {
+        json!({
+            "interval": "10m",
+            "retryInterval": "10s",
+            "timeout": go_seconds(release),
+            "sourceRef": {"kind": "OCIRepository", "name": source_name(release.digest)},
+            "path": part.folder(&self.record.stage),
+            "targetNamespace": self.namespace,
+            "wait": true,
+            "prune": true,
+            "deletionPolicy": "Orphan",
+            "images": images(release, left_out),
+        })
+    }
+
+    fn preparation(&self) -> Option<Wanted> {
+        let attempt = self.record.attempt.as_ref()?;
+        let release = self.record.releases.get(&attempt.id)?;
+        let (name, spec) = match attempt.phase {
+            Phase::Stores => {
+                let mut spec = self.applying(release, Part::Stores, &self.record.adopted);
+                let only_creates = json!({"annotations": {"kustomize.toolkit.fluxcd.io/ssa": "IfNotPresent"}});
+                let patch = format!("{}\n# attempt {}", merging(&only_creates), self.record.attempts);
+                spec["prune"] = false.into();
+                spec["patches"] = json!([{"target": {"kind": ".*"}, "patch": patch}]);
+                ("stores", spec)
+            }
+            Phase::Migration(index) => {
+                // Kustomize also renames the Job's references to its copies of the config.
+                let mut spec = self.applying(release, Part::Migration(index), &[]);
+                spec["nameSuffix"] = suffix(&attempt.id, self.record.attempts).into();
+                ("migration", spec)
+            }
+            _ => return None,
+        };
+        let name = format!("{APPLICATION_OBJECT}-{name}");
+        Some(self.wanted(Kustomization, Role::Preparation, name, release.digest, spec))
+    }
+
+    fn kustomization(&self, release: &Release, installed: &Installed) -> Wanted {
+        let mut spec = self.applying(release, Part::All, &self.record.adopted);
+        // The pod template of a Job cannot change.
+        let replaced = merging(&json!({"annotations": {"kustomize.toolkit.fluxcd.io/force": "enabled"}}));
+        let replaced = json!({"target": {"group": "batch", "kind": "Job"}, "patch": replaced});
+        let adjustments = installed.adjustments.patches(&release.plan.layout);
+        spec["patches"] =
+            [replaced].into_iter().chain(adjustments).chain(common_patches(installed, KEEP_IN_FLUX)).collect();
+        self.wanted(Kustomization, Role::Application, APPLICATION_OBJECT.into(), release.digest, spec)
+    }
+
+    fn helm_release(&self, release: &Release, chart: &Chart, installed: &Installed) -> Wanted {
+        let mut patches: Vec<_> = chart.patches.iter().map(Patch::for_kustomize).collect();
+        patches.extend(release.plan.migrations.iter().map(|job| migration_in_chart(job, installed)));
+        patches.extend(installed.adjustments.patches(&release.plan.layout));
+        patches.extend(common_patches(installed, KEEP_IN_HELM));
+        let secrets = chart.secrets.iter().map(|(path, secret)| {
+            json!({"kind": "Secret", "name": secret.name, "valuesKey": secret.key, "targetPath": path, "literal": true})
+        });
+        let spec = json!({
+            "interval": "10m",
+            "timeout": go_seconds(release),
+            "chartRef": {"kind": "OCIRepository", "name": source_name(chart.digest)},
+            "releaseName": chart.release,
+            "install": {"crds": "Skip"},
+            "upgrade": upgrade(chart, installed),
+            "rollback": {"disableHooks": true, "disableWait": true},
+            // Flux repairs objects as it does for manifests, but runs no Job again, and undoes no scaling and no new password.
+            "driftDetection": {"mode": "enabled", "ignore": [
+                {"paths": [""], "target": {"kind": "Job|PersistentVolumeClaim|Pod|Secret"}},
+                {"paths": ["/spec/replicas"]},
+            ]},
+            "values": chart.values,
+            "valuesFrom": secrets.collect::<Value>(),
+            "postRenderStrategy": "combined",
+            "postRenderers": [{"kustomize": {"patches": patches, "images": images(release, &self.record.adopted)}}],
+        });
+        self.wanted(HelmRelease, Role::Application, APPLICATION_OBJECT.into(), chart.digest, spec)
+    }
+}
+
+/// Returns how Helm upgrades the release to the installed vector.
+fn upgrade(chart: &Chart, installed: &Installed) -> Value {
+    let mut upgrade = json!({
+        "crds": "Skip",
+        "chartNameChangeStrategy": "InPlaceUpdate",
+        "disableHooks": matches!(installed.way, Way::Again | Way::Return | Way::Adjust),
+        "serverSideApply": if chart.applies_on_server { "enabled" } else { "auto" },
+    });
+    match installed.way {
+        Way::Return | Way::Adjust => {
+            upgrade["strategy"] = json!({"name": "RetryOnFailure", "retryInterval": "30s"});
+        }
+        // Only Helm's rollback removes the objects that a failed upgrade has added.
+        Way::Forward | Way::Again => upgrade["remediation"] = json!({"remediateLastFailure": true}),
+        Way::First => {}
+    }
+    upgrade
+}
+
+/// Returns the patch that takes a migration out of a chart, because it has run before.
+///
+/// Only Helm can create a store with a generated password, so the first release runs its migrations itself.
+fn migration_in_chart(job: &str, installed: &Installed) -> Value {
+    let patch = if installed.way == Way::First {
+        let name = format!("{job}{}", suffix(&installed.id, installed.attempt));
+        json!([{"op": "replace", "path": "/metadata/name", "value": name}])
+    } else {
+        json!({"$patch": "delete", "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": job}})
+    };
+    json!({"target": {"group": "batch", "kind": "Job", "name": job}, "patch": patch.to_string()})
+}
+
+/// Flux takes no day, and no duration that is empty.
+fn go_seconds(release: &Release) -> String {
+    format!("{}s", release.plan.timeout.as_signed_duration().as_secs().max(1))
+}
+
+fn images(release: &Release, left_out: &[Pin]) -> Value {
+    let image = |pin: &Pin| {
+        let (repository, tag, digest) = split_image(&pin.to);
+        // Kustomize reads the name as a pattern that any tag may follow, and one repository often has several images.
+        let fields = [("newName", Some(repository)), ("newTag", tag), ("digest", digest)];
+        let fields = fields.into_iter().filter_map(|(name, text)| Some((name, text?.to_owned())));
+        fields.chain([("name", format!("{}$", pin.from))]).collect::<Value>()
+    };
+    release.plan.images.iter().filter(|pin| !left_out.contains(pin)).map(image).collect()
+}
+
+/// Returns a patch of the metadata of any object.
+fn merging(metadata: &Value) -> String {
+    let mut patch = json!({"apiVersion": "v1", "kind": "Any", "metadata": metadata});
+    patch["metadata"]["name"] = "any".into();
+    patch.to_string()
+}
+
+/// Returns the patches that keep all but the stateless kinds (D30), and that let delivery watch the endpoints (R97).
+///
+/// A pattern of Kustomize cannot exclude kinds, so every object is marked first, and the stateless ones lose the mark.
+fn common_patches(installed: &Installed, (keep, value): (&str, &str)) -> Vec<Value> {
+    let marked = merging(&json!({"annotations": {keep: value, KEPT_BY_US: "true"}}));
+    let mut patches = vec![json!({"target": {"annotationSelector": format!("{keep}!={value}")}, "patch": marked})];
+    // In a merging patch, Kustomize would turn null into the text "null".
+    let removal =
+        |name: &str| json!({"op": "remove", "path": format!("/metadata/annotations/{}", name.replace('/', "~1"))});
+    let unmarked = json!([removal(keep), removal(KEPT_BY_US)]).to_string();
+    for (group, kinds) in kinds_with(Property::Stateless) {
+        let target = json!({"group": format!("({group})"), "kind": kinds.join("|"), "annotationSelector": KEPT_BY_US});
+        patches.push(json!({"target": target, "patch": unmarked}));
+    }
+    // Flux makes another attempt only if the spec has changed, which the comment sees to.
+    let labelled = merging(&json!({"labels": {DEPLOYMENT_NAME: installed.id}}));
+    let labelled = format!("{labelled}\n# attempt {}", installed.attempt);
+    patches.push(json!({"target": {"group": "()", "kind": "Service"}, "patch": labelled}));
+    patches
+}

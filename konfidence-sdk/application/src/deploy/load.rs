@@ -1,0 +1,243 @@
+//! All that one decision reads.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use k8s_openapi::api::core::v1::ConfigMap;
+use konfidence_sdk_core::internal::deployers::Settings;
+use konfidence_sdk_core::internal::deployers::workload::{self, WorkloadKind};
+use konfidence_sdk_core::internal::marks::{Abort, Marked};
+use konfidence_sdk_core::internal::retried::{JobAttempt, RetriedJob};
+use konfidence_sdk_core::internal::stages::application_target;
+use konfidence_sdk_core::internal::{split_vector_id, vector_id};
+use konfidence_sdk_core::kernel::{Reader, controller_of};
+use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError};
+use konfidence_types::cluster::CLUSTER;
+use konfidence_types::delivery::{DeliveredStage, Service, VectorActivation, VectorDeployment};
+use konfidence_types::deployer::{APPLICATION_OBJECT, Deployment, Workload};
+use konfidence_types::label;
+use kube::core::ResourceExt;
+
+use super::ApplicationStore;
+use super::domain::Memory;
+use super::flux::{FluxObjects, Role};
+use super::progress::{Slot, is_ours, name_of};
+use super::read::Found;
+use super::record::Record;
+
+pub(super) type Read<'a> = Reader<'a, dyn ApplicationStore>;
+
+/// All that one decision reads from the store.
+pub struct Snapshot(pub(super) Subject);
+
+pub(super) enum Subject {
+    Nothing,
+    /// The Stage is gone, and this is its record.
+    Left(Box<Stored>),
+    Stage(Box<View>),
+}
+
+/// The record of a landscape, and its objects of Flux.
+pub(super) struct Stored {
+    pub(super) key: Key<ConfigMap>,
+    pub(super) map: Option<Arc<ConfigMap>>,
+    /// False if the ConfigMap exists, and has no record that this release knows.
+    pub(super) is_readable: bool,
+    /// An empty one if there is none.
+    pub(super) record: Record,
+    /// All that have our label, wanted or not.
+    pub(super) objects: Vec<(WorkloadKind, Workload)>,
+}
+
+pub(super) struct View {
+    pub(super) stage: Arc<DeliveredStage>,
+    pub(super) project: String,
+    /// Why nothing may be written for this Stage, apart from the reports.
+    pub(super) hindrance: Option<String>,
+    pub(super) stored: Stored,
+    /// The objects that the stored record asks for.
+    pub(super) slots: Vec<Slot>,
+    pub(super) deployments: Vec<Arc<VectorDeployment>>,
+    pub(super) activations: Vec<Arc<VectorActivation>>,
+    /// Only while there is a copy: the Deployments and the addresses of the Services that have the label of one, by name.
+    pub(super) pods: BTreeMap<String, Arc<Deployment>>,
+    pub(super) addresses: BTreeMap<String, String>,
+    /// The read of the vector that the Stage asks for, until its attempt has begun.
+    pub(super) reading: Option<JobAttempt<Arc<Found>, String>>,
+}
+
+impl Stored {
+    /// Returns the `HelmRelease` or the `Kustomization` of the application itself.
+    pub(super) fn applications(&self) -> impl Iterator<Item = &(WorkloadKind, Workload)> {
+        self.objects.iter().filter(|(_, object)| name_of(object) == APPLICATION_OBJECT)
+    }
+}
+
+impl View {
+    /// Returns the id of the vector that the Stage asks for.
+    pub(super) fn current(&self) -> Option<String> {
+        let vector = &self.stage.spec.vector;
+        let generation = self.stage.metadata.generation.unwrap_or(1);
+        (!vector.is_empty()).then(|| vector_id(&self.stage.name_any(), vector, generation))
+    }
+
+    /// Returns the id of the Stage's active vector.
+    pub(super) fn active(&self) -> Option<&str> {
+        Some(&self.stage.status.as_ref()?.active.as_ref()?.get().ok()?.vector_deployment)
+    }
+
+    /// Returns the abort of the vector that the Stage asks for. An active vector has none.
+    pub(super) fn abort(&self) -> Option<Abort> {
+        Abort::of(&*self.stage, &self.stage.spec.vector).filter(|_| self.current().as_deref() != self.active())
+    }
+
+    /// Returns the activation of the vector with this id, while there is a copy.
+    pub(super) fn activation(&self, id: &str) -> Option<&VectorActivation> {
+        self.activations.iter().map(|activation| &**activation).find(|activation| activation.name_any() == id)
+    }
+
+    pub(super) fn slot(&self, role: Role) -> Option<&Slot> {
+        self.slots.iter().find(|slot| slot.wanted.role == role)
+    }
+
+    /// Returns how many ready replicas a Deployment has, without those that a rolling update adds.
+    pub(super) fn ready_replicas(&self, deployment: &str) -> i32 {
+        self.pods.get(deployment).map_or(0, |it| it.status.ready_replicas.min(it.spec.replicas))
+    }
+}
+
+pub(super) async fn load(
+    read: &Read<'_>,
+    settings: &Settings,
+    key: &Key<DeliveredStage>,
+    memory: &Memory,
+) -> Result<Snapshot, StoreError> {
+    match subject(read, settings, key, memory).await {
+        // Tenants cannot read the record. The conditions of the Stage tell them what it waits for.
+        Err(StoreError::Forbidden { .. }) if read.is_dry_run() => Ok(Snapshot(Subject::Nothing)),
+        subject => subject.map(Snapshot),
+    }
+}
+
+async fn subject(
+    read: &Read<'_>,
+    settings: &Settings,
+    key: &Key<DeliveredStage>,
+    memory: &Memory,
+) -> Result<Subject, StoreError> {
+    let namespace = key.namespace();
+    let stage = read.get(key).await?;
+    if stage.is_absent() {
+        let stored = stored(read, settings, namespace).await?;
+        let is_left = stored.is_readable && stored.record.stage == key.name();
+        return Ok(if is_left { Subject::Left(Box::new(stored)) } else { Subject::Nothing });
+    }
+    let targets = read.list(&Query::within(namespace)).await?;
+    // A Stage of another cluster belongs to that cluster's agent.
+    let own = stage.present().filter(|stage| !stage.has(&CLUSTER)).cloned();
+    let Some((stage, target)) = own.zip(application_target(&targets)) else { return Ok(Subject::Nothing) };
+
+    let stored = stored(read, settings, namespace).await?;
+    let landscape = read.get(&Key::<Namespace>::cluster(namespace)).await?;
+    let labels = landscape.present().map(|landscape| landscape.labels().clone()).unwrap_or_default();
+    let authority = target.spec.registry_ca_secret.as_deref();
+    let mut view = View {
+        stage,
+        project: labels.get(label::PROJECT).cloned().unwrap_or_default(),
+        hindrance: hindrance(read, key, &labels, &stored).await?,
+        slots: slots(read, &FluxObjects { record: &stored.record, namespace, authority }).await?,
+        stored,
+        deployments: deployments(read, key).await?,
+        activations: Vec::new(),
+        pods: BTreeMap::new(),
+        addresses: BTreeMap::new(),
+        reading: None,
+    };
+    if !view.stored.record.copies.is_empty() {
+        load_copies(read, namespace, &mut view).await?;
+    }
+    let attempted = view.stored.record.attempt.as_ref().map(|attempt| attempt.id.clone());
+    if attempted != view.current() {
+        view.reading = memory.read_of(&view.stage.spec.vector).map(RetriedJob::attempt);
+    }
+    Ok(Subject::Stage(Box::new(view)))
+}
+
+/// Returns what is stored for a landscape.
+async fn stored(read: &Read<'_>, settings: &Settings, namespace: &str) -> Result<Stored, StoreError> {
+    let key = Record::key(&settings.namespace, namespace);
+    let seen = read.get(&key).await?;
+    let record = seen.found().and_then(|map| Record::parse(map));
+    let is_readable = record.is_some() || seen.is_absent();
+    let mut objects = Vec::new();
+    for kind in [WorkloadKind::OciRepository, WorkloadKind::Kustomization, WorkloadKind::HelmRelease] {
+        let listed = workload::list(kind, read, namespace).await?;
+        objects.extend(listed.into_iter().filter(is_ours).map(|object| (kind, object)));
+    }
+    Ok(Stored { key, map: seen.found().cloned(), is_readable, record: record.unwrap_or_default(), objects })
+}
+
+/// Returns why nothing may be written for the Stage `key`, whose namespace has these `labels` (D21, D22, D31).
+async fn hindrance(
+    read: &Read<'_>,
+    key: &Key<DeliveredStage>,
+    labels: &BTreeMap<String, String>,
+    stored: &Stored,
+) -> Result<Option<String>, StoreError> {
+    let namespace = key.namespace();
+    if !labels.contains_key(label::KEEP) || !labels.contains_key(label::LANDSCAPE) {
+        let parent = labels.get(label::PARENT).map_or("PROJECT", String::as_str);
+        return Ok(Some(format!(
+            "namespace {namespace} has not consented to an application, or has no Landscape; an admin can run `kubectl \
+             label namespace {namespace} {}={parent}`",
+            label::ADOPTABLE_BY
+        )));
+    }
+    if !stored.is_readable {
+        let remedy = "upgrade Konfidence, or delete it so that it is rebuilt";
+        return Ok(Some(format!("the ConfigMap {} cannot be read; {remedy}", stored.key)));
+    }
+    let holder = &stored.record.stage;
+    let is_of_other = !holder.is_empty() && holder != key.name();
+    if is_of_other && !read.live().get(&Key::<DeliveredStage>::new(namespace, holder)).await?.is_absent() {
+        let remedy = "give each Stage a landscape of its own";
+        return Ok(Some(format!("Stage {holder} runs its application under the same names; {remedy}")));
+    }
+    Ok(None)
+}
+
+async fn slots(read: &Read<'_>, objects: &FluxObjects<'_>) -> Result<Vec<Slot>, StoreError> {
+    let mut slots = Vec::new();
+    for wanted in objects.all() {
+        let stored = workload::get(wanted.kind, read, objects.namespace, name_of(&wanted.object)).await?;
+        slots.push(Slot { wanted, stored });
+    }
+    Ok(slots)
+}
+
+async fn deployments(read: &Read<'_>, key: &Key<DeliveredStage>) -> Result<Vec<Arc<VectorDeployment>>, StoreError> {
+    let mut deployments = Vec::new();
+    for listed in read.list(&Query::<VectorDeployment>::within(key.namespace())).await?.items {
+        let is_of_stage = split_vector_id(&listed.name_any()).is_some_and(|(stage, _)| stage == key.name());
+        if is_of_stage && controller_of(&*listed).is_some_and(|owner| owner.kind == "StageVersion") {
+            // Only a read by name is live after a write of the object has conflicted.
+            deployments.extend(read.get(&Key::of(&*listed)).await?.present().cloned());
+        }
+    }
+    Ok(deployments)
+}
+
+/// Reads what shows how far the copies are.
+async fn load_copies(read: &Read<'_>, namespace: &str, view: &mut View) -> Result<(), StoreError> {
+    view.activations = read.list(&Query::<VectorActivation>::within(namespace)).await?.items;
+    for deployment in read.list(&Query::<Deployment>::within(namespace)).await?.items {
+        view.pods.insert(deployment.name_any(), deployment);
+    }
+    for service in read.list(&Query::<Service>::within(namespace)).await?.items {
+        if let Some(address) = service.spec.cluster_ip.as_ref().filter(|address| address.parse::<IpAddr>().is_ok()) {
+            view.addresses.insert(service.name_any(), address.clone());
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,84 @@
+//! What the steps of this domain mean, and how they are built.
+
+use std::fmt;
+
+use konfidence_sdk_core::internal::deployers::workload::WorkloadKind;
+use konfidence_sdk_core::internal::deployers::{REPORT_REFUSAL, version_of_record};
+use konfidence_sdk_core::internal::marks::{ABORTED, ALLOWANCE, MARK};
+use konfidence_sdk_core::kernel::{self, Guard};
+use konfidence_sdk_core::store::Key;
+use konfidence_types::delivery::DeliveredStage;
+use serde_json::{Value, json};
+
+use super::load::Stored;
+use super::record::Record;
+use super::{ApplicationStore, Applications};
+
+pub(super) type Step = kernel::Step<Applications>;
+pub(super) type Write = kernel::Write<dyn ApplicationStore>;
+
+/// Meaning of a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    Confirm,
+    ReadVector,
+    Report,
+    WriteRecord,
+    DeleteRecord,
+    Abort,
+    Write(WorkloadKind),
+    SuspendPreparation,
+    DeleteSource,
+    DeleteCopy,
+}
+
+/// Formats as what the controller does next.
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Confirm => "read the Stage or the record again",
+            Self::ReadVector => "read the vector from its registry",
+            Self::Report => "update the status of a VectorDeployment",
+            Self::WriteRecord => "update the record of the application",
+            Self::DeleteRecord => "delete the record of the application",
+            Self::Abort => "abort the update",
+            Self::Write(kind) => return write!(f, "write the {kind}"),
+            Self::SuspendPreparation => "suspend a Kustomization that has done its work",
+            Self::DeleteSource => "delete a source that is no longer used",
+            Self::DeleteCopy => "stop the pods of a vector that is no longer needed",
+        })
+    }
+}
+
+/// Returns the step of a write.
+pub(super) fn write(action: Action, write: Write) -> Step {
+    Step::write(action, write).on_failure(REPORT_REFUSAL)
+}
+
+pub(super) fn write_record(stored: &Stored, record: &Record) -> Step {
+    let wanted = record.to_config_map(&stored.key);
+    let edit = stored.map.as_ref().map(|map| {
+        Write::edit(&**map, |map| {
+            map.metadata.labels.get_or_insert_default().extend(record.labels());
+            map.data.clone_from(&wanted.data);
+        })
+    });
+    write(Action::WriteRecord, edit.unwrap_or_else(|| Write::create(&wanted)))
+}
+
+/// Returns a guard that the Stage still has all that decides which vector it is to run.
+pub(super) fn confirm_stage(key: &Key<DeliveredStage>, read: Option<&DeliveredStage>) -> Step {
+    fn decisive(stage: Option<&DeliveredStage>) -> Value {
+        let Some(DeliveredStage { metadata, status, .. }) = stage else { return Value::Null };
+        let marks =
+            [MARK.name(), ALLOWANCE.name(), ABORTED.name()].map(|name| metadata.annotations.as_ref()?.get(name));
+        json!([metadata.uid, metadata.generation, status.as_ref().map(|it| &it.active), marks])
+    }
+    Step::guard(Action::Confirm, Guard::holds(key, decisive, decisive(read)))
+}
+
+/// Returns a guard that the record is as it was read. An older one would ask for a migration or a vector that is over.
+pub(super) fn confirm_record(stored: &Stored) -> Step {
+    let read = version_of_record(stored.map.as_deref());
+    Step::guard(Action::Confirm, Guard::holds(&stored.key, version_of_record, read))
+}

@@ -1,0 +1,93 @@
+//! Reads of a stored application.
+
+use std::collections::BTreeMap;
+use std::io::Read;
+
+use flate2::read::GzDecoder;
+use konfidence_sdk_core::registry::vector::Content;
+use konfidence_sdk_core::registry::{
+    Action, Descriptor, Failure, Logins, Reference, Registry, RegistryError, RegistryExt,
+};
+use serde_json::Value;
+
+use super::{ARTIFACT, Application, CONFIG, MAX_BYTES, MAX_LAYER_BYTES, Part, StagePlan, pin_images};
+
+/// Returns the application among the components of the vector at `vector`, if it has exactly one.
+pub fn find(content: &Content, vector: &Reference) -> Option<Reference> {
+    let mut found = content.components.iter().filter(|it| it.artifact_type.as_deref() == Some(ARTIFACT));
+    found.next().filter(|_| found.next().is_none())?.reference(vector)
+}
+
+/// Reads the config of the application at `reference`, and returns it with the layer.
+pub async fn read(
+    registry: &dyn Registry,
+    logins: &dyn Logins,
+    reference: &Reference,
+) -> Result<(Application, Descriptor), Failure> {
+    let at = logins.location(reference);
+    let invalid = |why: &dyn std::fmt::Display| {
+        let remedy = "push it again with `konfidence push`, or upgrade Konfidence";
+        let error = RegistryError::invalid(format_args!("is no application that this release knows ({why}); {remedy}"));
+        error.during(Action::Pull, &at, "")
+    };
+    let target = reference.target().ok_or_else(|| invalid(&"it has no digest"))?;
+    let (_, mut manifest) = registry.read_manifest(&at, &target).await?;
+    let config = manifest.config.filter(|config| config.media_type == CONFIG);
+    let Some((config, layer)) = config.zip(manifest.layers.pop()) else {
+        return Err(invalid(&"it lacks its config or its layer"));
+    };
+    let config = registry.read_blob(&at, &config).await?;
+    let application = serde_json::from_slice(&config).map_err(|error| invalid(&error))?;
+    Ok((application, layer))
+}
+
+/// Returns the plan of one stage of the application at `reference`, and all its objects with their images as they run. There
+/// are none if it lacks that stage.
+pub async fn read_objects(
+    registry: &dyn Registry,
+    logins: &dyn Logins,
+    reference: &Reference,
+    stage: &str,
+) -> Result<(Option<StagePlan>, Vec<Value>), Failure> {
+    let (application, layer) = read(registry, logins, reference).await?;
+    let at = logins.location(reference);
+    let Some(plan) = application.stages.get(stage) else { return Ok((None, Vec::new())) };
+    let packed = registry.read_blob_within(&at, &layer, MAX_BYTES as u64).await?;
+    let parts = (0..plan.migrations.len()).map(Part::Migration).chain([Part::All]);
+    let files: Vec<_> = parts.map(|part| part.file(stage)).collect();
+    let mut objects = unpack(&packed, &files).map_err(|why| {
+        RegistryError::invalid(format_args!("its layer cannot be read: {why}")).during(Action::Pull, &at, layer.digest)
+    })?;
+    for object in &mut objects {
+        pin_images(object, &plan.images);
+    }
+    Ok((Some(plan.clone()), objects))
+}
+
+/// Returns each object as YAML, by `KIND NAME`, for showing a difference.
+pub fn texts(objects: &[Value]) -> BTreeMap<String, String> {
+    let mut texts = BTreeMap::<_, String>::new();
+    for object in objects {
+        let [kind, name] = [&object["kind"], &object["metadata"]["name"]].map(|it| it.as_str().unwrap_or_default());
+        let text = serde_saphyr::to_string(object).unwrap_or_default();
+        texts.entry(format!("{kind} {name}")).or_default().push_str(&text);
+    }
+    texts
+}
+
+/// Returns the objects of `files`, each once: the folder of a migration repeats the config that its Job uses.
+fn unpack(packed: &[u8], files: &[String]) -> std::io::Result<Vec<Value>> {
+    let mut objects = Vec::new();
+    for entry in tar::Archive::new(GzDecoder::new(packed).take(MAX_LAYER_BYTES as u64)).entries()? {
+        let entry = entry?;
+        if files.iter().any(|file| *entry.path_bytes() == *file.as_bytes()) {
+            for line in std::io::read_to_string(entry)?.lines().filter(|line| *line != "---") {
+                let object: Value = serde_json::from_str(line)?;
+                if object.is_object() && !objects.contains(&object) {
+                    objects.push(object);
+                }
+            }
+        }
+    }
+    Ok(objects)
+}

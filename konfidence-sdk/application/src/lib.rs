@@ -1,0 +1,44 @@
+//! A team's own application: from its rendered objects to a vector, and from a vector to running pods.
+//!
+//! ```text
+//!   Config + objects, or a chart ─► RenderedStage ─┬─► Unpinned ─► Pinned ─► Artifacts ─► registry ─► Applications ─► Flux
+//!                                   one per stage  ├─► setup:     what a project needs in a cluster
+//!                                                  └─► preflight: what a release would harm there
+//! ```
+//!
+//! All up to [`Artifacts`] is pure, so the same input gives the same vector. The caller reads the files, and runs Helm or
+//! Kustomize. [`Applications`] is the domain that deploys such a vector. The rules are in `docs/spec/applications.md`, and
+//! `examples/embedded-application` is a complete program.
+//!
+//! A module imports only from the rows below its own, which `cargo xtask check` enforces.
+//!
+//! | modules | say |
+//! |---|---|
+//! | `deploy` `preflight` `setup` `vector` `chart` | how a vector is deployed; what it needs first; how it is stored; how Helm's output is read |
+//! | `render` | which objects are refused, and which are changed so that they can be released |
+//! | `split` | which objects exist once for each vector, and in which phase each is applied |
+//! | `stage` | what is known about one rendered stage |
+//! | `config` `object` | the fields of konfidence.yaml; what a rendered object is |
+//! | `format` `error` | what is stored in the registry |
+
+pub mod chart;
+pub mod config;
+mod deploy;
+mod error;
+pub mod format;
+mod object;
+pub mod preflight;
+mod render;
+pub mod setup;
+mod split;
+mod stage;
+mod vector;
+
+pub use config::Config;
+pub use deploy::{ApplicationStore, Applications, preview_target};
+pub use error::ApplicationError;
+pub use konfidence_sdk_core::internal::deployers::{Settings, source::VectorSource};
+pub use object::Object;
+pub use render::{check_stages, warnings};
+pub use stage::RenderedStage;
+pub use vector::{Artifacts, Pinned, PushError, Unpinned, parse_image, resolve_image};

@@ -1,0 +1,98 @@
+//! Readers of single fields. A field that is absent or has another type counts as empty.
+//!
+//! The structs of `k8s-openapi` cannot read a whole rendered object: a chart may leave a number as text, and the mark for a
+//! generated value can stand in any place.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use kube::core::Selector;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::format::layout::Labels;
+
+pub(crate) fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+pub(super) fn count(value: &Value) -> Option<i32> {
+    value.as_i64()?.try_into().ok()
+}
+
+pub(crate) fn fields(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    value.as_object().into_iter().flatten()
+}
+
+pub(crate) fn labels(value: &Value) -> Labels {
+    fields(value).map(|(name, value)| (name.clone(), text(value).to_owned())).collect()
+}
+
+/// Reads a label selector. Returns `None` for one that is absent or invalid, which selects nothing.
+pub(crate) fn selector(value: &Value) -> Option<Selector> {
+    value.as_object()?;
+    let match_expressions = Option::deserialize(&value["matchExpressions"]).ok()?;
+    LabelSelector { match_labels: Some(labels(&value["matchLabels"])), match_expressions }.try_into().ok()
+}
+
+/// Returns the text that a value of a Secret stands for.
+pub(crate) fn decoded(value: &str) -> Option<String> {
+    String::from_utf8(STANDARD.decode(value).ok()?).ok()
+}
+
+/// Reads a quantity such as `250m` or `1Gi`.
+pub(crate) fn quantity(text: &str) -> Option<f64> {
+    const UNITS: [(&str, f64); 11] = [
+        ("Ki", 1024.0),
+        ("Mi", 1_048_576.0),
+        ("Gi", 1_073_741_824.0),
+        ("Ti", 1_099_511_627_776.0),
+        ("n", 1e-9),
+        ("u", 1e-6),
+        ("m", 1e-3),
+        ("k", 1e3),
+        ("M", 1e6),
+        ("G", 1e9),
+        ("T", 1e12),
+    ];
+    let with_unit = UNITS.iter().find_map(|(unit, factor)| Some((text.strip_suffix(unit)?, *factor)));
+    let (number, factor) = with_unit.unwrap_or((text, 1.0));
+    Some(number.parse::<f64>().ok()? * factor)
+}
+
+/// Removes a field, and returns whether it existed.
+pub(crate) fn remove(value: &mut Value, field: &str) -> bool {
+    value.as_object_mut().and_then(|fields| fields.remove(field)).is_some()
+}
+
+/// Keeps those fields of the map at `pointer` that `keeps` accepts.
+pub(crate) fn retain(value: &mut Value, pointer: &str, keeps: impl Fn(&str, &Value) -> bool) {
+    if let Some(Value::Object(fields)) = value.pointer_mut(pointer) {
+        fields.retain(|name, field| keeps(name, field));
+    }
+}
+
+/// Returns each value that is no map, with the keys that lead to it.
+pub(crate) fn leaves(values: &Value) -> Vec<(Vec<&str>, &Value)> {
+    let Value::Object(members) = values else { return vec![(Vec::new(), values)] };
+    let mut all = Vec::new();
+    for (name, member) in members {
+        for (keys, leaf) in leaves(member) {
+            all.push(([vec![name.as_str()], keys].concat(), leaf));
+        }
+    }
+    all
+}
+
+pub(crate) fn value_at<'a>(values: &'a Value, keys: &[&str]) -> Option<&'a Value> {
+    keys.iter().try_fold(values, |value, key| value.get(key))
+}
+
+/// Returns the path of a value as Helm's `--set` takes it.
+pub(crate) fn path_of(keys: &[&str]) -> String {
+    keys.iter().map(|key| key.replace('.', "\\.")).collect::<Vec<_>>().join(".")
+}

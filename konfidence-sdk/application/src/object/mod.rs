@@ -1,0 +1,325 @@
+//! A rendered object, parsed into what the rules ask about it. Its JSON stays beside that, so unknown fields survive.
+//!
+//! | file | says |
+//! |---|---|
+//! | `kinds` | what each kind means |
+//! | `guess` | what is guessed from names, images and ports |
+//! | `pods` | what the pods of a workload or a Job use |
+//! | `network` | what a Service selects, and where an Ingress or a route leads |
+//! | `patch` | how Flux is told to change one |
+//! | `json` | how single fields are read |
+
+pub(crate) mod guess;
+pub(crate) mod json;
+mod kinds;
+mod network;
+mod patch;
+mod pods;
+
+use std::collections::BTreeSet;
+
+use konfidence_sdk_core::yaml;
+use kube::core::{ApiResource, GroupVersionKind, Selector, SelectorExt};
+use serde_json::Value;
+
+use self::json::{count, fields, items, text};
+pub(crate) use self::kinds::{Kind, Property, RBAC, kinds_with};
+pub(crate) use self::network::{Routing, Service};
+pub(crate) use self::pods::{Container, Pods, visit_config_names};
+use crate::error::ApplicationError;
+use crate::format::visit_containers;
+
+/// What stands in an object for a value that a chart generates.
+pub(crate) const GENERATED: &str = "<generated>";
+/// The annotation that says when Helm deletes a hook.
+pub(crate) const HOOK_DELETION: &str = "helm.sh/hook-delete-policy";
+
+/// One object of an application.
+#[derive(Clone, Debug, Default)]
+pub struct Object {
+    json: Value,
+    /// The file or the template that it comes from.
+    pub(crate) origin: String,
+    pub(crate) content: Content,
+    pub(crate) kind: Kind,
+    properties: Vec<Property>,
+    /// Of all its containers, wherever they are.
+    pub(crate) images: BTreeSet<String>,
+    /// The names of the variables of those containers.
+    pub(crate) variables: BTreeSet<String>,
+    /// Empty unless it is a workload or a Job.
+    pub(crate) pods: Pods,
+    pub(crate) service: Option<Service>,
+    pub(crate) routing: Option<Routing>,
+    /// The pods that it protects, if it is a disruption budget.
+    budget: Option<Selector>,
+    /// The workload that it scales, if it is an autoscaler of any kind.
+    pub(crate) scaling: Option<Scaling>,
+    /// The workloads that it names, as the objects of operators do.
+    targets: Vec<Target>,
+}
+
+/// How the content of an object in the cluster differs from the rendered one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Content {
+    #[default]
+    Known,
+    /// It differs only where it has the mark [`GENERATED`].
+    Generated,
+    /// It has a value from a Secret or from `lookup`, so it may differ anywhere.
+    FromCluster,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Scaling {
+    pub(crate) target: Target,
+    pub(crate) min: i32,
+    pub(crate) max: i32,
+}
+
+/// A reference to a workload.
+#[derive(Clone, Debug)]
+pub(crate) struct Target {
+    /// `None` stands for a Deployment.
+    pub(crate) kind: Option<String>,
+    pub(crate) name: String,
+}
+
+impl Target {
+    fn parse(reference: &Value) -> Self {
+        Self { kind: reference["kind"].as_str().map(str::to_owned), name: text(&reference["name"]).to_owned() }
+    }
+
+    fn is(&self, workload: &Object) -> bool {
+        self.name == workload.name() && self.kind.as_deref().unwrap_or("Deployment") == workload.kind_name()
+    }
+}
+
+impl Object {
+    /// Parses an object. `origin` is the file that messages name for it.
+    pub fn new(mut json: Value, origin: &str) -> Self {
+        let (kind, properties) = kinds::look_up(group_of(&json), text(&json["kind"]));
+        let mut object = Self { origin: origin.into(), kind, properties, ..Self::default() };
+        visit_containers(&mut json, &mut |container| {
+            object.images.insert(text(&container["image"]).to_owned());
+            object.variables.extend(items(&container["env"]).iter().map(|it| text(&it["name"]).to_owned()));
+        });
+        object.images.remove("");
+        if let Some(spec) = json.get_mut("spec").filter(|_| kind.is_workload() || kind == Kind::Job) {
+            object.pods = Pods::parse(spec);
+        }
+        let spec = &json["spec"];
+        match kind {
+            Kind::Service => object.service = Some(Service::parse(spec)),
+            Kind::DisruptionBudget => object.budget = json::selector(&spec["selector"]),
+            Kind::Autoscaler | Kind::ScaledObject => {
+                let [min, max] = ["minReplicas", "maxReplicas"].map(|field| count(&spec[field]).unwrap_or(1));
+                object.scaling = Some(Scaling { target: Target::parse(&spec["scaleTargetRef"]), min, max });
+            }
+            _ if object.has(Property::Exposes) => object.routing = Some(Routing::parse(kind, &json)),
+            _ => {}
+        }
+        let references = ["scaleTargetRef", "targetRef", "workloadRef"].into_iter().filter_map(|field| spec.get(field));
+        object.targets = references.map(Target::parse).collect();
+        Self { json, ..object }
+    }
+
+    /// Returns the objects of a text in YAML or JSON, as `kubectl apply` reads it. The items of a list take its place.
+    ///
+    /// # Errors
+    /// If the text does not parse.
+    pub fn parse_all(text: &str, origin: &str) -> Result<Vec<Self>, ApplicationError> {
+        let mut documents = yaml::parse_leniently(text).map_err(|why| format!("{origin}: {why}"))?;
+        let mut objects = Vec::new();
+        documents.reverse();
+        while let Some(document) = documents.pop() {
+            match document {
+                Value::Null => {}
+                Value::Array(all) => documents.extend(all.into_iter().rev()),
+                list if json::text(&list["kind"]).ends_with("List") && list.get("items").is_some() => {
+                    documents.extend(items(&list["items"]).iter().rev().cloned());
+                }
+                document => objects.push(Self::new(document, origin)),
+            }
+        }
+        Ok(objects)
+    }
+
+    /// Changes the JSON, and parses it again.
+    pub(crate) fn edit<T>(&mut self, change: impl FnOnce(&mut Value) -> T) -> T {
+        let mut json = self.json.take();
+        let result = change(&mut json);
+        *self = Self { content: self.content, ..Self::new(json, &self.origin) };
+        result
+    }
+
+    /// Returns all its fields.
+    pub fn json(&self) -> &Value {
+        &self.json
+    }
+
+    /// Returns its name.
+    pub fn name(&self) -> &str {
+        text(&self.json["metadata"]["name"])
+    }
+
+    /// Returns the namespace that it names, unless its kind has none.
+    pub fn namespace(&self) -> Option<&str> {
+        self.json["metadata"]["namespace"].as_str().filter(|name| !name.is_empty() && !self.is_cluster_wide())
+    }
+
+    /// Returns `KIND NAME`.
+    pub fn title(&self) -> String {
+        format!("{} {}", self.kind_name(), self.name())
+    }
+
+    /// Returns its kind, with the plural that such a name usually has.
+    pub fn resource(&self) -> ApiResource {
+        let version = self.api_version().rsplit('/').next().unwrap_or_default();
+        ApiResource::from_gvk(&GroupVersionKind::gvk(self.group(), version, self.kind_name()))
+    }
+
+    /// Returns whether it is meant for a cluster, and is neither other data nor the config of a tool such as Skaffold.
+    pub fn is_manifest(&self) -> bool {
+        let has_type = self.json.get("apiVersion").is_some() || self.json.get("kind").is_some();
+        has_type && !guess::is_group_of_tool(self.group())
+    }
+
+    /// Returns whether its kind has no namespace.
+    pub fn is_cluster_wide(&self) -> bool {
+        self.has(Property::ClusterWide)
+    }
+
+    /// Returns whether it is a workload that holds data: a StatefulSet, one with a claim, or one with the image of a known store.
+    pub fn is_store(&self) -> bool {
+        self.is_workload() && (self.is(Kind::StatefulSet) || self.pods.have_claim() || self.pods.run_known_store())
+    }
+
+    pub(crate) fn api_version(&self) -> &str {
+        text(&self.json["apiVersion"])
+    }
+
+    pub(crate) fn group(&self) -> &str {
+        group_of(&self.json)
+    }
+
+    pub(crate) fn kind_name(&self) -> &str {
+        text(&self.json["kind"])
+    }
+
+    pub(crate) fn annotation(&self, name: &str) -> Option<&str> {
+        self.json["metadata"]["annotations"][name].as_str()
+    }
+
+    pub(crate) fn label(&self, name: &str) -> Option<&str> {
+        self.json["metadata"]["labels"][name].as_str()
+    }
+
+    pub(crate) fn is(&self, kind: Kind) -> bool {
+        self.kind == kind
+    }
+
+    pub(crate) fn has(&self, property: Property) -> bool {
+        self.properties.contains(&property)
+    }
+
+    pub(crate) fn is_workload(&self) -> bool {
+        self.kind.is_workload()
+    }
+
+    /// Returns whether it is this very one of `objects`, and not merely equal to one.
+    pub(crate) fn is_among(&self, objects: &[&Self]) -> bool {
+        objects.iter().any(|other| std::ptr::eq(*other, self))
+    }
+
+    /// Returns whether Helm gives it other content in the cluster.
+    pub(crate) fn varies(&self) -> bool {
+        self.content != Content::Known
+    }
+
+    /// Returns whether a ConfigMap or a Secret has any entry.
+    pub(crate) fn has_data(&self) -> bool {
+        ["data", "stringData", "binaryData"].iter().any(|field| fields(&self.json[field]).next().is_some())
+    }
+
+    /// Returns whether this may be an operator's store: its kind is not built in, and it is not about a workload or a Gateway.
+    pub(crate) fn may_be_managed_store(&self) -> bool {
+        let is_attached = |field: &&str| !self.json["spec"][field].is_null();
+        !kinds::is_built_in(self.group())
+            && !["scaleTargetRef", "targetRef", "parentRefs", "template"].iter().any(is_attached)
+    }
+
+    /// Returns the phases in which Helm runs it, if it is a hook.
+    pub(crate) fn hook(&self) -> Option<&str> {
+        self.annotation("helm.sh/hook")
+    }
+
+    /// Returns whether this is a hook that Helm may delete: a stateless one, or a Secret that exists only while hooks run.
+    pub(crate) fn is_disposable_hook(&self) -> bool {
+        let is_temporary = self.annotation(HOOK_DELETION).is_some_and(|policy| policy.contains("hook-succeeded"));
+        let holds_no_data =
+            self.has(Property::Stateless) || self.is(Kind::Pod) || (self.is(Kind::Secret) && is_temporary);
+        self.hook().is_some() && holds_no_data
+    }
+
+    /// Returns whether this is a Service whose selector fits the pods of `workload`.
+    pub(crate) fn selects(&self, workload: &Self) -> bool {
+        self.service.as_ref().is_some_and(|service| service.selects(&workload.pods.labels))
+    }
+
+    /// Returns whether this is a disruption budget that covers the pods of `workload`.
+    pub(crate) fn protects(&self, workload: &Self) -> bool {
+        workload.is_workload() && self.budget.as_ref().is_some_and(|selector| selector.matches(&workload.pods.labels))
+    }
+
+    /// Returns whether this is an autoscaler of `workload`.
+    pub(crate) fn scales(&self, workload: &Self) -> bool {
+        self.scaling.as_ref().is_some_and(|scaling| scaling.target.is(workload))
+    }
+
+    /// Returns whether a field of its spec names `workload`.
+    pub(crate) fn refers_to(&self, workload: &Self) -> bool {
+        self.targets.iter().any(|target| target.is(workload))
+    }
+
+    /// Returns whether its pods use `config`, which is a ConfigMap or a Secret.
+    pub(crate) fn uses(&self, config: &Self) -> bool {
+        self.pods.config.iter().any(|(kind, name)| config.is(*kind) && config.name() == name)
+    }
+}
+
+fn group_of(object: &Value) -> &str {
+    text(&object["apiVersion"]).split_once('/').map_or("", |(group, _)| group)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn unknown_fields_and_wrong_types_survive_an_edit() {
+        let volume = json!({"persistentVolumeClaim": {"claimName": "data"}, "future": GENERATED});
+        let pod = json!({"containers": [{"image": "shop", "ports": GENERATED}], "volumes": [volume]});
+        let mut written = json!({"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"replicas": "2", "template": {"spec": pod}}});
+        let mut object = Object::new(written.clone(), "");
+        assert!(object.is_store());
+
+        let drop_volumes = |json: &mut Value| json["spec"]["template"]["spec"]["volumes"] = json!([]);
+        object.edit(drop_volumes);
+        drop_volumes(&mut written);
+        assert_eq!((object.is_store(), object.json()), (false, &written));
+    }
+
+    #[test]
+    fn a_kind_of_another_group_is_not_taken_for_stateless() {
+        let of = |api_version, kind| Object::new(json!({"apiVersion": api_version, "kind": kind}), "");
+        assert!(of("v1", "Service").has(Property::Stateless));
+        let foreign = of("serving.knative.dev/v1", "Service");
+        assert!(!foreign.has(Property::Stateless) && foreign.service.is_none() && foreign.may_be_managed_store());
+        assert!(of("extensions/v1beta1", "PodSecurityPolicy").is_cluster_wide());
+        assert!(of("cert-manager.io/v1", "ClusterIssuer").is_cluster_wide());
+        assert!(!of("postgresql.cnpg.io/v1", "Cluster").is_cluster_wide());
+    }
+}

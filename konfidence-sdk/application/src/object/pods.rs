@@ -1,0 +1,142 @@
+//! The pods of a workload or a Job.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use super::guess;
+use super::json::{count, fields, items, labels, quantity, text};
+use super::kinds::Kind;
+use crate::format::layout::Labels;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Pods {
+    pub(crate) labels: Labels,
+    /// `None`: the object names no count.
+    pub(crate) replicas: Option<i32>,
+    /// Whether all old pods are stopped before a new one starts.
+    pub(crate) are_recreated: bool,
+    /// Without the init containers.
+    pub(crate) containers: Vec<Container>,
+    /// The names of the claims that they mount.
+    pub(crate) claims: Vec<String>,
+    has_claim_templates: bool,
+    /// The ConfigMaps and Secrets that they use.
+    pub(super) config: BTreeSet<(Kind, String)>,
+    pub(crate) node: NodeUse,
+}
+
+/// What pods take from their node.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct NodeUse {
+    pub(crate) has_port: bool,
+    pub(crate) has_folder: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Container {
+    image: String,
+    /// `None`: it runs the image's own command.
+    command: Option<String>,
+    arguments: String,
+    has_ports: bool,
+    pub(crate) has_readiness_probe: bool,
+    /// By `requests.RESOURCE` and `limits.RESOURCE`.
+    resources: BTreeMap<String, f64>,
+}
+
+impl Pods {
+    /// Reads the `spec` of an object with a pod template. It is not changed.
+    pub(super) fn parse(spec: &mut Value) -> Self {
+        let mut config = BTreeSet::new();
+        if let Some(pod) = spec.pointer_mut("/template/spec") {
+            visit_config_names(pod, &mut |kind, name| config.extend(name.as_str().map(|name| (kind, name.to_owned()))));
+        }
+        let pod = &spec["template"]["spec"];
+        let containers = items(&pod["containers"]);
+        let volumes = items(&pod["volumes"]);
+        let mut ports = containers.iter().flat_map(|container| items(&container["ports"]));
+        let claims = volumes.iter().filter_map(|volume| volume["persistentVolumeClaim"]["claimName"].as_str());
+        Self {
+            labels: labels(&spec["template"]["metadata"]["labels"]),
+            replicas: count(&spec["replicas"]),
+            are_recreated: spec["strategy"]["type"] == "Recreate",
+            containers: containers.iter().map(Container::parse).collect(),
+            claims: claims.map(str::to_owned).collect(),
+            has_claim_templates: !items(&spec["volumeClaimTemplates"]).is_empty(),
+            config,
+            node: NodeUse {
+                has_port: pod["hostNetwork"] == true || ports.any(|port| port["hostPort"].as_i64() > Some(0)),
+                has_folder: volumes.iter().any(|volume| volume["hostPath"].is_object()),
+            },
+        }
+    }
+
+    pub(crate) fn have_claim(&self) -> bool {
+        !self.claims.is_empty() || self.has_claim_templates
+    }
+
+    /// Returns whether the first container serves a known store.
+    ///
+    /// The image of a store also has its clients, which a workload runs by a command of its own and without a port.
+    pub(crate) fn run_known_store(&self) -> bool {
+        self.containers.first().is_some_and(|main| {
+            let serves = main.command.is_none() || main.has_ports || main.has_readiness_probe;
+            serves && guess::is_image_of_store(&main.image)
+        })
+    }
+}
+
+impl Container {
+    fn parse(container: &Value) -> Self {
+        let mut resources = BTreeMap::new();
+        for (side, amounts) in fields(&container["resources"]) {
+            for (resource, amount) in fields(amounts) {
+                let amount = amount.as_f64().or_else(|| quantity(text(amount)));
+                resources.extend(amount.map(|amount| (format!("{side}.{resource}"), amount)));
+            }
+        }
+        let command = &container["command"];
+        Self {
+            image: text(&container["image"]).to_owned(),
+            command: (!command.is_null()).then(|| command.to_string()),
+            arguments: container["args"].to_string(),
+            has_ports: !container["ports"].is_null(),
+            has_readiness_probe: !container["readinessProbe"].is_null(),
+            resources,
+        }
+    }
+
+    pub(crate) fn mentions_migration(&self) -> bool {
+        [&self.image, &self.arguments].into_iter().chain(&self.command).any(|text| guess::mentions_migration(text))
+    }
+
+    /// Returns how much it takes of a quota's resource, such as `cpu` or `limits.memory`. A request is its limit by default.
+    pub(crate) fn amount(&self, resource: &str) -> Option<f64> {
+        let (side, name) = resource.split_once('.').unwrap_or(("requests", resource));
+        [side, "limits"].iter().find_map(|side| self.resources.get(&format!("{side}.{name}"))).copied()
+    }
+}
+
+/// Calls `visit` with each name by which the spec of a pod refers to a ConfigMap or a Secret.
+pub(crate) fn visit_config_names(value: &mut Value, visit: &mut dyn FnMut(Kind, &mut Value)) {
+    match value {
+        Value::Object(members) => {
+            for (field, member) in members {
+                let kind = match field.as_str() {
+                    "configMap" | "configMapRef" | "configMapKeyRef" => Some(Kind::ConfigMap),
+                    "secret" | "secretRef" | "secretKeyRef" => Some(Kind::Secret),
+                    _ => None,
+                };
+                for key in ["name", "secretName"] {
+                    if let Some((kind, name)) = kind.zip(member.get_mut(key)) {
+                        visit(kind, name);
+                    }
+                }
+                visit_config_names(member, visit);
+            }
+        }
+        Value::Array(all) => all.iter_mut().for_each(|item| visit_config_names(item, visit)),
+        _ => {}
+    }
+}

@@ -1,0 +1,173 @@
+//! The first release into a namespace in which the application runs already (D24).
+//!
+//! Flux discards the values of earlier `--set` options and what was changed with kubectl, and Helm deletes what the new
+//! manifest lacks. So all of that is compared first. No message has a value in it, because any may be secret.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use flate2::read::GzDecoder;
+use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk_core::naming::check_object_name;
+use konfidence_types::deployer::APPLICATION_OBJECT;
+use kube::ResourceExt;
+use serde_json::{Value, json};
+
+use crate::error::ApplicationError;
+use crate::format::Chart;
+use crate::object::json::{decoded, fields, leaves, path_of, text, value_at};
+use crate::object::{Kind, Object};
+use crate::stage::RenderedStage;
+
+/// The labels and annotations by which another tool claims an object.
+const OWNERS: [&str; 3] =
+    ["helm.toolkit.fluxcd.io/name", "kustomize.toolkit.fluxcd.io/name", "argocd.argoproj.io/tracking-id"];
+
+/// What the first release of a stage means for the installation that runs in its namespace.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Adoption {
+    /// A sentence about each thing that it would lose or break.
+    pub losses: Vec<String>,
+    /// Whether a store runs, which should not restart only because its image is pinned.
+    pub runs_store: bool,
+    /// The workloads of autoscalers, each as its present replica count alone. A field that its only manager drops is reset, so
+    /// another manager has to apply these first.
+    pub replica_counts: Vec<Object>,
+}
+
+/// Returns the objects of a stage whose live counterparts [`Adoption::compare_object`] needs.
+pub fn compared_objects(stage: &RenderedStage) -> impl Iterator<Item = &Object> {
+    stage.objects.iter().filter(|object| {
+        let has_settings = object.is_workload() || matches!(object.kind, Kind::ConfigMap | Kind::Secret);
+        has_settings && object.hook().is_none() && check_object_name(object.name()).is_ok()
+    })
+}
+
+impl Adoption {
+    /// Compares an object of `stage` with the one of the same name that is `running`.
+    pub fn compare_object(&mut self, stage: &RenderedStage, wanted: &Object, running: &Object) {
+        let title = wanted.title();
+        self.runs_store |= wanted.is_store();
+        if stage.is_autoscaled(wanted) {
+            let spec = json!({"replicas": running.pods.replicas});
+            let metadata = json!({"name": wanted.name()});
+            let count = json!({"apiVersion": wanted.api_version(), "kind": wanted.kind_name(), "metadata": metadata, "spec": spec});
+            self.replica_counts.push(Object::new(count, ""));
+        } else if let Some((present, in_files)) = running.pods.replicas.zip(wanted.pods.replicas)
+            && present > in_files
+        {
+            self.losses.push(format!("{title} has {present} replicas, and the files have fewer"));
+        }
+        if wanted.is(Kind::Secret) && stage.regenerated.iter().any(|name| name == wanted.name()) {
+            let remedy = "name the present one in the stage's `secrets`";
+            self.losses.push(format!("{title} would get a new generated value, so {remedy}"));
+        }
+        if let Some(mark) = OWNERS.into_iter().find(|mark| is_claimed_by(running, mark)) {
+            self.losses.push(format!("{title} is managed by another tool ({mark}), which has to let go of it first"));
+        }
+        let lost = lost_settings(wanted, running);
+        if !lost.is_empty() {
+            self.losses.push(format!("{title} has {}, which the files lack or change", lost.join(", ")));
+        }
+    }
+
+    /// Compares the chart of `stage` with a deployed release of Helm, which is stored in the Secret `stored`.
+    ///
+    /// `sources` has the Secrets that the stage takes values from, as far as they exist.
+    ///
+    /// # Errors
+    /// If the Secret has no release.
+    pub fn compare_release(
+        &mut self,
+        stage: &RenderedStage,
+        stored: &Secret,
+        sources: &[Secret],
+    ) -> Result<(), ApplicationError> {
+        let Some(chart) = &stage.plan.chart else { return Ok(()) };
+        let release = read_release(stored).ok_or_else(|| format!("Secret {} is no Helm release", stored.name_any()))?;
+        let name = text(&release["name"]);
+        let installed = Object::parse_all(text(&release["manifest"]), "the installed release")?;
+        let is_wanted = |object: &Object| stage.objects.iter().any(|wanted| wanted.title() == object.title());
+        if name != chart.release {
+            if release["chart"]["metadata"]["name"] == stage.chart_name || installed.iter().any(is_wanted) {
+                self.losses.push(format!("it is installed as the release {name}, so write that in chart.release"));
+            }
+            return Ok(());
+        }
+        for dropped in installed.iter().filter(|object| !is_wanted(object)) {
+            // The Namespace stays by the annotation of setup.yaml, and a Job holds nothing.
+            if !matches!(dropped.kind, Kind::Job | Kind::Namespace) {
+                self.losses.push(format!("Helm would delete {}, which the chart no longer renders", dropped.title()));
+            }
+        }
+        let lost = lost_values(&release, chart, sources);
+        if !lost.is_empty() {
+            self.losses.push(format!(
+                "it was installed with other values for {}, so copy those of `helm get values {name} -n {}` into the stage's \
+                 values or secrets",
+                lost.join(", "),
+                stage.namespace()
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether the label or the annotation `mark` names an owner other than Konfidence.
+fn is_claimed_by(running: &Object, mark: &str) -> bool {
+    running.label(mark).or(running.annotation(mark)).is_some_and(|owner| owner != APPLICATION_OBJECT)
+}
+
+/// Names the variables of a workload and the keys of a config that `wanted` would take from `running`.
+fn lost_settings(wanted: &Object, running: &Object) -> Vec<String> {
+    let variables = running.variables.difference(&wanted.variables);
+    let mut lost: Vec<_> = variables.map(|name| format!("the variable {name}")).collect();
+    // A controller fills some Secrets, such as the token of an account, and their manifests have no data.
+    let declares_data = ["data", "stringData"].iter().any(|field| !wanted.json()[field].is_null());
+    if declares_data && !wanted.varies() {
+        let entries = fields(&running.json()["data"]).filter(|(key, value)| !keeps_entry(wanted, key, value));
+        lost.extend(entries.map(|(key, _)| format!("the key {key}")));
+    }
+    lost
+}
+
+/// A ConfigMap may change a value. A Secret must not, because a database has been set up with it.
+fn keeps_entry(wanted: &Object, key: &str, running: &Value) -> bool {
+    let stored = &wanted.json()["data"][key];
+    if !wanted.is(Kind::Secret) {
+        return !stored.is_null();
+    }
+    let plain = wanted.json()["stringData"][key].as_str();
+    stored == running || (plain.is_some() && plain == decoded(text(running)).as_deref())
+}
+
+fn read_release(secret: &Secret) -> Option<Value> {
+    let packed = STANDARD.decode(&secret.data.as_ref()?.get("release")?.0).ok()?;
+    serde_json::from_str(&std::io::read_to_string(GzDecoder::new(&packed[..])).ok()?).ok()
+}
+
+/// Returns the paths of the installed values that `chart` would not have.
+fn lost_values(release: &Value, chart: &Chart, sources: &[Secret]) -> Vec<String> {
+    let mut lost = Vec::new();
+    for (keys, installed) in leaves(&release["config"]).into_iter().filter(|(_, value)| !value.is_null()) {
+        let path = path_of(&keys);
+        let wanted = match chart.secrets.get(&path) {
+            Some(source) => entry_of(sources, &source.name, &source.key),
+            None => value_at(&chart.values, &keys).or(value_at(&release["chart"]["values"], &keys)).map(spelling),
+        };
+        if wanted != Some(spelling(installed)) {
+            lost.push(path);
+        }
+    }
+    lost
+}
+
+fn entry_of(secrets: &[Secret], name: &str, key: &str) -> Option<String> {
+    let secret = secrets.iter().find(|secret| secret.name_any() == name)?;
+    Some(String::from_utf8_lossy(&secret.data.as_ref()?.get(key)?.0).into_owned())
+}
+
+/// Returns a value as text, because `--set` makes a number of what a file may have as text.
+fn spelling(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}

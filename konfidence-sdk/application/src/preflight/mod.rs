@@ -1,0 +1,21 @@
+//! What a release would harm or lack in a cluster. The caller reads the live objects, and these functions compare them.
+
+mod adoption;
+mod quota;
+
+pub use self::adoption::{Adoption, compared_objects};
+pub use self::quota::{Shortage, shortages};
+use crate::object::Object;
+
+/// Returns a warning for each image that a workload with a claim would go back to, because it may not read its data (D15).
+pub fn risks_of_rollback(running: &[Object], earlier: &[Object]) -> Vec<String> {
+    let mut risks = Vec::new();
+    for store in running.iter().filter(|object| object.is_workload() && object.pods.have_claim()) {
+        let title = store.title();
+        let Some(before) = earlier.iter().find(|object| object.title() == title) else { continue };
+        for image in before.images.difference(&store.images) {
+            risks.push(format!("{title} has a claim, and goes back to {image}, which may not read its data"));
+        }
+    }
+    risks
+}

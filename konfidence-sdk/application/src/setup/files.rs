@@ -1,0 +1,264 @@
+//! `setup.yaml`: all that a project needs in a cluster, in an order that leaves no Stage open (D17).
+
+use std::collections::BTreeMap;
+
+use konfidence_types::delivery::annotation::{ALLOWED_HOSTS, HOSTS};
+use konfidence_types::delivery::{AGENT_CONNECTION, APPLICATION_TYPE};
+use konfidence_types::deployer::APPLICATION_ACCOUNT;
+use konfidence_types::{annotation, label};
+use serde_json::{Value, json};
+
+use super::rights;
+use crate::config::{Config, Route, SETUP_FILE};
+use crate::error::ApplicationError;
+use crate::object::{Object, RBAC};
+use crate::stage::RenderedStage;
+
+/// The name of the VectorTemplate to which the vectors of an application are published.
+pub const TEMPLATE: &str = "application";
+
+const HEADER: &str = "\
+# What Konfidence needs for this application; `konfidence init --setup-only` writes it again. Apply it as an admin.
+#
+# Never run `kubectl delete -f` on this file: that deletes the namespaces, with the application's data.
+# If you have applied one of these namespaces from a file of your own, copy its labels here, because kubectl drops the others.
+";
+/// The Secret with the authority of the registry.
+const AUTHORITY: &str = "konfidence-registry-ca";
+/// The Secret with the login for the registry, which a user creates.
+const LOGIN: &str = "registry-login";
+/// The account for a CI job.
+const PUSHER: &str = "konfidence-push";
+
+/// Returns the name and the text of the file for Konfidence's own cluster, and of that for each further one.
+///
+/// `authority` is the private authority of the registry in PEM, which Flux is to trust.
+///
+/// # Errors
+/// If the registry of `config` is invalid.
+pub fn files(
+    config: &Config,
+    stages: &[RenderedStage],
+    authority: Option<&str>,
+) -> Result<Vec<(String, String)>, ApplicationError> {
+    let empty = SetupFile { config, authority, objects: Vec::new(), comment: String::new() };
+    let mut own = empty.clone();
+    own.project(stages)?;
+    let mut remote = BTreeMap::new();
+    for stage in stages {
+        own.landscape(stage);
+        if let Some(cluster) = stage.cluster() {
+            remote.entry(file_of(cluster)).or_insert_with(|| empty.clone()).remote_stage(stage);
+        }
+    }
+    own.flows(stages);
+    let files = [(SETUP_FILE.to_owned(), own)].into_iter().chain(remote);
+    files.map(|(name, file)| Ok((name, file.text()?))).collect()
+}
+
+/// Returns the name of the file for an agent's cluster.
+pub fn file_of(cluster: &str) -> String {
+    format!("setup.{cluster}.yaml")
+}
+
+/// Returns the authority in the text of such a file, so that writing it again can keep that.
+pub fn authority_in(text: &str) -> Option<String> {
+    let secret = Object::parse_all(text, "").ok()?.into_iter().find(|object| object.name() == AUTHORITY)?;
+    secret.json()["stringData"]["ca.crt"].as_str().map(str::to_owned)
+}
+
+#[derive(Clone)]
+struct SetupFile<'a> {
+    config: &'a Config,
+    authority: Option<&'a str>,
+    /// Each with the comment before it.
+    objects: Vec<(String, Value)>,
+    /// The comment for the next object.
+    comment: String,
+}
+
+impl SetupFile<'_> {
+    /// Adds a line to the comment before the next object.
+    fn comment(&mut self, line: &str) {
+        self.comment.extend(["# ", line, "\n"]);
+    }
+
+    /// Adds an object with these `fields`. Its `namespace` is empty if it has none.
+    fn add(&mut self, kind: &str, namespace: &str, name: &str, mut fields: Value) {
+        fields["apiVersion"] = match kind {
+            "Namespace" | "Secret" | "ServiceAccount" => "v1".into(),
+            "Role" | "RoleBinding" => format!("{RBAC}/v1").into(),
+            _ => "konfidence.cloud/v1alpha1".into(),
+        };
+        fields["kind"] = kind.into();
+        fields["metadata"]["name"] = name.into();
+        if !namespace.is_empty() {
+            fields["metadata"]["namespace"] = namespace.into();
+        }
+        self.objects.push((std::mem::take(&mut self.comment), fields));
+    }
+
+    /// Adds a Role in `namespace` for the `account` of the namespace `home`.
+    fn grant(&mut self, namespace: &str, home: &str, account: &str, rules: &[Value]) {
+        self.add("Role", namespace, account, json!({"rules": rules}));
+        let role = json!({"apiGroup": RBAC, "kind": "Role", "name": account});
+        let subject = json!({"kind": "ServiceAccount", "namespace": home, "name": account});
+        self.add("RoleBinding", namespace, account, json!({"roleRef": role, "subjects": [subject]}));
+    }
+
+    /// Returns the name of the project for the controllers, which read vectors only below that.
+    fn project_label(&self) -> &str {
+        let project = &self.config.project;
+        project.strip_suffix("-releases").filter(|short| *short == self.config.application_name()).unwrap_or(project)
+    }
+
+    fn project(&mut self, stages: &[RenderedStage]) -> Result<(), ApplicationError> {
+        let config = self.config;
+        let project = &config.project;
+        let mut namespace = json!({});
+        if self.project_label() != project {
+            namespace["metadata"]["labels"][label::PROJECT] = self.project_label().into();
+        }
+        let hosts: Vec<_> = stages.iter().flat_map(|stage| stage.hosts.clone()).collect();
+        annotate_with_hosts(&mut namespace, ALLOWED_HOSTS, &hosts);
+        self.comment("The project.");
+        self.add("Namespace", "", project, namespace);
+
+        let followed = format!("{}:*", config.repository("application")?);
+        let spec =
+            json!({"uploadTarget": config.repository("vector")?.to_string(), "components": [{"name": followed}]});
+        let metadata = json!({"annotations": {annotation::MODE: annotation::MODE_EXTERNAL}});
+        self.comment("`konfidence push` publishes each vector here.");
+        self.add("VectorTemplate", project, TEMPLATE, json!({"metadata": metadata, "spec": spec}));
+
+        self.comment("The account for a CI job: it can push and follow a release, and cannot approve one.");
+        self.add("ServiceAccount", project, PUSHER, json!({}));
+        self.grant(project, project, PUSHER, &rights::of_pusher_in_project());
+        Ok(())
+    }
+
+    fn landscape(&mut self, stage: &RenderedStage) {
+        let project = &self.config.project;
+        let name = &stage.name;
+        let mut namespace = namespace_of(stage);
+        namespace["metadata"]["labels"][label::ADOPTABLE_BY] = project.as_str().into();
+        self.comment(&format!(
+            "Stage {name}. The label lets the project adopt this namespace, which Konfidence then never deletes."
+        ));
+        self.add("Namespace", "", stage.namespace(), namespace);
+        self.add("Landscape", project, name, json!({"spec": {"namespace": stage.namespace()}}));
+        if stage.cluster.is_none() {
+            self.deployer(stage);
+        }
+        self.grant(stage.namespace(), project, PUSHER, &rights::of_pusher_in_stage());
+        self.add("DeploymentTarget", stage.namespace(), TEMPLATE, json!({"spec": self.target(stage)}));
+    }
+
+    /// Returns the spec of a stage's DeploymentTarget.
+    fn target(&self, stage: &RenderedStage) -> Value {
+        let mut target = json!({"type": APPLICATION_TYPE, "connection": {"type": "local"}});
+        if let Some(cluster) = &stage.cluster {
+            target["connection"] = json!({"type": AGENT_CONNECTION, "cluster": cluster});
+        }
+        if self.authority.is_some() {
+            target["registryCaSecret"] = AUTHORITY.into();
+        }
+        if let Some((namespace, name, listener)) = stage.route().and_then(Route::gateway) {
+            target["ingress"] = json!({"gatewayRef": {"namespace": namespace, "name": name}, "hostsOnly": true});
+            if let Some(listener) = listener {
+                target["ingress"]["gatewayRef"]["sectionName"] = listener.into();
+            }
+        }
+        target
+    }
+
+    /// Adds a stage to the file of an agent's cluster, which has no Landscape that would label its namespace.
+    fn remote_stage(&mut self, stage: &RenderedStage) {
+        let mut namespace = namespace_of(stage);
+        let labels = &mut namespace["metadata"]["labels"];
+        labels[label::TYPE] = "landscape".into();
+        labels[label::LANDSCAPE] = stage.name().into();
+        labels[label::PROJECT] = self.project_label().into();
+        labels[label::KEEP] = "true".into();
+        annotate_with_hosts(&mut namespace, ALLOWED_HOSTS, &stage.hosts);
+        self.comment(&format!(
+            "Stage {}. The labels let the agent fill this namespace, which it never deletes.",
+            stage.name
+        ));
+        self.add("Namespace", "", stage.namespace(), namespace);
+        self.deployer(stage);
+    }
+
+    /// Adds what the cluster in which a stage runs needs besides the namespace.
+    fn deployer(&mut self, stage: &RenderedStage) {
+        let namespace = stage.namespace();
+        self.comment(&format!(
+            "Flux fetches and applies vectors as this account. If the registry needs a login, create the Secret {LOGIN}."
+        ));
+        self.add("ServiceAccount", namespace, APPLICATION_ACCOUNT, json!({"imagePullSecrets": [{"name": LOGIN}]}));
+        self.comment(
+            "It cannot delete claims, StatefulSets or the objects of operators. Do not bind it to `edit` or `admin`:",
+        );
+        self.comment("Flux adds its own kinds to those roles, and a vector could then act as Flux.");
+        self.grant(namespace, namespace, APPLICATION_ACCOUNT, &rights::of_deployer(stage));
+        if let Some(authority) = self.authority {
+            self.add("Secret", namespace, AUTHORITY, json!({"stringData": {"ca.crt": authority}}));
+        }
+    }
+
+    /// Adds the policy, the Stages and the flows. No vector can move before the flows, which come last.
+    fn flows(&mut self, stages: &[RenderedStage]) {
+        let project = &self.config.project;
+        let guarded = stages.last().filter(|_| stages.len() > 1).map(RenderedStage::name);
+        if let Some(name) = guarded {
+            let target = json!({"landscape": name, "stages": [name]});
+            let gate = json!({"name": "approval", "approvals": {"required": 1}});
+            self.comment("The last stage needs an approval. Add windows, further approvers and checks here.");
+            self.add("StagePolicy", project, name, json!({"spec": {"target": target, "gates": [gate]}}));
+        }
+        for stage in stages {
+            let mut fields = json!({"spec": {}});
+            annotate_with_hosts(&mut fields, HOSTS, &stage.hosts);
+            self.add("Stage", stage.namespace(), &stage.name, fields);
+        }
+        let mut source = json!({"kind": "VectorTemplate", "name": TEMPLATE});
+        for (index, name) in stages.iter().map(RenderedStage::name).enumerate() {
+            let target = json!({"kind": "Stage", "landscape": name, "name": name});
+            let mut flow =
+                json!({"spec": {"source": source, "target": target, "requireApproval": guarded == Some(name)}});
+            if index > 0 {
+                self.comment(
+                    "A vector goes on only once the stage before has served it. A longer time here is a soak.",
+                );
+                flow["metadata"]["annotations"][annotation::REQUIRE_SOURCE_ACTIVE] = "0s".into();
+            }
+            self.add("VectorPromotionConfig", project, &format!("to-{name}"), flow);
+            source = target;
+        }
+    }
+
+    fn text(&self) -> Result<String, String> {
+        let mut text = HEADER.to_owned();
+        for (comment, object) in &self.objects {
+            text.extend(["---\n", comment, &serde_saphyr::to_string(object).map_err(|error| error.to_string())?]);
+        }
+        Ok(text)
+    }
+}
+
+/// Returns a stage's namespace with the labels and annotations that the application itself gives it.
+fn namespace_of(stage: &RenderedStage) -> Value {
+    let mut namespace = json!({});
+    for field in ["labels", "annotations"] {
+        let own = stage.own_namespace.as_ref().and_then(|own| own["metadata"][field].as_object());
+        namespace["metadata"][field] = own.cloned().unwrap_or_default().into();
+    }
+    namespace["metadata"]["annotations"]["helm.sh/resource-policy"] = "keep".into();
+    namespace
+}
+
+fn annotate_with_hosts(object: &mut Value, annotation: &str, hosts: &[String]) {
+    if !hosts.is_empty() {
+        object["metadata"]["annotations"][annotation] = hosts.join(",").into();
+    }
+}

@@ -1,0 +1,50 @@
+//! What the rendered stages suggest for the fields of `konfidence.yaml`.
+
+use std::collections::BTreeSet;
+
+use crate::config::Config;
+use crate::object::{Container, Kind, Object, guess};
+use crate::split::judge_workloads;
+use crate::stage::RenderedStage;
+
+/// Gives each stage without a namespace the one that its manifests name, unless another stage has that.
+pub fn propose_namespaces(config: &mut Config, stages: &[RenderedStage]) {
+    // Where all stages have the same manifests, the application most likely runs as the last stage.
+    for stage in stages.iter().rev() {
+        let Some(named) = stage.moved_from.as_ref().filter(|named| *named != "default") else { continue };
+        let is_free = config.stages.iter().all(|(_, other)| other.namespace.as_ref() != Some(named));
+        if let Some((_, entry)) = config.stages.iter_mut().find(|(name, _)| is_free && *name == stage.name) {
+            entry.namespace.get_or_insert_with(|| named.clone());
+        }
+    }
+}
+
+/// Returns the names of the Jobs that look like migrations, and can run as such.
+pub fn propose_migrations(stages: &[RenderedStage]) -> Vec<String> {
+    let mut names = Vec::new();
+    for stage in stages {
+        for job in stage.objects.iter().filter(|object| looks_like_migration(object)) {
+            let name = job.name().to_owned();
+            if stage.hook_of(job).is_none() && !job.varies() && !names.contains(&name) {
+                names.push(name);
+            }
+        }
+    }
+    names
+}
+
+fn looks_like_migration(object: &Object) -> bool {
+    let has_migrating_container = object.pods.containers.iter().any(Container::mentions_migration);
+    object.is(Kind::Job) && (guess::mentions_migration(object.name()) || has_migrating_container)
+}
+
+/// Returns the names of the Deployments that should run side by side in every stage that has them (D52).
+pub fn propose_side_by_side(stages: &[RenderedStage]) -> Vec<String> {
+    let mut fit = BTreeSet::new();
+    let mut unfit = BTreeSet::new();
+    for judged in stages.iter().flat_map(judge_workloads).filter(|judged| judged.workload.is(Kind::Deployment)) {
+        let names = if judged.is_fit { &mut fit } else { &mut unfit };
+        names.insert(judged.workload.name().to_owned());
+    }
+    fit.difference(&unfit).cloned().collect()
+}

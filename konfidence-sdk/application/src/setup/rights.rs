@@ -1,0 +1,73 @@
+//! The rights of the two accounts of a project: the one as which Flux applies vectors, and the one for a CI job (D36).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use crate::object::{Kind, Object, Property, kinds_with};
+use crate::stage::RenderedStage;
+
+const READ: [&str; 3] = ["get", "list", "watch"];
+const WRITE: [&str; 3] = ["create", "update", "patch"];
+
+fn rule(group: &str, resources: &[&str], verbs: &[&str]) -> Value {
+    json!({"apiGroups": [group], "resources": resources, "verbs": verbs})
+}
+
+/// Returns the rules of the account as which Flux applies the objects of `stage`.
+pub(super) fn of_deployer(stage: &RenderedStage) -> Vec<Value> {
+    let mut granted = Vec::new();
+    for (group, kinds) in kinds_with(Property::Granted) {
+        let of_kind = |kind| Object::new(json!({"apiVersion": format!("{group}/v1"), "kind": kind}), "");
+        granted.extend(kinds.into_iter().map(of_kind));
+    }
+    let mut resources = BTreeMap::<_, BTreeSet<String>>::new();
+    for object in granted.iter().chain(&stage.objects).filter(|object| !object.is_cluster_wide()) {
+        resources.entry((object.group(), may_delete(object, stage))).or_default().insert(object.resource().plural);
+    }
+
+    let mut rules = Vec::new();
+    for ((group, may_delete), plurals) in resources {
+        let plurals: Vec<_> = plurals.iter().map(String::as_str).collect();
+        let verbs: Vec<_> = READ.into_iter().chain(WRITE).chain(may_delete.then_some("delete")).collect();
+        rules.push(rule(group, &plurals, &verbs));
+    }
+    // Flux reads these to judge the health of a workload.
+    rules.extend([rule("", &["pods"], &READ), rule("apps", &["replicasets"], &READ)]);
+    rules
+}
+
+/// Helm's history and the copies for a migration are Secrets, and Helm deletes a hook before it runs it again.
+fn may_delete(object: &Object, stage: &RenderedStage) -> bool {
+    object.has(Property::Stateless) || object.is(Kind::Secret) || (stage.is_chart() && object.is_disposable_hook())
+}
+
+/// Returns the rules of the account for a CI job in the namespace of the project.
+pub(super) fn of_pusher_in_project() -> Vec<Value> {
+    let followed = [
+        "gaterecords",
+        "landscapes",
+        "stagepolicies",
+        "stages",
+        "vectorpromotionconfigs",
+        "vectorpromotions",
+        "vectortemplates",
+    ];
+    vec![
+        rule("konfidence.cloud", &followed, &READ),
+        rule("konfidence.cloud", &["vectortemplates/status"], &["get", "patch"]),
+        rule("", &["namespaces"], &["get"]),
+    ]
+}
+
+/// Returns its rules in the namespace of a stage, with which it checks that a release can work there.
+pub(super) fn of_pusher_in_stage() -> Vec<Value> {
+    vec![
+        rule("konfidence.cloud", &["stages", "vectoractivations"], &READ),
+        rule("", &["namespaces"], &["get"]),
+        rule("", &["resourcequotas"], &["list"]),
+        rule("helm.toolkit.fluxcd.io", &["helmreleases"], &["get"]),
+        rule("kustomize.toolkit.fluxcd.io", &["kustomizations"], &["get"]),
+        rule("authorization.k8s.io", &["localsubjectaccessreviews"], &["create"]),
+    ]
+}

@@ -1,0 +1,147 @@
+//! What an author should check about an application before its first release (D16).
+
+use std::collections::BTreeSet;
+
+use crate::config::{self, Config, Paths};
+use crate::object::{Kind, Object};
+use crate::split::{Judgement, judge_workloads};
+use crate::stage::RenderedStage;
+
+/// Returns the lines of a survey: the stages, and their workloads, images, stores, migrations and exposure.
+pub fn survey(config: &Config, stages: &[RenderedStage]) -> Vec<String> {
+    let entries = stages.iter().zip(&config.stages);
+    let mut survey = Survey { stages, lines: entries.map(|(stage, (_, entry))| summary(stage, entry)).collect() };
+    survey.lines.push(String::new());
+
+    let (side_by_side, in_place) = workloads(config, stages);
+    let title = if config.side_by_side.is_empty() {
+        "workloads that can run side by side, if you confirm it with --side-by-side or in konfidence.yaml"
+    } else {
+        "workloads that run side by side; take any out of konfidence.yaml that also takes work from a queue or a timer"
+    };
+    survey.list(title, side_by_side, None);
+    survey.list("workloads that are updated in place", in_place, None);
+    survey.list("images", stages.iter().flat_map(|stage| &stage.objects).flat_map(|it| it.images.clone()), None);
+    survey.list_objects("stores", store, Some("none"));
+    survey.list_objects("migrations", migration, Some("none; name a Job with --migration"));
+    survey.list_objects("exposure", exposure, Some("none"));
+    survey.list("routes", stages.iter().flat_map(paths), None);
+    survey.list_objects("no readiness probe, so a release may fail requests", without_probe, None);
+    survey.list_objects("an admin has to grant the rights for", beyond_account, None);
+    survey.list("create in each stage's namespace", secrets(config), None);
+    survey.lines
+}
+
+struct Survey<'a> {
+    stages: &'a [RenderedStage],
+    lines: Vec<String>,
+}
+
+impl Survey<'_> {
+    /// Adds a section with each entry once. One without entries says `if_empty`, or is left out.
+    fn list(&mut self, title: &str, entries: impl IntoIterator<Item = String>, if_empty: Option<&str>) {
+        let entries = BTreeSet::from_iter(entries);
+        if entries.is_empty() {
+            return self.lines.extend(if_empty.map(|text| format!("{title}: {text}")));
+        }
+        self.lines.push(format!("{title}:"));
+        self.lines.extend(entries.iter().map(|entry| format!("  {entry}")));
+    }
+
+    /// Adds a section with what `describe` says about the objects of all stages.
+    fn list_objects(
+        &mut self,
+        title: &str,
+        describe: fn(&RenderedStage, &Object) -> Option<String>,
+        if_empty: Option<&str>,
+    ) {
+        let mut entries = Vec::new();
+        for stage in self.stages {
+            entries.extend(stage.objects.iter().filter_map(|object| describe(stage, object)));
+        }
+        self.list(title, entries, if_empty);
+    }
+}
+
+fn summary(stage: &RenderedStage, entry: &config::Stage) -> String {
+    let files: Vec<_> = entry.path.iter().chain(&entry.values).flat_map(Paths::all).map(String::as_str).collect();
+    let files = if files.is_empty() { String::new() } else { format!(", with {}", files.join(" and ")) };
+    let cluster = stage.cluster().map(|name| format!(" of the cluster {name}")).unwrap_or_default();
+    let count = stage.objects.len();
+    format!("stage {}: {count} objects in the namespace {}{cluster}{files}", stage.name, stage.namespace())
+}
+
+/// Returns the workloads that run side by side or are proposed for it, and the others, each with its reason.
+fn workloads(config: &Config, stages: &[RenderedStage]) -> (Vec<String>, Vec<String>) {
+    let mut side_by_side = Vec::new();
+    let mut in_place = Vec::new();
+    for Judgement { workload, is_fit, reason } in stages.iter().flat_map(judge_workloads) {
+        let is_named = workload.is(Kind::Deployment) && config.side_by_side.iter().any(|name| name == workload.name());
+        let (part, reason) = match (is_fit, is_named) {
+            (true, false) if !config.side_by_side.is_empty() => (&mut in_place, "`sideBySide` does not name it".into()),
+            (true, _) => (&mut side_by_side, reason),
+            (false, true) => (&mut side_by_side, "`sideBySide` names it".into()),
+            (false, false) => (&mut in_place, reason),
+        };
+        part.push(format!("{} ({reason})", workload.title()));
+    }
+    (side_by_side, in_place)
+}
+
+fn store(_: &RenderedStage, object: &Object) -> Option<String> {
+    let risk = if object.pods.have_claim() { "" } else { " (no claim: a restart empties it)" };
+    object.is_store().then(|| format!("{}{risk}", object.title()))
+}
+
+fn migration(stage: &RenderedStage, job: &Object) -> Option<String> {
+    let when = match stage.hook_of(job) {
+        _ if !job.is(Kind::Job) => return None,
+        Some(phases) if stage.copy().is_some() && phases.contains("pre-upgrade") => {
+            format!("a hook of Helm: {phases}; it runs before the new pods")
+        }
+        Some(phases) => format!("a hook of Helm: {phases}"),
+        None if stage.is_migration(job) => "before the new pods".into(),
+        None => "no migration: it runs beside the new pods, whenever it changes".into(),
+    };
+    Some(format!("{} ({when})", job.title()))
+}
+
+fn exposure(_: &RenderedStage, object: &Object) -> Option<String> {
+    let details = match &object.service {
+        Some(service) if matches!(&*service.type_, "LoadBalancer" | "NodePort") => {
+            let fixed = |port| format!("port {port}, which only one stage of a cluster can have");
+            [service.type_.clone()].into_iter().chain(service.node_ports.iter().map(fixed)).collect()
+        }
+        _ => object.routing.as_ref()?.hosts.clone(),
+    };
+    let details = details.join(", ");
+    Some(if details.is_empty() { object.title() } else { format!("{} ({details})", object.title()) })
+}
+
+fn paths(stage: &RenderedStage) -> impl Iterator<Item = String> {
+    stage.plan.layout.paths.iter().map(|(path, (service, port))| {
+        format!("stage {}: {path} on {} leads to {service}:{port}", stage.name, stage.hosts.join(", "))
+    })
+}
+
+fn without_probe(stage: &RenderedStage, workload: &Object) -> Option<String> {
+    let has_service = workload.is_workload() && stage.objects.iter().any(|service| service.selects(workload));
+    let has_probe = workload.pods.containers.iter().any(|container| container.has_readiness_probe);
+    (has_service && !has_probe).then(|| workload.title())
+}
+
+/// Describes an object that the account of the stage cannot write with the rights from `setup.yaml`.
+fn beyond_account(stage: &RenderedStage, object: &Object) -> Option<String> {
+    let reason = match object.namespace() {
+        _ if object.is_cluster_wide() => "it has no namespace, and all stages of a cluster would share it".to_owned(),
+        Some(other) if other != stage.namespace() => format!("it is in the namespace {other}"),
+        _ if object.is(Kind::Role) => "the account can hand on only rights that it has itself".to_owned(),
+        _ => return None,
+    };
+    Some(format!("{} ({reason})", object.title()))
+}
+
+fn secrets(config: &Config) -> impl Iterator<Item = String> {
+    let secrets = config.stages.iter().flat_map(|(_, stage)| &stage.secrets);
+    secrets.map(|(path, source)| format!("Secret {} with the key {}, for the value {path}", source.name, source.key))
+}

@@ -1,0 +1,130 @@
+//! One stage of an application, with its objects as they will run.
+
+use konfidence_sdk_core::registry::Artifact;
+use serde_json::Value;
+
+use crate::config::{Config, Route};
+use crate::format::layout::CopyLayout;
+use crate::format::{Patch, StagePlan};
+use crate::object::{Kind, Object};
+
+/// One stage of an application. [`of_manifests`](Self::of_manifests) and [`chart::Rendering`](crate::chart::Rendering) make one.
+#[derive(Clone, Debug, Default)]
+pub struct RenderedStage {
+    pub(crate) name: String,
+    pub(crate) cluster: Option<String>,
+    pub(crate) route: Option<Route>,
+    pub(crate) objects: Vec<Object>,
+    /// It has no images until they are pinned.
+    pub(crate) plan: StagePlan,
+    pub(crate) packed_chart: Option<Artifact>,
+    pub(crate) chart_name: String,
+    /// The Namespace that was among the objects.
+    pub(crate) own_namespace: Option<Value>,
+    /// The namespace that the manifests name, if they were moved from it.
+    pub(crate) moved_from: Option<String>,
+    /// The names of the Secrets that the chart fills anew with every upgrade.
+    pub(crate) regenerated: Vec<String>,
+    pub(crate) hosts: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+}
+
+impl RenderedStage {
+    /// Returns the stage `name` of `config`, without objects.
+    pub(crate) fn empty(config: &Config, name: &str) -> Result<Self, String> {
+        let entry = config.stage(name)?;
+        Ok(Self {
+            name: name.into(),
+            cluster: entry.cluster.clone(),
+            route: entry.route.clone(),
+            plan: StagePlan::new(config.namespace(name, entry), config.timeout()),
+            ..Self::default()
+        })
+    }
+
+    /// Returns its name, which is also that of its Stage and its Landscape.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the namespace in which it runs.
+    pub fn namespace(&self) -> &str {
+        &self.plan.namespace
+    }
+
+    /// Returns the cluster whose agent runs it, or `None` for that of Konfidence's controllers.
+    pub fn cluster(&self) -> Option<&str> {
+        self.cluster.as_deref()
+    }
+
+    /// Returns its entry `route`.
+    pub fn route(&self) -> Option<&Route> {
+        self.route.as_ref()
+    }
+
+    /// Returns the host names of its route.
+    pub fn hosts(&self) -> &[String] {
+        &self.hosts
+    }
+
+    /// Returns all its objects, with the images that the files name.
+    pub fn objects(&self) -> &[Object] {
+        &self.objects
+    }
+
+    /// Returns what the deployer is told about it.
+    pub fn plan(&self) -> &StagePlan {
+        &self.plan
+    }
+
+    /// Returns what its author should know, although it can be released.
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+
+    /// Adds a warning, such as one about a file that was not read.
+    pub fn warn(&mut self, warning: String) {
+        self.warnings.push(warning);
+    }
+
+    pub(crate) fn is_chart(&self) -> bool {
+        self.plan.chart.is_some()
+    }
+
+    pub(crate) fn copy(&self) -> Option<&CopyLayout> {
+        self.plan.layout.copy.as_ref()
+    }
+
+    /// Returns the phases in which Helm runs `object`. Among manifests, the annotation of a hook means nothing.
+    pub(crate) fn hook_of<'a>(&self, object: &'a Object) -> Option<&'a str> {
+        object.hook().filter(|_| self.is_chart())
+    }
+
+    pub(crate) fn has_in_namespace(&self, object: &Object) -> bool {
+        object.namespace().is_none_or(|namespace| namespace == self.namespace())
+    }
+
+    /// Returns the objects that are installed in its namespace. A chart's hooks are not among them.
+    pub(crate) fn installed(&self) -> Vec<&Object> {
+        self.objects.iter().filter(|object| self.has_in_namespace(object) && self.hook_of(object).is_none()).collect()
+    }
+
+    pub(crate) fn job(&self, name: &str) -> Option<&Object> {
+        self.objects.iter().find(|object| object.is(Kind::Job) && object.name() == name)
+    }
+
+    pub(crate) fn is_migration(&self, object: &Object) -> bool {
+        object.is(Kind::Job) && self.plan.migrations.iter().any(|name| name == object.name())
+    }
+
+    pub(crate) fn is_autoscaled(&self, workload: &Object) -> bool {
+        self.objects.iter().any(|object| object.scales(workload))
+    }
+
+    /// Has Flux change what Helm renders in the cluster. Manifests need no patch, because they are stored as they were changed.
+    pub(crate) fn patch_chart(&mut self, patches: impl IntoIterator<Item = Patch>) {
+        if let Some(chart) = &mut self.plan.chart {
+            chart.patches.extend(patches);
+        }
+    }
+}
