@@ -33,29 +33,30 @@ spec: {type: Slack, secretRef: {name: chat}}
 impl Session {
     /// Applies the example of routing as the project `cafe`, and leaves its second vector with a tenth of the traffic.
     pub(super) fn roll_out(&self) -> TaskResult {
-        let (file, mut example) = (self.file("cafe.yaml"), String::new());
-        for name in self.run("ls examples/routing")?.lines().filter(|name| name.contains(".yaml")) {
-            example = format!("{example}\n---\n{}", files::read(&self.root.join("examples/routing").join(name))?);
+        let (file, mut example) = (self.cluster.file("cafe.yaml"), String::new());
+        for name in self.cluster.run("ls examples/routing")?.lines().filter(|name| name.contains(".yaml")) {
+            example =
+                format!("{example}\n---\n{}", files::read(&self.cluster.root.join("examples/routing").join(name))?);
         }
         // It fails until the Landscape has its namespace.
         let apply = |text: &str| {
             files::write(&file, text)?;
-            self.until(&format!("kubectl apply -f {}", file.display()), |_| true)
+            self.cluster.until(&format!("kubectl apply -f {}", file.display()), |_| true)
         };
         apply(&example.replace("bakery", "cafe"))?;
-        self.until("konfidence -n cafe publish menu 1.0.0", |_| true)?;
-        self.until("konfidence -n cafe history stage/dev", |shown| shown.contains("Served"))?;
-        self.run("kubectl -n cafe create secret generic chat --from-literal=url=https://chat.example/")?;
+        self.cluster.until("konfidence -n cafe publish menu 1.0.0", |_| true)?;
+        self.cluster.until("konfidence -n cafe history stage/dev", |shown| shown.contains("Served"))?;
+        self.cluster.run("kubectl -n cafe create secret generic chat --from-literal=url=https://chat.example/")?;
         apply(POLICY)?;
-        self.run("kubectl -n cafe wait stagepolicy canary --for=condition=Ready --timeout=4m")?;
+        self.cluster.run("kubectl -n cafe wait stagepolicy canary --for=condition=Ready --timeout=4m")?;
         for command in [
             "promote menu-to-dev 1.1.0 --reason=winter --as=anna",
             "approve menu-to-dev-2 --as=ben",
             "override menu-to-dev-2 --gate=stop --reason=counted --as=olga",
             "continue stage/dev --step=1 --as=cleo",
         ] {
-            self.until(&format!("konfidence -n cafe {command}"), |_| true)?;
+            self.cluster.until(&format!("konfidence -n cafe {command}"), |_| true)?;
         }
-        self.until("konfidence -n cafe status", |shown| shown.contains("it has 10% of the traffic"))
+        self.cluster.until("konfidence -n cafe status", |shown| shown.contains("it has 10% of the traffic"))
     }
 }
