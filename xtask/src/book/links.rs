@@ -10,7 +10,8 @@ use super::{captures, regex, select};
 use crate::generated::Files;
 use crate::{TaskError, TaskResult};
 
-const SUMMARY: &str = "docs/SUMMARY.md";
+/// The table of contents.
+pub(super) const SUMMARY: &str = "docs/SUMMARY.md";
 /// Folder of the specifications, which are read in the repository and are not part of the book.
 const SPECIFICATIONS: &str = "docs/spec/";
 /// Chapters that are at the root of the repository, where a forge looks for them.

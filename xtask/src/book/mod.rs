@@ -6,6 +6,7 @@
 mod content;
 mod kinds;
 mod links;
+mod team;
 
 use std::fs;
 use std::io;
@@ -33,10 +34,8 @@ pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
 pub(crate) fn build(root: &Path, check: bool) -> TaskResult {
     generated::bring_up_to_date(&root.join("docs/kinds"), "book", &|| kinds::files(root), check)?;
     let files = read(root)?;
-    report(
-        &[links::broken(&files), links::unlisted(&files), content::uncompiled(&files), content::omitted(&files)]
-            .concat(),
-    )?;
+    let checks = [links::broken, links::unlisted, content::uncompiled, content::omitted, team::faults];
+    report(&checks.map(|find_faults| find_faults(&files)).concat())?;
 
     if !program::has("mdbook", "the build of the book")? {
         return Ok(());
