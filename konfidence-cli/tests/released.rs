@@ -1,9 +1,12 @@
 //! Data directories that earlier releases wrote. Each holds the flow of `examples/three-stages`, in which the promotion
 //! `test-to-prod-1` waits for approval, and comes with its objects as that release served them. From 8397d8f on
 //! there are also served stages, a signed vector and a pipeline, with the content of their registry, and from
-//! 65e7578 on a policy with its records, a history, and a rollout at its second step.
+//! 65e7578 on a policy with its records, a history, and a rollout at its second step. From 9967c93 on there are
+//! pushed [applications], and the directories of a hub and of its agent's cluster.
 
 #![allow(clippy::expect_used, clippy::panic, reason = "what fails in a helper fails its test")]
+
+mod applications;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -26,18 +29,29 @@ fn releases() -> Vec<(PathBuf, Vec<DynamicObject>)> {
         let copy = folder().join(release.file_name());
         fs::create_dir(&copy).expect("a folder");
         run(Command::new("tar").current_dir(&copy).arg("-xzf").arg(release.path().join("data.tar.gz"))).ok();
-        let list: Value = fs::read_to_string(copy.join("objects.json")).expect("a file").parse().expect("JSON");
-        (copy.join("data"), serde_json::from_value(list["items"].clone()).expect("objects"))
+        directory_in(&copy)
     };
     let releases: Vec<_> = all.flatten().map(unpack).collect();
     assert!(releases.len() >= 3, "the releases are missing");
     releases
 }
 
+/// Returns the data directory in `folder`, with its objects.
+fn directory_in(folder: &Path) -> (PathBuf, Vec<DynamicObject>) {
+    let list: Value = fs::read_to_string(folder.join("objects.json")).expect("a file").parse().expect("JSON");
+    (folder.join("data"), serde_json::from_value(list["items"].clone()).expect("objects"))
+}
+
 /// No controller runs, and the clock is that of the recording, since events expire.
 #[tokio::test]
 async fn every_object_of_a_release_is_served_unchanged() {
-    for (data, objects) in releases() {
+    let releases = releases();
+    let further = releases.iter().flat_map(|(data, _)| ["hub", "agent"].map(|name| data.with_file_name(name)));
+    let further: Vec<_> = further.filter(|folder| folder.exists()).map(|folder| directory_in(&folder)).collect();
+    let mut kinds = further.iter().flat_map(|(_, objects)| objects).filter_map(|object| object.types.as_ref());
+    assert!(kinds.any(|types| types.kind == "Anchor"), "the directory of an agent is missing");
+
+    for (data, objects) in releases.into_iter().chain(further) {
         let created = objects.iter().filter_map(ResourceExt::creation_timestamp);
         let then: Timestamp = created.map(|time| time.0).max().expect("objects");
         let engine = persist::open(&data, Options::new(Arc::new(then))).expect("it opens");
@@ -70,11 +84,15 @@ fn the_work_of_a_release_continues_in_its_directory() {
         if address.is_some() && !tools::has(&["oras", "helm"], "the registry of a release") {
             continue;
         }
-        let registry = address.map(|address| restore_registry(&data.with_file_name("registry"), &address));
+        let registry = address.as_ref().map(|address| restore_registry(&data.with_file_name("registry"), address));
         let mut program = crate::support::konfidence();
         program.env("PATH", tools::path());
         let simulated = ["--simulate-kratix", "--simulate-deployer", "--simulate-gateway", "--simulate-argocd"];
-        let dev = Dev::start_by(program, &[&simulated[..], &["--data-dir", data.to_str().expect("text")]].concat());
+        let mut flags = [&simulated[..], &["--data-dir", data.to_str().expect("text")]].concat();
+        let of_applications = address.filter(|_| data.with_file_name("books").exists());
+        let registry_flag = of_applications.as_deref().map(applications::registry_flag);
+        flags.extend(registry_flag.as_deref());
+        let dev = Dev::start_by(program, &flags);
         dev.konfidence(&["approve", "test-to-prod-1", "--wait"]).ok();
         assert_eq!(dev.vector_of("bakery-eu", "prod"), vector("1.0.0"));
         dev.publish("2.0.0");
@@ -91,6 +109,11 @@ fn the_work_of_a_release_continues_in_its_directory() {
         }
         if objects.iter().any(|object| object.name_any() == "canary") {
             the_rollout_continues(&dev);
+        }
+        if let Some(address) = of_applications {
+            let release = data.parent().expect("a folder");
+            applications::updates_in_place_continue(&dev, release);
+            applications::the_hub_and_its_agent_continue(release, &address);
         }
     }
 }
