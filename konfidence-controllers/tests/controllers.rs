@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use crate::cluster::{Call, Cluster, Fault, MANAGED, PROJECT, rest, until};
+use crate::cluster::{Call, Cluster, Fault, MANAGED, PROJECT, Running, rest, until};
 use http::StatusCode;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::Namespace;
@@ -34,17 +34,34 @@ fn landscape(process: Process) -> Process {
     process.with(Landscapes::default())
 }
 
+/// Returns a cluster with one flow, and its controller of promotions at rest.
+async fn flow_at_rest() -> (Cluster, Running) {
+    let cluster = Cluster::new().await;
+    cluster.flow().await;
+    let running = cluster.run(promotion);
+    running.ready().await;
+    rest().await;
+    (cluster, running)
+}
+
+/// Returns a cluster in which the Landscape `eu` has just been created, and its controller.
+async fn new_landscape() -> (Cluster, Running) {
+    let cluster = Cluster::new().await;
+    let running = cluster.run(landscape);
+    running.ready().await;
+    let mut object = Landscape::new("eu", LandscapeSpec::default());
+    object.metadata.namespace = Some(PROJECT.into());
+    cluster.create(&object).await;
+    (cluster, running)
+}
+
 async fn vector(cluster: &Cluster, stage: &str) -> String {
     cluster.get::<Stage>(MANAGED, stage).await.spec.vector.clone()
 }
 
 #[tokio::test(start_paused = true)]
 async fn c1_a_promotion_costs_five_writes_and_no_read() {
-    let cluster = Cluster::new().await;
-    cluster.flow().await;
-    let running = cluster.run(promotion);
-    running.ready().await;
-    rest().await;
+    let (cluster, running) = flow_at_rest().await;
     cluster.calls();
 
     cluster.assemble("menu:1").await;
@@ -151,11 +168,7 @@ async fn p50_half_a_day_at_rest_costs_no_write_and_no_read() {
 
 #[tokio::test(start_paused = true)]
 async fn noise_does_not_shorten_the_back_off_of_a_failed_write() {
-    let cluster = Cluster::new().await;
-    cluster.flow().await;
-    let running = cluster.run(promotion);
-    running.ready().await;
-    rest().await;
+    let (cluster, running) = flow_at_rest().await;
     cluster.inject(|call| {
         let fails = call.verb == "create" && call.resource == "vectorpromotions";
         fails.then_some(Fault::Refused(StatusCode::SERVICE_UNAVAILABLE))
@@ -180,7 +193,7 @@ async fn noise_does_not_shorten_the_back_off_of_a_failed_write() {
 }
 
 /// Runs the promotion domain with metrics.
-fn run_counted(cluster: &Cluster) -> (crate::cluster::Running, Metrics) {
+fn run_counted(cluster: &Cluster) -> (Running, Metrics) {
     let metrics = Metrics::default();
     let promotions = metrics.instrument(Promotions::default());
     (cluster.run(|process| process.with(promotions).with_telemetry(Arc::new(metrics.clone()))), metrics)
@@ -194,11 +207,7 @@ fn reconciles(metrics: &Metrics) -> u64 {
 
 #[tokio::test(start_paused = true)]
 async fn c2_a_burst_of_a_hundred_vectors_executes_a_few() {
-    let cluster = Cluster::new().await;
-    cluster.flow().await;
-    let running = cluster.run(promotion);
-    running.ready().await;
-    rest().await;
+    let (cluster, running) = flow_at_rest().await;
     // Without latency each vector would be executed before the next one arrives.
     cluster.inject(|_| Some(Fault::Slow(Duration::from_millis(5))));
     cluster.calls();
@@ -312,12 +321,7 @@ async fn crds_that_come_late_are_waited_for_and_named() {
 
 #[tokio::test(start_paused = true)]
 async fn r60_a_namespace_is_created_and_then_costs_no_write() {
-    let cluster = Cluster::new().await;
-    let running = cluster.run(landscape);
-    running.ready().await;
-    let mut object = Landscape::new("eu", LandscapeSpec::default());
-    object.metadata.namespace = Some(PROJECT.into());
-    cluster.create(&object).await;
+    let (cluster, running) = new_landscape().await;
     let managed = async || {
         let landscape = cluster.find::<Landscape>(PROJECT, "eu").await;
         landscape.and_then(|landscape| landscape.status.as_ref()?.namespace.clone())
@@ -336,11 +340,7 @@ async fn r60_a_namespace_is_created_and_then_costs_no_write() {
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_drains_and_posts_the_last_events() {
-    let cluster = Cluster::new().await;
-    cluster.flow().await;
-    let running = cluster.run(promotion);
-    running.ready().await;
-    rest().await;
+    let (cluster, running) = flow_at_rest().await;
     cluster.inject(|call| call.writes().then_some(Fault::Slow(Duration::from_millis(500))));
     cluster.assemble("menu:1").await;
     until("it is started", async || cluster.states().await == ["InProgress"]).await;
@@ -382,11 +382,7 @@ async fn p38_a_refusing_stage_costs_few_promotions_an_hour() {
 
 #[tokio::test(start_paused = true)]
 async fn an_outage_of_an_hour_backs_off_and_loses_nothing() {
-    let cluster = Cluster::new().await;
-    cluster.flow().await;
-    let running = cluster.run(promotion);
-    running.ready().await;
-    rest().await;
+    let (cluster, running) = flow_at_rest().await;
     cluster.calls();
     cluster.inject(|_| Some(Fault::Refused(StatusCode::SERVICE_UNAVAILABLE)));
     cluster.assemble("menu:1").await;
@@ -463,12 +459,7 @@ async fn promotion_uses_exactly_its_permissions() {
 
 #[tokio::test(start_paused = true)]
 async fn r60_landscapes_use_exactly_their_permissions() {
-    let cluster = Cluster::new().await;
-    let running = cluster.run(landscape);
-    running.ready().await;
-    let mut object = Landscape::new("eu", LandscapeSpec::default());
-    object.metadata.namespace = Some(PROJECT.into());
-    cluster.create(&object).await;
+    let (cluster, running) = new_landscape().await;
     rest().await;
     let drifted = json!({"metadata": {"labels": {"konfidence.cloud/type": "bread"}}});
     cluster.change::<Namespace>("", "kden-l-eu-qzrh65pn", drifted).await;
@@ -487,12 +478,7 @@ async fn r60_landscapes_use_exactly_their_permissions() {
 /// A user who may write the status can store an invalid name; that must not block the Landscape.
 #[tokio::test(start_paused = true)]
 async fn r60_an_invalid_recorded_namespace_is_corrected() {
-    let cluster = Cluster::new().await;
-    let running = cluster.run(landscape);
-    running.ready().await;
-    let mut object = Landscape::new("eu", LandscapeSpec::default());
-    object.metadata.namespace = Some(PROJECT.into());
-    cluster.create(&object).await;
+    let (cluster, running) = new_landscape().await;
     rest().await;
     for forged in ["..", "a/b", "A B"] {
         cluster.change_status::<Landscape>(PROJECT, "eu", json!({"status": {"namespace": forged}})).await;

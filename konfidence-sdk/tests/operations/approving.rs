@@ -2,11 +2,12 @@
 
 use futures::FutureExt;
 use konfidence_sdk::promotion::{Promotions, Refusal};
+use konfidence_sdk::store::fixture::{InterceptedStore, patch};
 use konfidence_sdk::store::{Fault, MemoryStore, ObjectStore, Precondition, StoreError, Verb};
 use konfidence_sdk::types::{VectorPromotion, condition};
 use serde_json::{Value, json};
 
-use crate::operations::fixture::{Fixture, RacingStore, config, noon, promotion_key, stage, succeeded};
+use crate::operations::fixture::{Fixture, config, noon, promotion_key, stage, succeeded};
 
 fn approve_at_once(store: &MemoryStore, by: &str) {
     let key = promotion_key("dev-to-test-1");
@@ -45,7 +46,7 @@ async fn p47_approval_emits_an_event_that_names_the_vector() {
 #[tokio::test]
 async fn p16_exactly_one_of_two_concurrent_approvers_succeeds() {
     let fixture = Fixture::gated().await;
-    let racing = RacingStore::new(fixture.memory(), Verb::PatchStatus, |memory| {
+    let racing = InterceptedStore::racing(fixture.memory(), Verb::PatchStatus, |memory| {
         approve_at_once(memory, "bert");
     });
     let anna = fixture.over(racing).approve(&promotion_key("dev-to-test-1"), "anna").await;
@@ -59,7 +60,7 @@ async fn p16_exactly_one_of_two_concurrent_approvers_succeeds() {
 async fn p16_a_conflict_with_the_controller_is_retried() {
     let fixture = Fixture::new();
     fixture.insert_promotion("dev-to-test-1", "dev-to-test", 1, "menu:1", true, Value::Null);
-    let racing = RacingStore::new(fixture.memory(), Verb::PatchStatus, |memory| {
+    let racing = InterceptedStore::racing(fixture.memory(), Verb::PatchStatus, |memory| {
         let controller = Promotions::over(memory.clone()).with_clock(noon());
         assert_eq!(controller.reconcile(&config("dev-to-test")).now_or_never().unwrap().unwrap().steps, 1);
     });
@@ -72,11 +73,9 @@ async fn p16_a_conflict_with_the_controller_is_retried() {
 #[tokio::test]
 async fn p16_p22_a_concurrently_superseded_promotion_is_refused() {
     let fixture = Fixture::gated().await;
-    let racing = RacingStore::new(fixture.memory(), Verb::PatchStatus, |memory| {
+    let racing = InterceptedStore::racing(fixture.memory(), Verb::PatchStatus, |memory| {
         let key = promotion_key("dev-to-test-1");
-        crate::operations::fixture::change_status(memory, &key, succeeded("False", "PromotionSuperseded"))
-            .now_or_never()
-            .unwrap();
+        patch(memory, &key, json!({"status": succeeded("False", "PromotionSuperseded")}));
     });
     let key = promotion_key("dev-to-test-1");
     let refused = fixture.over(racing).approve(&key, "anna").await.unwrap_err();
@@ -87,7 +86,7 @@ async fn p16_p22_a_concurrently_superseded_promotion_is_refused() {
 #[tokio::test]
 async fn p16_a_concurrently_deleted_promotion_is_not_found() {
     let fixture = Fixture::gated().await;
-    let racing = RacingStore::new(fixture.memory(), Verb::PatchStatus, |memory| {
+    let racing = InterceptedStore::racing(fixture.memory(), Verb::PatchStatus, |memory| {
         let key = promotion_key("dev-to-test-1");
         memory.delete(&key, &Precondition::NONE).now_or_never().unwrap().unwrap();
     });
@@ -100,7 +99,7 @@ async fn p16_a_concurrently_deleted_promotion_is_not_found() {
 async fn p16_a_controller_that_loses_to_an_approver_starts_it() {
     let fixture = Fixture::new();
     fixture.insert_promotion("dev-to-test-1", "dev-to-test", 1, "menu:1", true, Value::Null);
-    let racing = RacingStore::new(fixture.memory(), Verb::PatchStatus, |memory| {
+    let racing = InterceptedStore::racing(fixture.memory(), Verb::PatchStatus, |memory| {
         approve_at_once(memory, "anna");
     });
     let key = config("dev-to-test");
@@ -155,7 +154,7 @@ async fn p20_an_approved_one_still_waits_for_the_one_in_progress() {
     fixture.insert_promotion("running", "dev-to-test", 0, "menu:0", false, succeeded("False", "PromotionRunning"));
     // Its Stage is gone, so it stays in progress until its deadline.
     let gone = json!({"promotedStageRef": {"kind": "Stage", "namespace": "bakery-eu", "name": "gone"}});
-    fixture.set_status("running", gone).await;
+    fixture.set_status("running", gone);
     fixture.approve("dev-to-test-1", "anna").await.unwrap();
     fixture.settle("dev-to-test").await;
     assert_eq!(fixture.state("dev-to-test-1").await, "Ready");
@@ -165,9 +164,9 @@ async fn p20_an_approved_one_still_waits_for_the_one_in_progress() {
 #[tokio::test]
 async fn p20_p26_approving_an_older_promotion_keeps_newer_ones() {
     let fixture = Fixture::gated().await;
-    fixture.stage_has("dev", "menu:2").await;
+    fixture.stage_has("dev", "menu:2");
     fixture.settle("dev-to-test").await;
-    fixture.stage_has("dev", "menu:3").await;
+    fixture.stage_has("dev", "menu:3");
     fixture.settle("dev-to-test").await;
     fixture.approve("dev-to-test-2", "anna").await.unwrap();
     fixture.settle("dev-to-test").await;

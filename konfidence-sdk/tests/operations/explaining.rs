@@ -1,13 +1,13 @@
 //! Explanations of configs and promotions (P48).
 
-use futures::FutureExt;
 use jiff::Timestamp;
 use konfidence_sdk::kernel::Fact;
+use konfidence_sdk::store::fixture::{InterceptedStore, patch};
 use konfidence_sdk::store::{ObjectStore, Precondition, Verb};
 use konfidence_sdk::types::{SourceRef, TargetRef};
 use serde_json::{Value, json};
 
-use crate::operations::fixture::{Fixture, RacingStore, change, config, noon, promotion_key, stage, succeeded};
+use crate::operations::fixture::{Fixture, config, noon, promotion_key, stage, succeeded};
 
 fn at(time: &str) -> Option<Timestamp> {
     format!("2026-03-01T{time}Z").parse().map(Some).unwrap()
@@ -44,7 +44,7 @@ async fn p48_a_config_is_explained_as_text_without_a_write() {
     waits for approval: `konfidence approve dev-to-test-1 -n bakery`
   next: nothing, until something changes"
     );
-    fixture.stage_has("dev", "menu:2").await;
+    fixture.stage_has("dev", "menu:2");
     assert_eq!(first(&fixture.explain("dev-to-test").await, "next").text, "next: dev-to-test-2 is created");
     assert_eq!((fixture.store.writes(), fixture.events.take()), (Vec::new(), Vec::new()));
 }
@@ -52,7 +52,7 @@ async fn p48_a_config_is_explained_as_text_without_a_write() {
 #[tokio::test]
 async fn p48_a_suspended_config_is_explained_as_data() {
     let fixture = Fixture::gated().await;
-    fixture.change_config("dev-to-test", json!({"spec": {"suspend": true}})).await;
+    fixture.change_config("dev-to-test", json!({"spec": {"suspend": true}}));
     let data = json!(fixture.explain("dev-to-test").await);
     let flow = json!({
         "source": "Stage eu/dev", "sourceVector": "menu:1", "target": "Stage eu/test",
@@ -72,7 +72,7 @@ async fn p48_a_suspended_config_is_explained_as_data() {
 #[tokio::test]
 async fn p48_queue_place_next_steps_and_successor_are_reported() {
     let fixture = Fixture::gated().await;
-    fixture.stage_has("dev", "menu:2").await;
+    fixture.stage_has("dev", "menu:2");
     fixture.settle("dev-to-test").await;
     let newer = fixture.explain_promotion("dev-to-test-2").await;
     assert_eq!(
@@ -150,10 +150,9 @@ async fn p37_p48_a_back_off_reports_attempt_time_and_refusal() {
             "lastTransitionTime": "2026-03-01T12:00:00Z",
         });
         status["conditions"].as_array_mut().unwrap().push(approved);
-        fixture.set_status("dev-to-test-1", status).await;
+        fixture.set_status("dev-to-test-1", status);
         let annotations = json!({"konfidence.cloud/attempt": format!("{attempts}@2026-03-01T{noted}Z")});
-        change(fixture.memory(), &promotion_key("dev-to-test-1"), json!({"metadata": {"annotations": annotations}}))
-            .await;
+        patch(fixture.memory(), &promotion_key("dev-to-test-1"), json!({"metadata": {"annotations": annotations}}));
         fixture.advance(elapsed.parse().unwrap());
         let running = fixture.explain_promotion("dev-to-test-1").await;
         assert_eq!((waits(&running), running.until), (vec![reason], at(until)));
@@ -167,7 +166,7 @@ async fn p37_p48_a_back_off_reports_attempt_time_and_refusal() {
 #[tokio::test]
 async fn p48_a_hold_names_its_user_and_the_overruled_vector() {
     let fixture = Fixture::automatic().await;
-    fixture.template_has("menu:2").await;
+    fixture.template_has("menu:2");
     fixture.promote("menu-to-dev", "menu:0", "anna").await.unwrap();
     fixture.settle("menu-to-dev").await;
     let held = ("Held", json!({"promotion": "menu-to-dev-2", "by": "anna", "vector": "menu:2"}));
@@ -180,7 +179,7 @@ async fn p48_a_hold_names_its_user_and_the_overruled_vector() {
 #[tokio::test]
 async fn p38_p48_a_delay_after_a_failure_reports_its_end() {
     let fixture = Fixture::gated().await;
-    fixture.set_status("dev-to-test-1", succeeded("False", "PromotionFailed")).await;
+    fixture.set_status("dev-to-test-1", succeeded("False", "PromotionFailed"));
     // The config's status is written first.
     for next in ["12:00:00", "12:01:00"] {
         let flow = fixture.explain("dev-to-test").await;
@@ -195,9 +194,9 @@ async fn p38_p48_a_delay_after_a_failure_reports_its_end() {
 #[tokio::test]
 async fn p51_p48_a_contested_target_reports_the_next_correction() {
     let fixture = Fixture::automatic().await;
-    fixture.stage_has("dev", "mine").await;
+    fixture.stage_has("dev", "mine");
     fixture.settle("menu-to-dev").await;
-    fixture.stage_has("dev", "mine").await;
+    fixture.stage_has("dev", "mine");
     let flow = fixture.explain("menu-to-dev").await;
     assert_eq!(drift(&flow), ("Contested", json!({"corrections": 1})));
     assert_eq!(first(&flow, "drift").until, at("12:01:00"));
@@ -223,7 +222,7 @@ async fn p48_drift_is_explained_at_each_step_of_a_new_flow() {
     assert_eq!(first(&flow, "check").text, "first read live: the highest sequence that a promotion of this name holds");
     fixture.settle("menu-to-dev").await;
     assert_eq!(drift(&fixture.explain("menu-to-dev").await).0, "SourceEmpty");
-    fixture.template_has("menu:1").await;
+    fixture.template_has("menu:1");
     let created = ("Create", json!({"promotion": "menu-to-dev-1", "vector": "menu:1"}));
     assert_eq!(drift(&fixture.explain("menu-to-dev").await), created);
     fixture.settle("menu-to-dev").await;
@@ -238,8 +237,8 @@ async fn p48_a_view_behind_a_live_read_is_reported_as_stale() {
     let fixture = Fixture::gated().await;
     fixture.memory().delete(&promotion_key("dev-to-test-1"), &Precondition::NONE).await.unwrap();
     assert_eq!(first(&fixture.explain("dev-to-test").await, "check").reason, "Agrees");
-    let racing = RacingStore::new(fixture.memory(), Verb::GetLive, |memory| {
-        change(memory, &stage("dev"), json!({"spec": {"vector": "menu:2"}})).now_or_never().unwrap();
+    let racing = InterceptedStore::racing(fixture.memory(), Verb::GetLive, |memory| {
+        patch(memory, &stage("dev"), json!({"spec": {"vector": "menu:2"}}));
     });
     let flow = fixture.over(racing).explain(&config("dev-to-test")).await.unwrap();
     assert_eq!((drift(&flow).0, first(&flow, "check").reason), ("StaleView", "Differs"));
@@ -259,7 +258,7 @@ async fn p48_an_unreadable_object_is_named_as_the_obstacle() {
 async fn r10_p48_a_taken_name_is_reported() {
     let fixture = Fixture::automatic().await;
     fixture.insert_promotion("menu-to-dev-2", "another", 1, "bread:1", true, Value::Null);
-    fixture.template_has("menu:2").await;
+    fixture.template_has("menu:2");
     assert_eq!(drift(&fixture.explain("menu-to-dev").await), ("NameTaken", json!({"sequence": 2})));
 }
 

@@ -1,16 +1,15 @@
 //! The test fixture: a template `menu`, a Landscape `eu` with the Stages `dev` and `test`, and a manual clock.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use async_trait::async_trait;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk::clock::ManualClock;
 use konfidence_sdk::event::RecordedEvents;
 use konfidence_sdk::kernel::{Fact, Reconciler};
 use konfidence_sdk::promotion::{PromotionStore, Promotions, Refusal};
+use konfidence_sdk::store::fixture::patch;
 use konfidence_sdk::store::{
-    FaultyStore, Key, Listed, MemoryStore, Namespace, Object, ObjectStore, Patch, Precondition, Query, RecordingStore,
-    StoreError, Verb, Version,
+    FaultyStore, Key, Listed, MemoryStore, Namespace, Object, ObjectStore, Precondition, Query, RecordingStore,
 };
 use konfidence_sdk::types::{
     Landscape, SourceRef, Stage, TargetRef, VectorPromotion, VectorPromotionConfig, VectorPromotionConfigSpec,
@@ -56,7 +55,7 @@ impl Fixture {
     /// Adds the automatic config `menu-to-dev` and promotes `menu:1` to dev.
     pub(crate) async fn automatic() -> Self {
         let fixture = Self::new();
-        fixture.template_has("menu:1").await;
+        fixture.template_has("menu:1");
         fixture.config("menu-to-dev", SourceRef::template("menu"), TargetRef::stage("eu", "dev")).await;
         fixture.settle("menu-to-dev").await;
         fixture.forget();
@@ -66,7 +65,7 @@ impl Fixture {
     /// Adds the config `dev-to-test`, whose promotion `dev-to-test-1` of `menu:1` waits for approval.
     pub(crate) async fn gated() -> Self {
         let fixture = Self::new();
-        fixture.stage_has("dev", "menu:1").await;
+        fixture.stage_has("dev", "menu:1");
         fixture.config("dev-to-test", SourceRef::stage("eu", "dev"), TargetRef::stage("eu", "test")).await;
         fixture.settle("dev-to-test").await;
         fixture.forget();
@@ -99,17 +98,17 @@ impl Fixture {
         self.memory().create(&config).await.unwrap();
     }
 
-    pub(crate) async fn change_config(&self, name: &str, merge: Value) {
-        change(self.memory(), &config(name), merge).await;
+    pub(crate) fn change_config(&self, name: &str, merge: Value) {
+        patch(self.memory(), &config(name), merge);
     }
 
-    pub(crate) async fn template_has(&self, vector: &str) {
+    pub(crate) fn template_has(&self, vector: &str) {
         let menu: Key<VectorTemplate> = Key::new("bakery", "menu");
-        change_status(self.memory(), &menu, json!({"latestVector": vector})).await;
+        patch(self.memory(), &menu, json!({"status": {"latestVector": vector}}));
     }
 
-    pub(crate) async fn stage_has(&self, name: &str, vector: &str) {
-        change(self.memory(), &stage(name), json!({"spec": {"vector": vector}})).await;
+    pub(crate) fn stage_has(&self, name: &str, vector: &str) {
+        patch(self.memory(), &stage(name), json!({"spec": {"vector": vector}}));
     }
 
     pub(crate) async fn vector_of(&self, name: &str) -> String {
@@ -187,12 +186,12 @@ impl Fixture {
 
     /// Deletes an object that a finalizer keeps in place.
     pub(crate) async fn delete_slowly<K: Object>(&self, key: &Key<K>) {
-        change(self.memory(), key, json!({"metadata": {"finalizers": ["bakery.example.com/slow"]}})).await;
+        patch(self.memory(), key, json!({"metadata": {"finalizers": ["bakery.example.com/slow"]}}));
         self.memory().delete(key, &Precondition::NONE).await.unwrap();
     }
 
-    pub(crate) async fn set_status(&self, name: &str, status: Value) {
-        change_status(self.memory(), &promotion_key(name), status).await;
+    pub(crate) fn set_status(&self, name: &str, status: Value) {
+        patch(self.memory(), &promotion_key(name), json!({"status": status}));
     }
 
     pub(crate) async fn settle(&self, name: &str) {
@@ -250,66 +249,4 @@ pub(crate) fn succeeded(status: &str, reason: &str) -> Value {
         "type": "Succeeded", "status": status, "reason": reason, "message": "as it was put in by hand",
         "lastTransitionTime": "2026-03-01T12:00:00Z",
     }]})
-}
-
-pub(crate) async fn change<K: Object>(memory: &MemoryStore, key: &Key<K>, merge: Value) {
-    let read = ObjectStore::<K>::get(memory, key).await.unwrap().unwrap();
-    memory.patch(key, &Patch::new(Version::of(&*read), merge)).await.unwrap();
-}
-
-pub(crate) async fn change_status<K: Object>(memory: &MemoryStore, key: &Key<K>, status: Value) {
-    let read = ObjectStore::<K>::get(memory, key).await.unwrap().unwrap();
-    memory.patch_status(key, &Patch::new(Version::of(&*read), json!({ "status": status }))).await.unwrap();
-}
-
-type Change = Box<dyn FnOnce(&MemoryStore) + Send>;
-
-/// A store that runs a concurrent change just before the first request of one verb.
-pub(crate) struct RacingStore {
-    store: MemoryStore,
-    before: Verb,
-    change: Mutex<Option<Change>>,
-}
-
-impl RacingStore {
-    pub(crate) fn new(store: &MemoryStore, before: Verb, change: impl FnOnce(&MemoryStore) + Send + 'static) -> Self {
-        Self { store: store.clone(), before, change: Mutex::new(Some(Box::new(change))) }
-    }
-
-    fn about_to(&self, verb: Verb) -> &MemoryStore {
-        if verb == self.before
-            && let Some(change) = self.change.lock().unwrap().take()
-        {
-            change(&self.store);
-        }
-        &self.store
-    }
-}
-
-#[async_trait]
-impl<K: Object> ObjectStore<K> for RacingStore {
-    async fn get(&self, key: &Key<K>) -> Result<Option<Arc<K>>, StoreError> {
-        self.about_to(Verb::Get).get(key).await
-    }
-    async fn list(&self, query: &Query<K>) -> Result<Listed<K>, StoreError> {
-        self.about_to(Verb::List).list(query).await
-    }
-    async fn get_live(&self, key: &Key<K>) -> Result<Option<Arc<K>>, StoreError> {
-        self.about_to(Verb::GetLive).get_live(key).await
-    }
-    async fn list_live(&self, query: &Query<K>) -> Result<Listed<K>, StoreError> {
-        self.about_to(Verb::ListLive).list_live(query).await
-    }
-    async fn create(&self, object: &K) -> Result<Arc<K>, StoreError> {
-        self.about_to(Verb::Create).create(object).await
-    }
-    async fn patch(&self, key: &Key<K>, patch: &Patch<K>) -> Result<Arc<K>, StoreError> {
-        self.about_to(Verb::Patch).patch(key, patch).await
-    }
-    async fn patch_status(&self, key: &Key<K>, patch: &Patch<K>) -> Result<Arc<K>, StoreError> {
-        self.about_to(Verb::PatchStatus).patch_status(key, patch).await
-    }
-    async fn delete(&self, key: &Key<K>, precondition: &Precondition) -> Result<(), StoreError> {
-        self.about_to(Verb::Delete).delete(key, precondition).await
-    }
 }

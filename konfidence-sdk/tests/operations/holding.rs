@@ -10,7 +10,7 @@ use crate::operations::fixture::{Fixture, config};
 /// Returns a fixture whose source is at `menu:2` and in which anna has rolled dev back to `menu:1`.
 async fn rolled_back() -> Fixture {
     let fixture = Fixture::automatic().await;
-    fixture.template_has("menu:2").await;
+    fixture.template_has("menu:2");
     fixture.settle("menu-to-dev").await;
     assert_eq!(fixture.vector_of("dev").await, "menu:2");
     fixture.promote("menu-to-dev", "menu:1", "anna").await.unwrap();
@@ -62,7 +62,7 @@ async fn p52_a_hold_is_reported_while_its_promotion_still_waits() {
 #[tokio::test]
 async fn p52_a_new_source_vector_ends_the_hold() {
     let fixture = rolled_back().await;
-    fixture.template_has("menu:3").await;
+    fixture.template_has("menu:3");
     let refused = fixture.release("menu-to-dev", "bert").await.unwrap_err();
     assert!(matches!(refused, Refusal::NothingHeld { .. }), "{refused}");
     assert!(refused.to_string().contains("overruled vector menu:2, and the source has menu:3"), "{refused}");
@@ -85,14 +85,14 @@ async fn p52_a_release_names_the_promotion_and_resumes_drift() {
 #[tokio::test]
 async fn p52_a_hold_can_be_released_while_the_config_is_suspended() {
     let fixture = rolled_back().await;
-    fixture.change_config("menu-to-dev", json!({"spec": {"suspend": true}})).await;
+    fixture.change_config("menu-to-dev", json!({"spec": {"suspend": true}}));
     fixture.release("menu-to-dev", "bert").await.unwrap();
 }
 
 #[tokio::test]
 async fn p52_promoting_the_sources_vector_is_no_hold() {
     let fixture = Fixture::automatic().await;
-    fixture.template_has("menu:2").await;
+    fixture.template_has("menu:2");
     let created = fixture.promote("menu-to-dev", "menu:2", "anna").await.unwrap();
     assert_eq!(created.metadata.annotations.as_ref().unwrap().get("konfidence.cloud/overrules"), None);
     fixture.settle("menu-to-dev").await;
@@ -104,7 +104,7 @@ async fn p52_promoting_the_sources_vector_is_no_hold() {
 async fn p52_retrying_an_outdated_vector_is_a_hold() {
     let fixture = Fixture::gated().await;
     fixture.reject("dev-to-test-1", "anna", "").await.unwrap();
-    fixture.stage_has("dev", "menu:2").await;
+    fixture.stage_has("dev", "menu:2");
     let created = fixture.retry("dev-to-test-1", "bert").await.unwrap();
     assert_eq!(
         created.metadata.annotations.as_ref().unwrap()["konfidence.cloud/overrules"],

@@ -2,17 +2,18 @@
 
 use futures::FutureExt;
 use konfidence_sdk::promotion::{Promotions, Refusal};
+use konfidence_sdk::store::fixture::{InterceptedStore, patch};
 use konfidence_sdk::store::{Fault, Key, ObjectStore, Precondition, StoreError, Verb};
-use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorTemplate};
+use konfidence_sdk::types::{VectorPromotion, VectorTemplate};
 use serde_json::{Value, json};
 
-use crate::operations::fixture::{Fixture, RacingStore, config, noon, promotion_key, succeeded};
+use crate::operations::fixture::{Fixture, config, noon, promotion_key, succeeded};
 
 #[tokio::test]
 async fn p18_retry_keeps_vector_and_target_with_the_current_gate() {
     let fixture = Fixture::gated().await;
     fixture.reject("dev-to-test-1", "anna", "").await.unwrap();
-    fixture.change_config("dev-to-test", json!({"spec": {"requireApproval": false, "ttlAfterFinished": "24h"}})).await;
+    fixture.change_config("dev-to-test", json!({"spec": {"requireApproval": false, "ttlAfterFinished": "24h"}}));
     fixture.forget();
     let created = fixture.retry("dev-to-test-1", "bert").await.unwrap();
 
@@ -36,9 +37,9 @@ async fn p18_retry_keeps_vector_and_target_with_the_current_gate() {
 #[tokio::test]
 async fn p38_retry_skips_the_delay_and_resets_the_failure_count() {
     let fixture = Fixture::gated().await;
-    fixture.set_status("dev-to-test-1", succeeded("False", "PromotionFailed")).await;
+    fixture.set_status("dev-to-test-1", succeeded("False", "PromotionFailed"));
     let annotated = json!({"metadata": {"annotations": {"konfidence.cloud/failures": "4"}}});
-    crate::operations::fixture::change(fixture.memory(), &promotion_key("dev-to-test-1"), annotated).await;
+    patch(fixture.memory(), &promotion_key("dev-to-test-1"), annotated);
     fixture.settle("dev-to-test").await;
     assert_eq!(fixture.promotions().await, ["dev-to-test-1"], "drift waits");
 
@@ -51,7 +52,7 @@ async fn p38_retry_skips_the_delay_and_resets_the_failure_count() {
 #[tokio::test]
 async fn r13_promote_stamps_the_live_source_and_config_versions() {
     let fixture = Fixture::automatic().await;
-    fixture.template_has("menu:2").await;
+    fixture.template_has("menu:2");
     let created = fixture.promote("menu-to-dev", "menu:2", "anna").await.unwrap();
     let menu: Key<VectorTemplate> = Key::new("bakery", "menu");
     let menu = fixture.memory().get(&menu).await.unwrap().unwrap();
@@ -65,7 +66,7 @@ async fn r13_promote_stamps_the_live_source_and_config_versions() {
 #[tokio::test]
 async fn r10_concurrent_promotes_get_distinct_sequences() {
     let fixture = Fixture::automatic().await;
-    let racing = RacingStore::new(fixture.memory(), Verb::Create, |memory| {
+    let racing = InterceptedStore::racing(fixture.memory(), Verb::Create, |memory| {
         let key = config("menu-to-dev");
         Promotions::over(memory.clone())
             .with_clock(noon())
@@ -116,12 +117,7 @@ async fn p52_a_refusal_of_the_server_is_returned_unchanged() {
 async fn p13_the_sequence_counts_from_the_record_if_status_is_lost() {
     let fixture = Fixture::automatic().await;
     fixture.memory().delete(&promotion_key("menu-to-dev-1"), &Precondition::NONE).await.unwrap();
-    crate::operations::fixture::change_status::<VectorPromotionConfig>(
-        fixture.memory(),
-        &config("menu-to-dev"),
-        json!({"sequence": 0}),
-    )
-    .await;
+    patch(fixture.memory(), &config("menu-to-dev"), json!({"status": {"sequence": 0}}));
     let created = fixture.promote("menu-to-dev", "menu:8", "anna").await.unwrap();
     assert_eq!(created.spec.sequence, 2);
 }

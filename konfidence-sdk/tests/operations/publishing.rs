@@ -2,10 +2,11 @@
 
 use konfidence_sdk::promotion::Refusal;
 use konfidence_sdk::store::Key;
+use konfidence_sdk::store::fixture::patch;
 use konfidence_sdk::types::{SourceRef, TargetRef, VectorTemplate};
 use serde_json::{Value, json};
 
-use crate::operations::fixture::{Fixture, change_status, config};
+use crate::operations::fixture::{Fixture, config};
 
 fn menu() -> Key<VectorTemplate> {
     Key::new("bakery", "menu")
@@ -15,7 +16,7 @@ fn menu() -> Key<VectorTemplate> {
 async fn publishing_replaces_all_that_describes_the_last_vector() {
     let fixture = Fixture::automatic().await;
     let changes = json!({"added": 1, "removed": 0, "changed": 0, "configChanged": false});
-    change_status(fixture.memory(), &menu(), json!({"latestVectorDigest": "sha256:0f", "changes": changes})).await;
+    patch(fixture.memory(), &menu(), json!({"status": {"latestVectorDigest": "sha256:0f", "changes": changes}}));
     assert!(!fixture.client().publish(&menu(), "menu:1").await.unwrap().changed);
     assert_eq!(fixture.store.writes(), []);
 
@@ -56,10 +57,10 @@ async fn resolved(fixture: &Fixture, of: &str, text: &str) -> Result<(String, bo
 #[tokio::test]
 async fn a_version_is_completed_with_the_component_of_its_flow() {
     let fixture = Fixture::automatic().await;
-    fixture.template_has("menu:2").await;
+    fixture.template_has("menu:2");
     fixture.settle("menu-to-dev").await;
     // Neither another application nor a promotion that nobody approved lends its component.
-    fixture.stage_has("test", "shop:3").await;
+    fixture.stage_has("test", "shop:3");
     fixture.insert_promotion("by-hand", "menu-to-dev", 7, "forged:3", true, Value::Null);
     assert_eq!(resolved(&fixture, "menu-to-dev", "1").await, Ok(("menu:1".into(), true)));
     assert_eq!(resolved(&fixture, "menu-to-dev", "3").await, Ok(("menu:3".into(), false)));
@@ -67,7 +68,7 @@ async fn a_version_is_completed_with_the_component_of_its_flow() {
     assert_eq!(resolved(&fixture, "menu-to-dev", "shop:1").await, Ok(("shop:1".into(), false)));
 
     // After a move to another registry, only the versions that the project names once are unambiguous.
-    fixture.template_has("moved/menu:2").await;
+    fixture.template_has("moved/menu:2");
     assert_eq!(resolved(&fixture, "menu-to-dev", "1").await, Ok(("menu:1".into(), true)));
     assert_eq!(resolved(&fixture, "menu-to-dev", "2").await, Err(vec!["menu:2".into(), "moved/menu:2".into()]));
     assert_eq!(resolved(&fixture, "menu-to-dev", "3").await, Err(vec!["menu:3".into(), "moved/menu:3".into()]));

@@ -9,7 +9,7 @@ use self::Given::{
     Suspended, Ungated, Unreadable, UnreadableSource, Waiting,
 };
 use self::Operation::{Approve, Promote, Reject, Release, Retry, Suspend};
-use crate::operations::fixture::{Fixture, change_status, config, promotion_key, succeeded};
+use crate::operations::fixture::{Fixture, config, promotion_key, succeeded};
 
 const CONFIG: &str = "dev-to-test";
 /// Waits for approval, unless the row changes it.
@@ -123,16 +123,16 @@ impl Given {
     async fn arrange(self, fixture: &Fixture) {
         match self {
             Waiting => {}
-            Outcome(status, reason) => fixture.set_status(FIRST, succeeded(status, reason)).await,
+            Outcome(status, reason) => fixture.set_status(FIRST, succeeded(status, reason)),
             Superseded => {
-                fixture.set_status(FIRST, succeeded("False", "PromotionSuperseded")).await;
-                fixture.set_status(FIRST, json!({"supersededBy": "dev-to-test-2"})).await;
+                fixture.set_status(FIRST, succeeded("False", "PromotionSuperseded"));
+                fixture.set_status(FIRST, json!({"supersededBy": "dev-to-test-2"}));
             }
             Approved => drop(fixture.approve(FIRST, "anna").await.unwrap()),
             ApprovedByTool => {
                 let mut status = succeeded("True", "BySomeTool");
                 status["conditions"][0]["type"] = json!("Approved");
-                fixture.set_status(FIRST, status).await;
+                fixture.set_status(FIRST, status);
             }
             Deleting => fixture.delete_slowly(&promotion_key(FIRST)).await,
             Ungated => fixture.insert_promotion("ungated", CONFIG, 2, "menu:1", false, Value::Null),
@@ -153,10 +153,10 @@ impl Given {
                     json!({"metadata": {"namespace": "bakery", "name": "broken"}, "status": {"latestVector": 7}});
                 fixture.memory().insert_raw::<VectorTemplate>(broken).unwrap();
                 let source = json!({"kind": "VectorTemplate", "name": "broken", "landscape": null});
-                fixture.change_config(CONFIG, json!({"spec": {"source": source}})).await;
+                fixture.change_config(CONFIG, json!({"spec": {"source": source}}));
             }
-            Suspended => fixture.change_config(CONFIG, json!({"spec": {"suspend": true}})).await,
-            Sequence(sequence) => change_status(fixture.memory(), &config(CONFIG), json!({"sequence": sequence})).await,
+            Suspended => fixture.change_config(CONFIG, json!({"spec": {"suspend": true}})),
+            Sequence(sequence) => fixture.change_config(CONFIG, json!({"status": {"sequence": sequence}})),
             DeletingConfig => fixture.delete_slowly(&config(CONFIG)).await,
             Released => {
                 fixture.promote(CONFIG, "menu:0", "anna").await.unwrap();

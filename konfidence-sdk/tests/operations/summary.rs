@@ -2,10 +2,11 @@
 
 use konfidence_sdk::promotion::{FlowState, FlowSummary, Inbox, Refusal, Snapshot, load};
 use konfidence_sdk::store::Verb;
+use konfidence_sdk::store::fixture::InterceptedStore;
 use konfidence_sdk::types::condition;
 use serde_json::json;
 
-use crate::operations::fixture::{Fixture, RacingStore, config, promotion_key, succeeded};
+use crate::operations::fixture::{Fixture, config, promotion_key, succeeded};
 
 const FLOW: &str = "dev-to-test";
 
@@ -16,7 +17,7 @@ async fn summary(fixture: &Fixture) -> FlowSummary {
 #[tokio::test]
 async fn w8_candidates_come_newest_first_and_supersede_the_rest() {
     let fixture = Fixture::gated().await;
-    fixture.stage_has("dev", "menu:2").await;
+    fixture.stage_has("dev", "menu:2");
     fixture.settle(FLOW).await;
     fixture.approve("dev-to-test-1", "anna").await.unwrap();
 
@@ -53,14 +54,14 @@ async fn w9_a_flow_has_the_first_state_that_fits() {
         ("PromotionRejected", FlowState::Differs),
     ] {
         let fixture = Fixture::gated().await;
-        fixture.set_status("dev-to-test-1", succeeded("False", reason)).await;
+        fixture.set_status("dev-to-test-1", succeeded("False", reason));
         assert_eq!(summary(&fixture).await.state, state, "{reason}");
     }
 
     fixture.reject("dev-to-test-3", "anna", "").await.unwrap();
-    fixture.stage_has("dev", "").await;
+    fixture.stage_has("dev", "");
     is(FlowState::Idle).await;
-    fixture.change_config(FLOW, json!({"spec": {"target": {"name": "nowhere"}}})).await;
+    fixture.change_config(FLOW, json!({"spec": {"target": {"name": "nowhere"}}}));
     is(FlowState::NotReady).await;
 }
 
@@ -68,7 +69,7 @@ async fn w9_a_flow_has_the_first_state_that_fits() {
 async fn w21_the_precondition_is_checked_before_each_attempt() {
     let fixture = Fixture::gated().await;
     let other = fixture.client();
-    let racing = RacingStore::new(fixture.memory(), Verb::Create, move |_| {
+    let racing = InterceptedStore::racing(fixture.memory(), Verb::Create, move |_| {
         let first = move || futures::executor::block_on(other.promote(&config(FLOW), "menu:0", "anna")).map(drop);
         std::thread::spawn(first).join().unwrap().unwrap();
     });

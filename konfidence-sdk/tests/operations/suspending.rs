@@ -1,10 +1,10 @@
 //! Suspension and resumption (P14, P39).
 
-use futures::FutureExt;
+use konfidence_sdk::store::fixture::{InterceptedStore, patch};
 use konfidence_sdk::store::{ObjectStore, Verb};
 use serde_json::json;
 
-use crate::operations::fixture::{Fixture, RacingStore, change, config};
+use crate::operations::fixture::{Fixture, config};
 
 #[tokio::test]
 async fn p14_a_suspended_config_creates_nothing_until_resumed() {
@@ -12,7 +12,7 @@ async fn p14_a_suspended_config_creates_nothing_until_resumed() {
     let suspended = fixture.client().suspend(&config("menu-to-dev")).await.unwrap();
     assert!(suspended.changed);
     assert_eq!(suspended.object.spec.suspend, Some(true));
-    fixture.template_has("menu:2").await;
+    fixture.template_has("menu:2");
     fixture.settle("menu-to-dev").await;
     assert_eq!(fixture.vector_of("dev").await, "menu:1");
 
@@ -38,7 +38,7 @@ async fn p14_suspending_twice_and_resuming_twice_writes_once() {
 #[tokio::test]
 async fn p14_resuming_leaves_an_explicit_false() {
     let fixture = Fixture::automatic().await;
-    fixture.change_config("menu-to-dev", json!({"spec": {"suspend": false}})).await;
+    fixture.change_config("menu-to-dev", json!({"spec": {"suspend": false}}));
     assert!(!fixture.client().resume(&config("menu-to-dev")).await.unwrap().changed);
     assert_eq!(fixture.store.writes(), []);
 }
@@ -46,8 +46,8 @@ async fn p14_resuming_leaves_an_explicit_false() {
 #[tokio::test]
 async fn p23_a_concurrent_change_is_preserved() {
     let fixture = Fixture::automatic().await;
-    let racing = RacingStore::new(fixture.memory(), Verb::Patch, |memory| {
-        change(memory, &config("menu-to-dev"), json!({"spec": {"keepLastPromotions": 3}})).now_or_never().unwrap();
+    let racing = InterceptedStore::racing(fixture.memory(), Verb::Patch, |memory| {
+        patch(memory, &config("menu-to-dev"), json!({"spec": {"keepLastPromotions": 3}}));
     });
     fixture.over(racing).suspend(&config("menu-to-dev")).await.unwrap();
     let now = fixture.memory().get(&config("menu-to-dev")).await.unwrap().unwrap();

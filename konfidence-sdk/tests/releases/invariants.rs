@@ -4,6 +4,7 @@ use std::sync::Mutex;
 
 use konfidence_sdk::delivery::vector_id;
 use konfidence_sdk::kernel::{Domain, Observer, Report, Task};
+use konfidence_sdk::store::fixture::items;
 use konfidence_sdk::store::{MemoryStore, Object};
 use konfidence_sdk_core::internal::marks::{ABORTED, ALLOWANCE, MARK, RETURNED};
 use konfidence_types::cluster::Anchor;
@@ -36,7 +37,7 @@ fn id(stage: &Value) -> String {
 
 /// Returns the header that a request needs for `rule`, apart from that of the stage, and whether that is a pin to the active vector.
 fn audience(rule: &Value) -> String {
-    let mut headers = rule["matches"][0]["headers"].as_array().into_iter().flatten();
+    let mut headers = items(&rule["matches"][0]["headers"]);
     let header = headers.find(|header| header["name"] != "x-konfidence-stage");
     header.map(|it| format!("{} {}", it["name"], it["value"].as_str().unwrap().contains("=not-"))).unwrap_or_default()
 }
@@ -64,8 +65,8 @@ fn check_positions(old: &Value, new: &Value) {
 
 /// Returns the Services, which are named like their vectors, and the weights for requests without a header or a cookie.
 pub(super) fn weights(route: &Value) -> Vec<(&str, i64)> {
-    let defaults = route["spec"]["rules"].as_array().into_iter().flatten().filter(|rule| audience(rule).is_empty());
-    let backends = defaults.flat_map(|rule| rule["backendRefs"].as_array().into_iter().flatten());
+    let defaults = items(&route["spec"]["rules"]).filter(|rule| audience(rule).is_empty());
+    let backends = defaults.flat_map(|rule| items(&rule["backendRefs"]));
     backends
         .map(|it| (it["name"].as_str().unwrap(), it["weight"].as_i64().unwrap()))
         .filter(|(_, weight)| *weight > 0)

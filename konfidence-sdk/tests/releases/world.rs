@@ -13,7 +13,7 @@ pub(super) use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig}
 pub(super) use serde_json::{Value, json};
 
 use super::invariants::{Invariants, Killed, share};
-use konfidence_sdk::clock::{Clock, ManualClock};
+use konfidence_sdk::clock::ManualClock;
 use konfidence_sdk::delivery::remote::{Contacts, Keeper, Tethered};
 use konfidence_sdk::delivery::{Delivery, Settings};
 use konfidence_sdk::deployer::{InPlace, VectorSource};
@@ -26,7 +26,9 @@ use konfidence_sdk::policy::{Checks, Policies, Readings, Refusal, RolloutState, 
 use konfidence_sdk::project::{Endorsed, Project, Releases};
 use konfidence_sdk::promotion::Promotions;
 pub(super) use konfidence_sdk::store::Key;
-use konfidence_sdk::store::{MemoryStore, Object, ObjectStore, Patch, Precondition, Version};
+pub(super) use konfidence_sdk::store::fixture::NamedObjects;
+use konfidence_sdk::store::fixture::{condition_of, describe, pass_time};
+use konfidence_sdk::store::{MemoryStore, Object};
 
 /// A Tuesday.
 const START: &str = "2026-09-01T06:00:00Z";
@@ -238,11 +240,7 @@ impl World {
 
     /// Only the wake-ups that the domains have asked for make them act.
     pub(super) fn wait(&mut self, seconds: i64) {
-        let end = self.clock.now() + SignedDuration::from_secs(seconds);
-        while let Some(next) = self.settle().filter(|next| *next <= end) {
-            self.clock.set(next);
-        }
-        self.clock.set(end);
+        pass_time(&self.clock.clone(), seconds, || self.settle());
     }
 
     fn deploy_and_program(&self) {
@@ -276,6 +274,11 @@ impl World {
         }
     }
 
+    /// Returns `status/reason: message`.
+    pub(super) fn condition<K: Object>(&self, name: &str, type_: &str) -> String {
+        describe(condition_of(&self.get::<K>(name), type_))
+    }
+
     pub(super) fn revision(&self) -> u64 {
         self.store.engine().revision()
     }
@@ -291,8 +294,12 @@ impl World {
 }
 
 /// Objects, each in the namespace in which its kind belongs.
-impl World {
-    pub(super) fn key<K: Object>(&self, name: &str) -> Key<K> {
+impl NamedObjects for World {
+    fn memory(&self) -> &MemoryStore {
+        &self.store
+    }
+
+    fn key<K: Object>(&self, name: &str) -> Key<K> {
         match &*K::kind(&()) {
             "GatewayClass" | "Namespace" | "UpgradeRun" => Key::new("", name),
             "Stage" | "VectorDeployment" | "VectorActivation" | "Service" | "EndpointSlice" | "Gateway"
@@ -301,51 +308,6 @@ impl World {
             "ConfigMap" if name.ends_with(".application") => Key::new("konfidence-system", name),
             _ => Key::new("bakery", name),
         }
-    }
-
-    pub(super) fn all<K: Object>(&self) -> Vec<Value> {
-        self.store.collection::<K>().list(None).items.iter().map(|it| it.json().clone()).collect()
-    }
-
-    pub(super) fn get<K: Object>(&self, name: &str) -> Value {
-        self.store
-            .collection::<K>()
-            .get(self.key::<K>(name).namespace(), name)
-            .map(|it| it.json().clone())
-            .unwrap_or_default()
-    }
-
-    /// Creates an object, or merges `fields` into it.
-    pub(super) fn write<K: Object>(&self, name: &str, mut fields: Value) {
-        let (key, stored) = (self.key::<K>(name), self.get::<K>(name));
-        if stored.is_null() {
-            json_patch::merge(
-                &mut fields,
-                &json!({"metadata": {"name": name, "namespace": Some(key.namespace()).filter(|it| !it.is_empty())}}),
-            );
-            return drop(self.store.insert_raw::<K>(fields).unwrap());
-        }
-        let (is_status, patch) = (fields.get("status").is_some(), Patch::new(Version::of_json(&stored), fields));
-        block_on(if is_status { self.store.patch_status(&key, &patch) } else { self.store.patch(&key, &patch) })
-            .unwrap();
-    }
-
-    pub(super) fn delete<K: Object>(&self, name: &str) {
-        block_on(self.store.delete(&self.key::<K>(name), &Precondition::NONE)).unwrap();
-    }
-
-    /// Returns `status/reason: message`.
-    pub(super) fn condition<K: Object>(&self, name: &str, type_: &str) -> String {
-        let object = self.get::<K>(name);
-        let found = object["status"]["conditions"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .find(|it| it["type"] == type_)
-            .unwrap_or(&Value::Null);
-        let [status, reason, message] =
-            ["status", "reason", "message"].map(|field| found[field].as_str().unwrap_or_default());
-        format!("{status}/{reason}: {message}")
     }
 }
 

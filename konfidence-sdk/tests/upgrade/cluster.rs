@@ -6,6 +6,8 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk::clock::{Clock, ManualClock};
 use konfidence_sdk::store::engine::{Collection, Document, EngineError, Scope};
+use konfidence_sdk::store::fixture::describe;
+pub(crate) use konfidence_sdk::store::fixture::{items, text};
 use konfidence_sdk::store::{MemoryStore, Object, Precondition};
 use konfidence_types::kratix::{PromiseRevision, ResourceBinding};
 use konfidence_types::upgrade::{UpgradePlan, UpgradeRun};
@@ -26,14 +28,6 @@ pub(crate) fn stamp(time: &str) -> String {
 pub(crate) fn merged(mut object: Value, patch: Value) -> Value {
     json_patch::merge(&mut object, &patch);
     object
-}
-
-pub(crate) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-pub(crate) fn items(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
 }
 
 /// Joins the `name` of each item with spaces.
@@ -228,8 +222,7 @@ impl Handle {
 
     /// Returns `status/reason: message`; empty without the condition.
     pub(crate) fn condition(&self, type_: &str) -> String {
-        let show = |it: Value| format!("{}/{}: {}", text(&it["status"]), text(&it["reason"]), text(&it["message"]));
-        self.raw_condition(type_).map(show).unwrap_or_default()
+        self.raw_condition(type_).as_ref().map(describe).unwrap_or_default()
     }
 
     /// Returns `state/reason` of a run, with the reason of `RunSucceeded` or else of `Waiting`.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use konfidence_controllers::metrics::Metrics;
 use konfidence_kube::health::Health;
 use konfidence_kube::process::Process;
+use konfidence_sdk::sim::kratix::{self, Behaviour, Kratix};
 use kube::Client;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
@@ -44,6 +45,13 @@ impl Controllers {
             async move { process.run(&stop).await }
         });
         Self { health, metrics, stop, task, runtime: Some(runtime) }
+    }
+
+    /// Defines the kinds of Kratix, and starts a simulated one whose workflows succeed at once.
+    pub async fn start_kratix(admin: &Client) -> Self {
+        crate::define(admin, &kratix::definitions()).await;
+        let quick = Kratix::new(Behaviour::default().with_attempts("0s").unwrap().with_health("none").unwrap());
+        Self::start(&Arc::default(), admin, &ShiftedClock::default(), |process, _| process.with(quick))
     }
 
     /// Stops it gracefully, as SIGTERM does.

@@ -45,5 +45,5 @@ pub use faults::{Fault, Wire};
 pub use install::{NAMESPACE, apply_manifest, define, granted, manifests, redefine};
 pub use server::{Kind, Server, install_on};
 pub use turn::Turn;
-pub use wait::{soon, until};
+pub use wait::{poll, soon, until};
 pub use wire::Call;

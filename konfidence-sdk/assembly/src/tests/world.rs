@@ -5,19 +5,19 @@ use std::sync::{Arc, Mutex};
 use futures::channel::oneshot;
 use futures::executor::block_on;
 use futures::{FutureExt, future};
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_types::{VectorTemplate, annotation};
 pub(super) use serde_json::{Value, json};
 
 use crate::{Assembly, Settings};
-use konfidence_sdk_core::clock::{Clock, ManualClock};
+use konfidence_sdk_core::clock::ManualClock;
 use konfidence_sdk_core::event::RecordedEvents;
 use konfidence_sdk_core::kernel::{Reconciler, Runner};
 pub(super) use konfidence_sdk_core::registry::memory::{Request, Verb};
 use konfidence_sdk_core::registry::vector::{self, StoredVector, Vector};
 use konfidence_sdk_core::registry::{Access, Digest, FakeCryptography, MemoryRegistry, Reference, Repository};
-use konfidence_sdk_core::store::{Key, MemoryStore, ObjectStore, Patch, RecordingStore, Version};
+use konfidence_sdk_core::store::{Key, MemoryStore, ObjectStore, RecordingStore, fixture};
 
 pub(super) const HOST: &str = "r.example";
 pub(super) const TARGET: &str = "r.example/shop/vector";
@@ -124,13 +124,10 @@ impl World {
     }
 
     pub(super) fn wait(&mut self, seconds: i64) {
-        let end = self.clock.now() + SignedDuration::from_secs(seconds);
-        self.run();
-        while let Some(next) = self.process.as_ref().unwrap().1.wake_up().filter(|next| *next <= end) {
-            self.clock.set(next);
+        fixture::pass_time(&self.clock.clone(), seconds, || {
             self.run();
-        }
-        self.clock.set(end);
+            self.process.as_ref().unwrap().1.wake_up()
+        });
     }
 
     pub(super) fn push(&self, image: &str, content: &str) -> Digest {
@@ -164,10 +161,7 @@ impl World {
     }
 
     pub(super) fn change(&mut self, name: &str, merge: Value) {
-        let is_status = merge.get("status").is_some();
-        let (key, patch) = (key(name), Patch::new(Version::of(&*self.get(name)), merge));
-        block_on(if is_status { self.store.patch_status(&key, &patch) } else { self.store.patch(&key, &patch) })
-            .unwrap();
+        fixture::patch(&self.store, &key(name), merge);
         self.run();
     }
 
@@ -176,14 +170,14 @@ impl World {
     }
 
     pub(super) fn delete(&mut self, name: &str) {
-        block_on(self.store.delete(&key(name), &Version::of(&*self.get(name)).into())).unwrap();
+        fixture::delete(&self.store, &key(name));
     }
 
     /// Creates or replaces a Secret with one key.
     pub(super) fn secret(&self, name: &str, field: &str, value: &str) {
         let key = Key::<Secret>::new(key(name).namespace(), key(name).name());
-        if let Some(old) = block_on(self.store.get(&key)).unwrap() {
-            block_on(self.store.delete(&key, &Version::of(&*old).into())).unwrap();
+        if block_on(self.store.get(&key)).unwrap().is_some() {
+            fixture::delete(&self.store, &key);
         }
         let data = json!({field: k8s_openapi::ByteString(value.into())});
         let secret = json!({"metadata": {"namespace": key.namespace(), "name": key.name()}, "data": data});

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use konfidence_sdk_core::store::MemoryStore;
 use konfidence_sdk_core::store::engine::{ChangeType, Document};
+use konfidence_sdk_core::store::fixture::{items, text};
 use konfidence_sdk_sim::{Checker, Observed, Pass, Violation, violates};
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, StageVersion, annotation};
 use konfidence_types::gateway::HttpRoute;
@@ -41,14 +42,6 @@ pub(super) struct RoutingChecker {
     programmed: BTreeSet<String>,
     /// The ids whose StageVersion a controller has deleted.
     retired: BTreeSet<String>,
-}
-
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-fn items(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
 }
 
 fn ids(route: &Value) -> BTreeSet<&str> {

@@ -1,19 +1,11 @@
-use futures::executor::block_on;
-use konfidence_sdk_core::store::{Key, Namespace, ObjectStore, Patch, Version};
+use konfidence_sdk_core::store::Namespace;
 
 use super::world::*;
 
 /// Lets the landscape belong to the project `project`, which may use `hosts`.
 fn allow(world: &World, project: &str, hosts: &str) {
-    let write = |name: &str, metadata: Value| {
-        let (merge, stored) = (json!({"metadata": metadata}), world.store.collection::<Namespace>().get("", name));
-        let Some(stored) = stored else { return drop(world.store.insert_raw::<Namespace>(merge).unwrap()) };
-        block_on(
-            world.store.patch(&Key::<Namespace>::cluster(name), &Patch::new(Version::of_json(stored.json()), merge)),
-        )
-        .unwrap();
-    };
-    write(project, json!({"name": project, "annotations": {"konfidence.cloud/allowed-hosts": hosts}}));
+    let write = |name: &str, metadata: Value| world.write::<Namespace>(name, json!({"metadata": metadata}));
+    write(project, json!({"annotations": {"konfidence.cloud/allowed-hosts": hosts}}));
     write(world.namespace, json!({"labels": {"konfidence.cloud/parent": project}}));
 }
 

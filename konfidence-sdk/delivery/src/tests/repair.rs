@@ -1,10 +1,6 @@
-use std::sync::Arc;
-
-use async_trait::async_trait;
 use jiff::SignedDuration;
-use konfidence_sdk_core::store::{
-    Key, Listed, MemoryStore, Object, ObjectStore, Patch, Precondition, Query, StoreError,
-};
+use konfidence_sdk_core::store::Verb;
+use konfidence_sdk_core::store::fixture::InterceptedStore;
 
 use super::world::*;
 use crate::Delivery;
@@ -85,46 +81,16 @@ fn r77_repairs_slow_down_but_a_flip_does_not_wait() {
     assert_eq!(world.route_writes(), [RouteWrite::Warm, RouteWrite::Flip]);
 }
 
-/// A server whose admission webhook removes the header match from every patch of a route.
-struct Stripping(MemoryStore);
-
-#[async_trait]
-impl<K: Object> ObjectStore<K> for Stripping {
-    async fn get(&self, key: &Key<K>) -> Result<Option<Arc<K>>, StoreError> {
-        self.0.get(key).await
-    }
-    async fn list(&self, query: &Query<K>) -> Result<Listed<K>, StoreError> {
-        self.0.list(query).await
-    }
-    async fn get_live(&self, key: &Key<K>) -> Result<Option<Arc<K>>, StoreError> {
-        self.0.get(key).await
-    }
-    async fn list_live(&self, query: &Query<K>) -> Result<Listed<K>, StoreError> {
-        self.0.list(query).await
-    }
-    async fn create(&self, object: &K) -> Result<Arc<K>, StoreError> {
-        self.0.create(object).await
-    }
-    async fn patch(&self, key: &Key<K>, patch: &Patch<K>) -> Result<Arc<K>, StoreError> {
-        let mut patch = patch.clone();
-        if let Some(headers) = patch.merge.pointer_mut("/spec/rules/0/matches/0/headers") {
-            *headers = json!([]);
-        }
-        self.0.patch(key, &patch).await
-    }
-    async fn patch_status(&self, key: &Key<K>, patch: &Patch<K>) -> Result<Arc<K>, StoreError> {
-        self.0.patch_status(key, patch).await
-    }
-    async fn delete(&self, key: &Key<K>, precondition: &Precondition) -> Result<(), StoreError> {
-        self.0.delete(key, precondition).await
-    }
-}
-
 #[test]
 fn r75_a_route_that_loses_its_header_match_is_detached() {
     let mut world = World::serving();
-    world.controller =
-        Delivery::over(Stripping(world.store.clone()), Settings::default()).with_clock(world.clock.clone());
+    // An admission webhook removes the header match from every patch of a route.
+    let stripping = InterceptedStore::new(&world.store, |verb, body| {
+        if let Some(headers) = body.pointer_mut("/spec/rules/0/matches/0/headers").filter(|_| verb == Verb::Patch) {
+            *headers = json!([]);
+        }
+    });
+    world.controller = Delivery::over(stripping, Settings::default()).with_clock(world.clock.clone());
     world.patch::<HttpRoute>(ROUTE, json!({"spec": {"hostnames": ["example.com"]}}));
     // A pass ends when a repair changes nothing. The fourth repair has to wait.
     assert!(world.pass().retry && world.pass().retry);

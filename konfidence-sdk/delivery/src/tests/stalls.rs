@@ -4,7 +4,7 @@ use konfidence_types::Stage;
 use konfidence_types::delivery::{StageVersion, VectorActivation, VectorDeployment};
 use serde_json::json;
 
-use super::world::{World, condition, exposed};
+use super::world::{NamedObjects, World, condition, exposed};
 
 #[test]
 fn r90_a_stage_is_ready_before_its_first_vector() {

@@ -17,10 +17,9 @@ use konfidence_sdk_core::clock::{Clock, ManualClock};
 use konfidence_sdk_core::event::{NoEvents, RecordedEvents};
 use konfidence_sdk_core::internal::dry_run;
 use konfidence_sdk_core::kernel::{self, Fact, Observer, Outcome, Plan, Ports, Reconciler, Report, Task, VersionBook};
-use konfidence_sdk_core::store::engine::{Collector, Engine, Options};
-use konfidence_sdk_core::store::{
-    FaultyStore, Key, MemoryStore, Namespace, Object, ObjectStore, Patch, Precondition, RecordingStore, Version,
-};
+pub(super) use konfidence_sdk_core::store::fixture::NamedObjects;
+use konfidence_sdk_core::store::fixture::{self, condition_of, items, state_of, store_with_manual_collector, text};
+use konfidence_sdk_core::store::{FaultyStore, Key, MemoryStore, Namespace, Object, RecordingStore};
 
 pub(super) const ROUTE: &str = "konfidence-stage-dev";
 const CONTROLLER: &str = "example.com/gateway";
@@ -58,16 +57,28 @@ pub(super) fn exposed(name: &str, service: &str, namespace: &str) -> Value {
     json!({"name": name, "type": "http-k8s-service", "spec": spec})
 }
 
+impl NamedObjects for World {
+    fn memory(&self) -> &MemoryStore {
+        &self.store
+    }
+
+    fn key<K: Object>(&self, name: &str) -> Key<K> {
+        Key::new(if K::kind(&()) == "Namespace" { "" } else { self.namespace }, name)
+    }
+
+    fn delete<K: Object>(&self, name: &str) {
+        fixture::delete(&self.store, &self.key::<K>(name));
+        self.store.engine().collect_garbage();
+    }
+}
+
 impl World {
     pub(super) fn new() -> Self {
         Self::with(Settings::default())
     }
 
     pub(super) fn with(settings: Settings) -> Self {
-        let clock = ManualClock::new("2026-09-01T06:00:00Z".parse().unwrap());
-        // As on a cluster, a pass may see objects whose owner is gone.
-        let options = Options { collector: Collector::OnRequest, ..Options::new(Arc::new(clock.clone())) };
-        let store = MemoryStore::over(Engine::new(options));
+        let (store, clock) = store_with_manual_collector("2026-09-01T06:00:00Z".parse().unwrap());
         let faults = FaultyStore::new(store.clone(), 0);
         let (requests, events, writes) =
             (RecordingStore::new(faults.clone()), RecordedEvents::default(), Arc::new(Writes::default()));
@@ -92,7 +103,7 @@ impl World {
     pub(super) fn add_landscape(&mut self, namespace: &'static str) {
         self.namespace = namespace;
         let labels = json!({"konfidence.cloud/type": "landscape", "konfidence.cloud/landscape": namespace});
-        self.store.insert_raw::<Namespace>(json!({"metadata": {"name": namespace, "labels": labels}})).unwrap();
+        self.create::<Namespace>(namespace, json!({"metadata": {"labels": labels}}));
         self.add_gateway("konfidence-router", "All");
         self.create::<Stage>("dev", json!({"spec": {"vector": ""}}));
     }
@@ -110,28 +121,6 @@ impl World {
         let mut spec = json!({"type": type_, "connection": {"type": "local"}});
         json_patch::merge(&mut spec, more);
         self.create::<DeploymentTarget>(name, json!({"spec": spec}));
-    }
-
-    pub(super) fn create<K: Object>(&self, name: &str, mut object: Value) {
-        json_patch::merge(&mut object, &json!({"metadata": {"namespace": self.namespace, "name": name}}));
-        self.store.insert_raw::<K>(object).unwrap();
-    }
-
-    /// Returns the JSON of an object; null if it does not exist.
-    pub(super) fn get<K: Object>(&self, name: &str) -> Value {
-        self.store.collection::<K>().get(self.namespace, name).map(|it| it.json().clone()).unwrap_or_default()
-    }
-
-    pub(super) fn patch<K: Object>(&self, name: &str, merge: Value) {
-        let (key, is_status) = (Key::<K>::new(self.namespace, name), merge.get("status").is_some());
-        let patch = Patch::new(Version::of_json(&self.get::<K>(name)), merge);
-        block_on(if is_status { self.store.patch_status(&key, &patch) } else { self.store.patch(&key, &patch) })
-            .unwrap();
-    }
-
-    pub(super) fn delete<K: Object>(&self, name: &str) {
-        block_on(self.store.delete(&Key::<K>::new(self.namespace, name), &Precondition::NONE)).unwrap();
-        self.store.engine().collect_garbage();
     }
 
     pub(super) fn unit(&self) -> Unit {
@@ -247,14 +236,12 @@ impl World {
     }
 
     pub(super) fn condition<K: Object>(&self, name: &str, type_: &str) -> Value {
-        let conditions = self.get::<K>(name)["status"]["conditions"].as_array().cloned().unwrap_or_default();
-        conditions.into_iter().find(|it| it["type"] == type_).unwrap_or_default()
+        condition_of(&self.get::<K>(name), type_).clone()
     }
 
     /// Returns `status/reason` of a condition.
     pub(super) fn state<K: Object>(&self, name: &str, type_: &str) -> String {
-        let condition = self.condition::<K>(name, type_);
-        ["status", "reason"].map(|field| condition[field].as_str().unwrap_or_default()).join("/")
+        state_of(&self.condition::<K>(name, type_))
     }
 
     pub(super) fn stage(&self, type_: &str) -> String {
@@ -268,15 +255,14 @@ impl World {
     /// Returns `phase/reason` of an activation.
     pub(super) fn phase(&self, id: &str) -> String {
         let activation = self.get::<VectorActivation>(id);
-        let last = activation["status"]["conditions"].as_array().and_then(|it| it.last()).unwrap_or(&Value::Null);
-        ["type", "reason"].map(|field| last[field].as_str().unwrap_or_default()).join("/")
+        let last = items(&activation["status"]["conditions"]).last().unwrap_or(&Value::Null);
+        ["type", "reason"].map(|field| text(&last[field])).join("/")
     }
 
     /// Returns the Services of the route's first rule with their weights.
     pub(super) fn backends(&self) -> Value {
-        let backends =
-            self.get::<HttpRoute>(ROUTE)["spec"]["rules"][0]["backendRefs"].as_array().cloned().unwrap_or_default();
-        backends.iter().map(|it| json!([it["name"], it["weight"]])).collect()
+        let route = self.get::<HttpRoute>(ROUTE);
+        items(&route["spec"]["rules"][0]["backendRefs"]).map(|it| json!([it["name"], it["weight"]])).collect()
     }
 
     pub(super) fn explain(&self) -> Fact {

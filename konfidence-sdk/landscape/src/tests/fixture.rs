@@ -9,8 +9,8 @@ use konfidence_sdk_core::clock::ManualClock;
 use konfidence_sdk_core::event::RecordedEvents;
 use konfidence_sdk_core::kernel::{Interrupted, KindTable, Outcome, Reader, Reconciler};
 use konfidence_sdk_core::store::{
-    FaultyStore, Key, MemoryStore, Object, ObjectStore, Patch, Precondition, Query, RecordingStore, StaleStore,
-    StoreError, Version,
+    FaultyStore, Key, MemoryStore, Object, ObjectStore, Precondition, Query, RecordingStore, StaleStore, StoreError,
+    fixture,
 };
 use konfidence_sdk_sim::internal::check_landscape;
 use konfidence_types::{Landscape, LandscapeSpec, condition, condition_type};
@@ -133,9 +133,8 @@ impl Fixture {
 
     /// Changes an object's metadata, whatever its version.
     pub(super) async fn edit<K: Object>(&self, key: &Key<K>, metadata: Value) {
-        if let Some(object) = self.server.get(key).await.unwrap() {
-            let patch = Patch::new(Version::of(&*object), json!({ "metadata": metadata }));
-            self.server.patch(key, &patch).await.unwrap();
+        if self.server.get(key).await.unwrap().is_some() {
+            fixture::patch(&self.server, key, json!({ "metadata": metadata }));
         }
     }
 
@@ -146,17 +145,10 @@ impl Fixture {
 
     /// Changes a Landscape that may not parse, before or after.
     pub(super) async fn rewrite(&self, key: &Key<Landscape>, merge: Value) {
-        let version = match self.server.get(key).await {
-            Ok(None) => return,
-            Ok(Some(landscape)) => Version::of(&*landscape),
-            Err(StoreError::Unreadable(it)) => Version::of_json(&it.raw),
-            Err(error) => panic!("{error}"),
-        };
-        let is_status = merge.get("status").is_some();
-        let patch = Patch::new(version, merge);
-        let written =
-            if is_status { self.server.patch_status(key, &patch).await } else { self.server.patch(key, &patch).await };
-        match written {
+        if matches!(self.server.get(key).await, Ok(None)) {
+            return;
+        }
+        match fixture::try_patch(&self.server, key, merge) {
             Ok(_) | Err(StoreError::Unreadable(_)) => {}
             Err(error) => panic!("{error}"),
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use konfidence_sdk_core::store::MemoryStore;
 use konfidence_sdk_core::store::engine::{ChangeType, Document};
+use konfidence_sdk_core::store::fixture::{items, text};
 use konfidence_sdk_sim::{Checker, Observed, Pass, Violation, violates};
 use konfidence_types::pipeline::annotation::{ALLOWED_ORDER, DEPLOYMENT};
 use serde_json::Value;
@@ -34,14 +35,6 @@ pub(super) struct PipelineChecker {
     /// The promotion records in the order of their entries.
     promotions: Vec<String>,
     promoted: BTreeSet<String>,
-}
-
-pub(super) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-pub(super) fn items(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
 }
 
 fn second(time: &Value) -> Option<i64> {

@@ -19,6 +19,7 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::ManualClock;
 use konfidence_sdk_core::registry::memory::Fault;
 use konfidence_sdk_core::registry::{Artifact, Digest};
+use konfidence_sdk_core::store::fixture::{items, text};
 use konfidence_sdk_core::store::{Key, ObjectStore, Patch, Version};
 use konfidence_sdk_sim::argocd::{HEALTH, default_project};
 use konfidence_sdk_sim::internal::{Next, next};
@@ -30,7 +31,7 @@ use konfidence_types::pipeline::{
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use self::check::{PipelineChecker, items, text};
+use self::check::PipelineChecker;
 use self::platform::{Platform, key, ready};
 use crate::{DEPLOYMENT_RECORD, PROMOTION_RECORD, ServingUnit, Servings, application_name};
 

@@ -7,12 +7,12 @@ use jiff::Timestamp;
 use konfidence_sdk_core::registry::{Artifact, media_type};
 use konfidence_sdk_core::store::MemoryStore;
 use konfidence_sdk_core::store::engine::ChangeType;
+use konfidence_sdk_core::store::fixture::{items, text};
 use konfidence_sdk_sim::{Checker, Cluster, Observed, Plug, Scenario, Violation, violates};
 use konfidence_types::pipeline::{Order, Preparation, Product};
 use serde_json::{Value, json};
 
 use super::STAGES;
-use super::check::{items, text};
 use super::platform::{Platform, key};
 use crate::Orders;
 use crate::orders::Unit;

@@ -3,7 +3,7 @@
 use futures::executor::block_on;
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::ManualClock;
-use konfidence_sdk_core::store::{self, MemoryStore, ObjectStore};
+use konfidence_sdk_core::store::{MemoryStore, ObjectStore, fixture};
 use konfidence_types::kratix::{
     HEALTH_CHECKS_SUCCEEDED, MANUAL_RECONCILIATION, PROMISE_NAME, RESOURCE_NAME, UPGRADE_SUCCEEDED,
 };
@@ -42,8 +42,7 @@ impl Oven {
     }
 
     fn patch(&self, merge: Value) {
-        let binding = self.binding();
-        block_on(self.0.patch(&Key::of(&*binding), &store::Patch::new(Version::of(&*binding), merge))).unwrap();
+        fixture::patch(&self.0, &Key::of(&*self.binding()), merge);
     }
 
     fn request(&self, value: &str) {

@@ -12,8 +12,8 @@ async fn u110_a_plan_is_explained_ahead_of_the_controller() {
     let bakery = Bakery::rolling().await;
     bakery.run("tuesday").await;
     bakery.schedule(18);
-    bakery.apply(&["rye", "spelt"]).await;
-    bakery.patch(&plan(), json!({"spec": {"upgradeExecutionPolicy": {"repeatSchedule": "0 2 * * *"}}})).await;
+    bakery.apply(&["rye", "spelt"]);
+    bakery.patch(&plan(), json!({"spec": {"upgradeExecutionPolicy": {"repeatSchedule": "0 2 * * *"}}}));
     bakery.store.take();
     let explained = bakery.upgrades.explain(&plan()).await.unwrap();
     insta::assert_snapshot!(explained, @r#"
@@ -37,7 +37,7 @@ async fn u110_a_plan_is_explained_ahead_of_the_controller() {
 async fn a_run_is_explained_with_its_own_steps() {
     let bakery = Bakery::rolling().await;
     bakery.run("tuesday").await;
-    bakery.apply(&["rye"]).await;
+    bakery.apply(&["rye"]);
     let explain = async |name: &str| bakery.upgrades.explain_run(&Key::cluster(name)).await.unwrap();
     assert!(explain("monday").await.unwrap().to_string().ends_with("monday starts bakery/spelt"));
     assert_eq!(explain("tuesday").await.unwrap().about("next").count(), 0);
@@ -47,7 +47,7 @@ async fn a_run_is_explained_with_its_own_steps() {
 #[tokio::test]
 async fn u101_refused_starts_are_explained_from_the_status() {
     let bakery = Bakery::new();
-    bakery.apply(&["spelt"]).await;
+    bakery.apply(&["spelt"]);
     bakery.store.inner().fail_next::<ResourceBinding>(Verb::Patch, Fault::Forbidden);
     bakery.run("monday").await;
     let explained = bakery.upgrades.explain_run(&monday()).await.unwrap().unwrap();
@@ -58,7 +58,7 @@ async fn u101_refused_starts_are_explained_from_the_status() {
 #[tokio::test]
 async fn u3_an_invalid_plan_is_explained_with_its_field() {
     let bakery = Bakery::new();
-    bakery.patch(&plan(), json!({"spec": {"upgradePath": {"from": ["/(/"]}}})).await;
+    bakery.patch(&plan(), json!({"spec": {"upgradePath": {"from": ["/(/"]}}}));
     let explained = bakery.upgrades.explain(&plan()).await.unwrap();
     assert!(explained.about("problem").any(|it| it.text.contains("spec.upgradePath.from[0]")), "{explained}");
 }

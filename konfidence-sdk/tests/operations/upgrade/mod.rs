@@ -7,7 +7,7 @@ mod steering;
 use std::sync::Arc;
 
 use konfidence_sdk::kernel::Reconciler;
-use konfidence_sdk::store::{FaultyStore, Key, MemoryStore, Object, ObjectStore, Patch, RecordingStore, Version};
+use konfidence_sdk::store::{FaultyStore, Key, MemoryStore, Object, ObjectStore, RecordingStore, fixture};
 use konfidence_sdk::types::kratix::{PromiseRevision, ResourceBinding};
 use konfidence_sdk::types::upgrade::{ResourceRef, UpgradePlan, UpgradeRun, UpgradeRunSpec};
 use konfidence_sdk::upgrade::{UpgradeSettings, Upgrades};
@@ -90,20 +90,15 @@ impl Bakery {
         self.memory.get(key).await.unwrap().unwrap()
     }
 
-    async fn patch<K: Object>(&self, key: &Key<K>, merge: Value) {
-        let patch = Patch::new(Version::of(&*self.get(key).await), merge);
-        if patch.merge["status"].is_null() {
-            self.memory.patch(key, &patch).await.unwrap();
-        } else {
-            self.memory.patch_status(key, &patch).await.unwrap();
-        }
+    fn patch<K: Object>(&self, key: &Key<K>, merge: Value) {
+        fixture::patch(&self.memory, key, merge);
     }
 
     /// Reports the ovens as upgraded, without a reconcile.
-    async fn apply(&self, names: &[&str]) {
+    fn apply(&self, names: &[&str]) {
         for name in names {
             let status = json!({"status": {"lastAppliedVersion": "v2"}});
-            self.patch(&Key::<ResourceBinding>::new("bakery", *name), status).await;
+            self.patch(&Key::<ResourceBinding>::new("bakery", *name), status);
         }
     }
 

@@ -36,7 +36,7 @@ async fn u98_a_preview_shows_gates_and_likely_mistakes() {
         {"name": "all", "selectors": {"matchAll": true}, "approval": "Before",
             "resourceUpgradeWindows": [{"kind": "allow", "schedule": "0 22 * * *", "duration": "4h"}]},
     ]);
-    bakery.patch(&plan(), json!({"spec": {"upgradePath": {"to": "v3"}, "rolloutGroups": groups}})).await;
+    bakery.patch(&plan(), json!({"spec": {"upgradePath": {"to": "v3"}, "rolloutGroups": groups}}));
     let Preview { groups, warnings, .. } = preview(&bakery).await;
     assert!(groups[0].gates.is_empty());
     assert_eq!(groups[1].gates, ["approval", "next window opens at 2027-03-01T22:00:00Z"]);
@@ -51,9 +51,9 @@ async fn u98_a_preview_shows_gates_and_likely_mistakes() {
 #[tokio::test]
 async fn u107_a_preview_names_what_a_schedule_leaves_out() {
     let bakery = Bakery::rolling().await.with("oat", "shop", "latest");
-    bakery.patch(&Key::<ResourceBinding>::new("bakery", "rye"), json!({"spec": {"version": "v1"}})).await;
+    bakery.patch(&Key::<ResourceBinding>::new("bakery", "rye"), json!({"spec": {"version": "v1"}}));
     assert!(preview(&bakery).await.ignored_when_scheduled.is_empty());
-    bakery.patch(&plan(), json!({"spec": {"upgradeExecutionPolicy": {"repeatSchedule": "0 2 * * *"}}})).await;
+    bakery.patch(&plan(), json!({"spec": {"upgradeExecutionPolicy": {"repeatSchedule": "0 2 * * *"}}}));
     let preview = preview(&bakery).await;
     assert_eq!(
         json!(preview.ignored_when_scheduled),
@@ -66,7 +66,7 @@ async fn u107_a_preview_names_what_a_schedule_leaves_out() {
 async fn u23_a_preview_of_a_floating_fleet_names_the_setting() {
     let bakery = Bakery::new();
     for name in ["rye", "spelt", "wheat"] {
-        bakery.patch(&Key::<ResourceBinding>::new("bakery", name), json!({"spec": {"version": "latest"}})).await;
+        bakery.patch(&Key::<ResourceBinding>::new("bakery", name), json!({"spec": {"version": "latest"}}));
     }
     assert!(preview(&bakery).await.warnings.concat().contains("resourceBindingVersionStrategy: pinned"));
 }

@@ -2,12 +2,12 @@
 
 use konfidence_sdk::json;
 use konfidence_sdk::k8s_openapi::api::core::v1::ConfigMap;
+use konfidence_sdk::store::fixture::InterceptedStore;
 use konfidence_sdk::store::{Fault, Key, ObjectStore, Precondition, Verb};
 use konfidence_sdk::types::upgrade::UpgradeRun;
 use konfidence_sdk::upgrade::{EntryOutcome, UpgradeRefusal, UpgradeSettings, Upgrades};
 
 use super::{Bakery, monday, oven, plan};
-use crate::operations::pruning::Mutating;
 
 #[track_caller]
 fn refused<T: std::fmt::Debug>(result: Result<T, UpgradeRefusal>, part: &str) {
@@ -18,7 +18,7 @@ fn refused<T: std::fmt::Debug>(result: Result<T, UpgradeRefusal>, part: &str) {
 #[tokio::test]
 async fn u52_suspending_and_resuming_are_idempotent() {
     let bakery = Bakery::rolling().await;
-    bakery.apply(&["rye"]).await;
+    bakery.apply(&["rye"]);
     for changed in [true, false] {
         assert_eq!(bakery.upgrades.suspend_run(&monday()).await.unwrap().changed, changed);
         let done = bakery.upgrades.suspend_plan(&plan()).await.unwrap();
@@ -36,7 +36,7 @@ async fn u52_suspending_and_resuming_are_idempotent() {
 #[tokio::test]
 async fn u88_the_first_approval_opens_the_gate_and_stays() {
     let bakery = Bakery::rolling().await;
-    bakery.apply(&["rye", "spelt"]).await;
+    bakery.apply(&["rye", "spelt"]);
     assert!(!bakery.starts("wheat").await);
     assert_eq!(bakery.upgrades.group_awaiting_approval(&monday()).await.unwrap(), "shops");
     bakery.store.inner().fail_next::<UpgradeRun>(Verb::Patch, Fault::Conflict);
@@ -73,7 +73,7 @@ async fn a_request_without_effect_is_refused_before_a_write() {
     let bakery = Bakery::rolling().await;
     let (upgrades, run) = (&bakery.upgrades, monday());
     refused(upgrades.group_awaiting_approval(&run).await, "no group of run monday waits");
-    bakery.apply(&["rye", "spelt"]).await;
+    bakery.apply(&["rye", "spelt"]);
     bakery.run("tuesday").await;
     bakery.store.take();
     refused(upgrades.suspend_run(&Key::cluster("sunday")).await, "run sunday does not exist");
@@ -93,7 +93,7 @@ async fn u58_a_run_that_is_over_is_not_steered() {
     superseded.schedule(11);
     superseded.reconcile().await;
     deleting.memory.delete(&monday(), &Precondition::NONE).await.unwrap();
-    failed.patch(&monday(), json!({"status": {"state": "Failed"}})).await;
+    failed.patch(&monday(), json!({"status": {"state": "Failed"}}));
     refused(failed.upgrades.skip(&monday(), &oven("rye")).await, "already Failed");
     for (bakery, why) in [(superseded, "run ovens-20270301-1100"), (deleting, "deleted"), (failed, "already Failed")] {
         refused(bakery.upgrades.suspend_run(&monday()).await, why);
@@ -104,7 +104,7 @@ async fn u58_a_run_that_is_over_is_not_steered() {
 
 #[tokio::test]
 async fn u106_every_operation_names_the_field_that_was_pruned() {
-    let pruning = Mutating(Bakery::rolling().await.memory, Box::new(|body| body["spec"] = json!({})));
+    let pruning = InterceptedStore::new(&Bakery::rolling().await.memory, |_, body| body["spec"] = json!({}));
     let upgrades = Upgrades::over(pruning, UpgradeSettings::default());
     refused(upgrades.suspend_plan(&plan()).await, "spec.suspend of UpgradePlan ovens was not stored");
     refused(upgrades.suspend_run(&monday()).await, "spec.suspend of UpgradeRun monday was not stored");
@@ -125,7 +125,7 @@ async fn u117_each_start_creates_a_run_of_a_valid_plan() {
 
     refused(bakery.upgrades.start_run(&plan(), Some("monday"), false).await, "run monday already exists");
     refused(bakery.upgrades.start_run(&Key::cluster("mixers"), None, false).await, "plan mixers does not exist");
-    bakery.patch(&plan(), json!({"spec": {"upgradePath": {"from": ["/(/"]}}})).await;
+    bakery.patch(&plan(), json!({"spec": {"upgradePath": {"from": ["/(/"]}}}));
     refused(bakery.upgrades.start_run(&plan(), None, false).await, "plan ovens is invalid");
 }
 
@@ -137,7 +137,7 @@ async fn w115_entries_have_outcomes_while_their_group_is_current() {
         groups.into_iter().flat_map(|group| group.entries).map(|(_, outcome)| outcome).collect::<Vec<_>>()
     };
     assert_eq!(entries().await, [Some(EntryOutcome::InFlight), Some(EntryOutcome::Waiting), None]);
-    bakery.apply(&["rye"]).await;
+    bakery.apply(&["rye"]);
     bakery.upgrades.skip(&monday(), &oven("spelt")).await.unwrap();
     assert_eq!(entries().await, [Some(EntryOutcome::Succeeded), Some(EntryOutcome::Skipped), None]);
     bakery.reconcile().await;
@@ -150,6 +150,6 @@ async fn w115_cancelling_deletes_the_run_once() {
     for changed in [true, false] {
         assert_eq!(bakery.upgrades.cancel_run(&monday()).await.unwrap().changed, changed);
     }
-    bakery.apply(&["rye"]).await;
+    bakery.apply(&["rye"]);
     assert!(!bakery.starts("spelt").await);
 }

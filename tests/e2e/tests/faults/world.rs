@@ -4,13 +4,13 @@ use std::cell::Cell;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use e2e::{Call, Controllers, Fault, ShiftedClock, apply_manifest, manifests, soon, until};
+use e2e::{Call, Controllers, Fault, apply_manifest, manifests, soon, until};
 use jiff::SignedDuration;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::promotion::{Phase, Promotions};
 use konfidence_sdk::sim::Audit;
-use konfidence_sdk::sim::kratix::{self, Behaviour, Kratix};
+use konfidence_sdk::sim::kratix;
 use konfidence_sdk::store::{Key, Object, ObjectStore};
 use konfidence_types::kratix::ResourceBinding;
 use konfidence_types::upgrade::{
@@ -79,10 +79,8 @@ impl World {
         for manifest in namespaces.into_iter().chain(manifests("kratix").into_iter().map(|(_, it)| it)) {
             apply_manifest(&admin, manifest).await;
         }
-        e2e::define(&admin, &kratix::definitions()).await;
-        let quick = Kratix::new(Behaviour::default().with_attempts("0s").unwrap().with_health("none").unwrap());
         let world = Self {
-            _kratix: Controllers::start(&Arc::default(), &admin, &ShiftedClock::default(), |it, _| it.with(quick)),
+            _kratix: Controllers::start_kratix(&admin).await,
             history,
             admin: KubeStore::direct(admin),
             controllers,

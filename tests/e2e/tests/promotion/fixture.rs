@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use e2e::until;
-use e2e::{Call, Controllers, Fault, Kind, Server, ShiftedClock, Turn, Wire, soon};
+use e2e::{Call, Controllers, Fault, Kind, Server, ShiftedClock, Turn, Wire, poll};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use jiff::SignedDuration;
@@ -274,7 +274,7 @@ impl Fixture {
         self.admin.list_live(&Query::within(&self.project)).await.unwrap().items
     }
 
-    /// Applies a merge patch, retrying on conflicts.
+    /// Applies a merge patch, to the status if it has one, retrying on conflicts.
     pub(crate) async fn change<K: Object>(&self, namespace: &str, name: &str, merge: Value) -> Arc<K> {
         loop {
             match self.try_change(namespace, name, merge.clone()).await {
@@ -291,7 +291,10 @@ impl Fixture {
         merge: Value,
     ) -> Result<Arc<K>, StoreError> {
         let object: Arc<K> = self.get(namespace, name).await;
-        self.admin.patch(&Key::of(&*object), &Patch::new(Version::of(&*object), merge)).await
+        let is_status = merge.get("status").is_some();
+        let key = Key::of(&*object);
+        let patch = Patch::new(Version::of(&*object), merge);
+        if is_status { self.admin.patch_status(&key, &patch).await } else { self.admin.patch(&key, &patch).await }
     }
 
     pub(crate) async fn delete<K: Object>(&self, namespace: &str, name: &str) {
@@ -382,14 +385,7 @@ impl Fixture {
 
     /// Merges `status` into that of an object of the project, retrying on conflicts.
     pub(crate) async fn change_status<K: Object>(&self, name: &str, status: Value) {
-        loop {
-            let object: Arc<K> = self.get(&self.project, name).await;
-            let patch = Patch::new(Version::of(&*object), json!({"status": status}));
-            match self.admin.patch_status(&Key::of(&*object), &patch).await {
-                Err(StoreError::Conflict { .. }) => {}
-                written => return drop(written.unwrap()),
-            }
-        }
+        self.change::<K>(&self.project, name, Value::from_iter([("status", status)])).await;
     }
 
     /// Creates a hand-made promotion.
@@ -440,12 +436,8 @@ impl Fixture {
 
     /// Waits until the promotions of the config are in these states, by sequence.
     pub(crate) async fn await_states(&self, config: &str, states: &[&str]) {
-        let last = RefCell::new(Vec::new());
-        let come = soon(async || {
-            last.replace(self.states(config).await);
-            *last.borrow() == states
-        });
-        assert!(come.await, "the promotions of {config} are {:?} and ought to be {states:?}", last.borrow());
+        let found = poll(async || self.states(config).await, |found| found == states).await;
+        found.unwrap_or_else(|last| panic!("the promotions of {config} are {last:?} and ought to be {states:?}"));
     }
 
     /// Returns reason and message of a config's `Ready`.
@@ -458,13 +450,8 @@ impl Fixture {
 
     /// Waits until `Ready` has this reason, and returns its message.
     pub(crate) async fn await_reason(&self, config: &str, reason: &str) -> String {
-        let last = RefCell::new(<(String, String)>::default());
-        let come = soon(async || {
-            last.replace(self.ready(config).await);
-            last.borrow().0 == reason
-        });
-        assert!(come.await, "{config} is {:?} and ought to be {reason}", last.borrow());
-        last.take().1
+        let found = poll(async || self.ready(config).await, |(found, _)| found == reason).await;
+        found.unwrap_or_else(|last| panic!("{config} is {last:?} and ought to be {reason}")).1
     }
 
     /// Returns the reasons of the events about an object of the project, oldest first.
@@ -478,12 +465,8 @@ impl Fixture {
 
     /// Waits until these are the reasons of the events about an object.
     pub(crate) async fn await_events(&self, name: &str, reasons: &[&str]) {
-        let last = RefCell::new(Vec::new());
-        let come = soon(async || {
-            last.replace(self.events(name).await);
-            *last.borrow() == reasons
-        });
-        assert!(come.await, "the events about {name} are {:?} and ought to be {reasons:?}", last.borrow());
+        let found = poll(async || self.events(name).await, |found| found == reasons).await;
+        found.unwrap_or_else(|last| panic!("the events about {name} are {last:?} and ought to be {reasons:?}"));
     }
 
     // ---- operations of the user

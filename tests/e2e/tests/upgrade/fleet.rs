@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::Arc;
 
-use e2e::{Controllers, Kind, Server, ShiftedClock, Turn, Wire, apply_manifest, manifests, soon, until};
+use e2e::{Controllers, Kind, Server, ShiftedClock, Turn, Wire, apply_manifest, manifests, poll, soon, until};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use jiff::SignedDuration;
@@ -13,7 +13,7 @@ use konfidence_kube::election::Election;
 use konfidence_kube::process::Process;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::sim::kratix::{self, Behaviour, Kratix};
+use konfidence_sdk::sim::kratix;
 use konfidence_sdk::store::{Key, Object, ObjectStore, Precondition, Query};
 use konfidence_sdk::upgrade::Upgrades;
 use konfidence_types::kratix::{PromiseRevision, ResourceBinding};
@@ -69,14 +69,10 @@ impl Fleet {
         for (_, manifest) in manifests("kratix").into_iter().filter(|_| self.server.enforces_rights) {
             apply_manifest(admin, manifest).await;
         }
-        e2e::define(admin, &kratix::definitions()).await;
+        self.kratix.replace(Some(Controllers::start_kratix(admin).await));
         for version in ["v1", "v2"] {
             self.admin.create(&kratix::revision("oven", version)).await.unwrap();
         }
-        let quick = Kratix::new(Behaviour::default().with_attempts("0s").unwrap().with_health("none").unwrap());
-        let running =
-            Controllers::start(&Arc::default(), admin, &ShiftedClock::default(), |process, _| process.with(quick));
-        self.kratix.replace(Some(running));
     }
 
     /// Starts the upgrade controller as the service account of `deploy/manifests`; it runs until it is dropped.
@@ -161,18 +157,16 @@ impl Fleet {
 
     /// Waits until the only run is in `STATE/REASON`, with the reason of `RunSucceeded` or `Waiting`.
     pub(crate) async fn await_run(&self, wanted: &str) -> Arc<UpgradeRun> {
-        let last = RefCell::new(None);
         let describe = |run: &Arc<UpgradeRun>| {
             let condition =
                 run.condition(UpgradeCondition::RunSucceeded).or(run.condition(UpgradeCondition::Waiting))?;
             Some(format!("{}/{}", run.status.as_ref()?.state.as_deref().unwrap_or_default(), condition.reason))
         };
-        let come = soon(async || {
-            last.replace(self.all().await.pop());
-            last.borrow().as_ref().and_then(describe).as_deref() == Some(wanted)
-        });
-        assert!(come.await, "the run ought to be {wanted}: {}", json!(last.borrow().as_deref()));
-        last.take().unwrap()
+        let is_wanted = |run: &Option<_>| run.as_ref().and_then(describe).as_deref() == Some(wanted);
+        let found = poll(async || self.all().await.pop(), is_wanted).await;
+        found
+            .unwrap_or_else(|last| panic!("the run ought to be {wanted}: {}", json!(last.flatten().as_deref())))
+            .unwrap()
     }
 
     /// Waits until the plan's status has a text at a JSON pointer, and returns it.

@@ -9,9 +9,7 @@ use crate::promotion::{Phase, conditions_of};
 
 #[test]
 fn p17_the_first_reconcile_reports_that_approval_is_needed() {
-    let fixture = Fixture::gated();
-    fixture.set_vector("dev", "menu:1");
-    fixture.settle(GATED);
+    let fixture = Fixture::awaiting_approval("menu:1");
     let waiting = fixture.promotion("dev-to-test-1");
     let approved = condition(conditions_of(&waiting), condition_type::APPROVED).unwrap();
     assert_eq!((approved.status.as_str(), approved.reason.as_str()), ("False", "WaitingForApproval"));
@@ -29,9 +27,7 @@ fn p17_an_automatic_promotion_has_no_approved_condition() {
 
 #[test]
 fn p19_execution_reads_the_promotion_and_not_the_config() {
-    let fixture = Fixture::gated();
-    fixture.set_vector("dev", "menu:1");
-    fixture.settle(GATED);
+    let fixture = Fixture::awaiting_approval("menu:1");
     fixture.edit_config(GATED, json!({"spec": {"source": {"name": "test"}, "target": {"name": "dev"}}}));
     fixture.approve("dev-to-test-1");
     fixture.settle(GATED);

@@ -26,8 +26,7 @@ fn p24_nothing_starts_while_one_is_in_progress() {
 
 #[test]
 fn p25_p26_p27_the_highest_ready_starts_and_supersedes_lower() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     for sequence in 1..=5 {
         let stored = promotion(GATED, sequence).to("eu", "test").gated();
         if [2, 4].contains(&sequence) { stored.approved() } else { stored }.into(&fixture);

@@ -23,9 +23,7 @@ fn p40_p41_the_acting_and_the_last_succeeded_are_mirrored() {
 
 #[test]
 fn p40_a_newer_waiting_one_never_blanks_the_last_result() {
-    let fixture = Fixture::gated();
-    fixture.set_vector("dev", "menu:1");
-    fixture.settle(GATED);
+    let fixture = Fixture::awaiting_approval("menu:1");
     assert_eq!(mirrors(&fixture, GATED), (Some("WaitingForApproval".into()), None));
     fixture.approve("dev-to-test-1");
     fixture.settle(GATED);

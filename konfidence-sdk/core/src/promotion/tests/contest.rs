@@ -127,9 +127,7 @@ fn p51_a_quiet_hour_resets_the_count() {
 
 #[test]
 fn p51_with_approval_an_edit_is_ordinary_drift() {
-    let fixture = Fixture::gated();
-    fixture.set_vector("dev", "menu:1");
-    fixture.settle(GATED);
+    let fixture = Fixture::awaiting_approval("menu:1");
     fixture.approve("dev-to-test-1");
     fixture.settle(GATED);
     fixture.set_vector("test", "by-hand:1");

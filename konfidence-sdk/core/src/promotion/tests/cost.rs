@@ -53,8 +53,7 @@ fn c1_at_the_cap_a_clean_up_delete_is_the_sixth() {
 
 #[test]
 fn c1_an_approved_promotion_costs_seven_writes_of_ours() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     fixture.writes();
     fixture.set_vector("dev", "menu:1");
     fixture.settle(GATED);

@@ -19,8 +19,7 @@ fn p6_a_vector_that_the_target_has_is_no_drift() {
 
 #[test]
 fn p6_an_absent_target_is_no_drift_and_the_inbox_is_kept() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     fixture.delete::<Stage>(MANAGED, "test");
     for vector in ["menu:1", "menu:2"] {
         fixture.set_vector("dev", vector);
@@ -35,9 +34,7 @@ fn p6_an_absent_target_is_no_drift_and_the_inbox_is_kept() {
 
 #[test]
 fn p7_one_change_creates_one_promotion() {
-    let fixture = Fixture::gated();
-    fixture.set_vector("dev", "menu:1");
-    fixture.settle(GATED);
+    let fixture = Fixture::awaiting_approval("menu:1");
     fixture.settle(GATED);
     assert_eq!(fixture.overview().len(), 1);
 }
@@ -203,9 +200,7 @@ fn p14_nothing_is_created_while_suspended() {
 
 #[test]
 fn p18_a_rejected_vector_returns_only_after_another_one() {
-    let fixture = Fixture::gated();
-    fixture.set_vector("dev", "menu:1");
-    fixture.settle(GATED);
+    let fixture = Fixture::awaiting_approval("menu:1");
     fixture.edit_status::<VectorPromotion>(
         PROJECT,
         "dev-to-test-1",

@@ -20,9 +20,7 @@ fn p47_an_automatic_promotion_that_runs_through_is_one_event() {
 
 #[test]
 fn p47_a_waiting_promotion_emits_an_event_on_its_config() {
-    let fixture = Fixture::gated();
-    fixture.set_vector("dev", "menu:1");
-    fixture.settle(GATED);
+    let fixture = Fixture::awaiting_approval("menu:1");
     let events = fixture.events.take();
     assert_eq!(events.iter().map(|event| event.reason).collect::<Vec<_>>(), ["PromotionCreated"]);
     assert_eq!(events[0].regarding.kind, "VectorPromotionConfig");

@@ -93,8 +93,7 @@ fn p35_execution_recovers_from_a_crash_after_any_write() {
 
 #[test]
 fn p35_the_own_record_means_success_even_after_the_deadline() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     let uid = fixture.promotion("menu-to-dev-1").uid().unwrap();
     let owner = fixture.stored_config(AUTO).uid().unwrap();
     let records = json!({AUTO: {"owner": owner, "sequence": 1, "promotion": uid}}).to_string();
@@ -108,8 +107,7 @@ fn p35_the_own_record_means_success_even_after_the_deadline() {
 
 #[test]
 fn p35_a_record_of_the_same_name_and_another_uid_proves_nothing() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     let records = json!({AUTO: {"owner": "", "sequence": 0, "promotion": "another-uid"}}).to_string();
     fixture.edit::<Stage>(MANAGED, "dev", json!({"metadata": {"annotations": {annotation::PROMOTIONS: records}}}));
     fixture.settle(AUTO);
@@ -118,8 +116,7 @@ fn p35_a_record_of_the_same_name_and_another_uid_proves_nothing() {
 
 #[test]
 fn p35_a_resumption_writes_the_promotion_before_the_stage() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     let name = || "menu-to-dev-1".to_owned();
     assert_eq!(
         fixture.steps(AUTO)[..3],
@@ -129,8 +126,7 @@ fn p35_a_resumption_writes_the_promotion_before_the_stage() {
 
 #[test]
 fn p35_a_stage_that_has_the_vector_gets_only_annotations() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     fixture.set_vector("dev", "menu:1");
     let generation = fixture.stage("dev").metadata.generation;
     fixture.settle(AUTO);
@@ -159,8 +155,7 @@ fn p36_a_refusal_at_the_start_fails_at_once_without_a_fence() {
 
 #[test]
 fn p36_a_refusal_that_meets_a_resumption_fences_first() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     fixture.store.fail_next::<Stage>(Verb::Patch, Fault::Invalid);
     fixture.settle(AUTO);
     assert_eq!(fixture.phase("menu-to-dev-1"), Phase::Refused);
@@ -207,8 +202,7 @@ fn p36_a_lost_response_causes_no_second_write() {
 
 #[test]
 fn p36_execution_waits_for_a_stage_deleted_after_the_start() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     fixture.delete::<Stage>(MANAGED, "dev");
     fixture.settle(AUTO);
     assert_eq!(fixture.phase("menu-to-dev-1"), Phase::InProgress);
@@ -241,8 +235,7 @@ fn p37_the_deadline_fences_the_stage_then_fails_the_promotion() {
 
 #[test]
 fn p37_an_absent_stage_needs_no_fence_once_a_live_read_says_so() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     fixture.delete::<Stage>(MANAGED, "dev");
     fixture.wait(300);
     fixture.settle(AUTO);
@@ -251,8 +244,7 @@ fn p37_an_absent_stage_needs_no_fence_once_a_live_read_says_so() {
 
 #[test]
 fn p37_a_stage_absent_only_from_the_cache_is_not_gone() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     fixture.wait(300);
     let mut behind = fixture.snapshot(AUTO);
     behind.stages.insert(crate::store::Key::new(MANAGED, "dev"), Seen::Absent);
@@ -344,8 +336,7 @@ fn r9_one_started_without_a_stored_stage_stores_it_first() {
 
 #[test]
 fn s3_a_higher_record_is_never_overwritten() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     let records = json!({AUTO: {"owner": "", "sequence": 7, "promotion": "another-uid"}}).to_string();
     fixture.edit::<Stage>(
         MANAGED,
@@ -389,8 +380,7 @@ fn p37_r9_an_execution_without_a_stage_ends_at_its_deadline() {
 
 #[test]
 fn p37_a_transient_error_of_the_fence_is_reported_once() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     for _ in 0..2 {
         fixture.wait(300);
         fixture.store.fail_next::<Stage>(Verb::Patch, Fault::Unavailable);

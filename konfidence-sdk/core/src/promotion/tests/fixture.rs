@@ -25,10 +25,7 @@ use crate::promotion::steps::Step;
 use crate::promotion::{
     Action, Check, Inbox, Memory, Phase, PromotionStore, Promotions, Record, Records, Snapshot, load,
 };
-use crate::store::engine::{Collector, Engine, Options};
-use crate::store::{
-    FaultyStore, Key, MemoryStore, Object, ObjectStore, Patch, Query, RecordingStore, Request, Version,
-};
+use crate::store::{FaultyStore, Key, MemoryStore, Object, ObjectStore, Query, RecordingStore, Request, fixture};
 
 pub(crate) const PROJECT: &str = "bakery";
 pub(crate) const MANAGED: &str = "bakery-eu";
@@ -59,10 +56,7 @@ pub(crate) fn at(clock: &str) -> Timestamp {
 impl Fixture {
     /// Creates Landscape, Stages and an empty template, but no config.
     pub(crate) fn empty() -> Self {
-        let clock = ManualClock::new(noon());
-        let collector = Collector::OnRequest;
-        let options = Options { collector, ..Options::new(Arc::new(clock.clone())) };
-        let memory = MemoryStore::over(Engine::new(options));
+        let (memory, clock) = fixture::store_with_manual_collector(noon());
         let fixture = Self {
             clock,
             store: FaultyStore::new(RecordingStore::new(memory), 0),
@@ -102,6 +96,13 @@ impl Fixture {
         fixture
     }
 
+    /// Creates the fixture with the config [`AUTO`], whose first promotion is in progress.
+    pub(crate) fn executing() -> Self {
+        let fixture = Self::initialised();
+        promotion(AUTO, 1).in_progress().into(&fixture);
+        fixture
+    }
+
     pub(crate) fn automatic_with(change: impl FnOnce(&mut VectorPromotionConfigSpec)) -> Self {
         let fixture = Self::empty();
         fixture.config(AUTO, SourceRef::template("menu"), TargetRef::stage("eu", "dev"), change);
@@ -111,6 +112,21 @@ impl Fixture {
     /// Creates the fixture with the config [`GATED`].
     pub(crate) fn gated() -> Self {
         Self::gated_with(|_| {})
+    }
+
+    /// Creates the fixture with the config [`GATED`] after its first reconcile.
+    pub(crate) fn initialised_gated() -> Self {
+        let fixture = Self::gated();
+        fixture.settle(GATED);
+        fixture
+    }
+
+    /// Creates the fixture with the config [`GATED`], whose promotion of `vector` waits for approval.
+    pub(crate) fn awaiting_approval(vector: &str) -> Self {
+        let fixture = Self::gated();
+        fixture.set_vector("dev", vector);
+        fixture.settle(GATED);
+        fixture
     }
 
     pub(crate) fn gated_with(change: impl FnOnce(&mut VectorPromotionConfigSpec)) -> Self {
@@ -185,17 +201,12 @@ impl Fixture {
 
     /// Patches an object as another writer.
     pub(crate) fn edit<K: Object>(&self, namespace: &str, name: &str, merge: Value) -> Arc<K> {
-        let key = Key::<K>::new(namespace, name);
-        let object = self.get::<K>(namespace, name).unwrap();
-        block_on(self.memory().patch(&key, &Patch::new(Version::of(&*object), merge))).unwrap()
+        fixture::patch(self.memory(), &Key::new(namespace, name), merge)
     }
 
     /// Patches a status as another writer.
     pub(crate) fn edit_status<K: Object>(&self, namespace: &str, name: &str, status: impl Into<Value>) -> Arc<K> {
-        let key = Key::<K>::new(namespace, name);
-        let object = self.get::<K>(namespace, name).unwrap();
-        let patch = Patch::new(Version::of(&*object), json!({ "status": status.into() }));
-        block_on(self.memory().patch_status(&key, &patch)).unwrap()
+        self.edit(namespace, name, json!({ "status": status.into() }))
     }
 
     pub(crate) fn edit_config(&self, name: &str, merge: Value) {
@@ -204,8 +215,7 @@ impl Fixture {
     }
 
     pub(crate) fn delete<K: Object>(&self, namespace: &str, name: &str) {
-        let store: &dyn ObjectStore<K> = self.memory();
-        block_on(store.delete(&Key::new(namespace, name), &crate::store::Precondition::NONE)).unwrap();
+        fixture::delete(self.memory(), &Key::<K>::new(namespace, name));
     }
 
     pub(crate) fn get<K: Object>(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
@@ -452,7 +462,6 @@ pub(crate) fn attempt(fixture: &Fixture, promotion: &str) -> Option<u32> {
 impl Fixture {
     /// Brings the config's own status up to date and nothing else.
     pub(crate) fn settle_config_only(&self) {
-        let key = Key::<VectorPromotionConfig>::new(PROJECT, AUTO);
         let config = self.stored_config(AUTO);
         let ready = json!({
             "type": "Ready", "status": "True", "reason": "TargetResolved", "lastTransitionTime": noon().to_string(),
@@ -460,7 +469,6 @@ impl Fixture {
             "observedGeneration": config.metadata.generation,
         });
         let status = json!({"conditions": [ready], "sequence": 0, "observedGeneration": config.metadata.generation});
-        let patch = Patch::new(Version::of(&*config), json!({ "status": status }));
-        block_on(self.memory().patch_status(&key, &patch)).unwrap();
+        self.edit_status::<VectorPromotionConfig>(PROJECT, AUTO, status);
     }
 }

@@ -10,8 +10,7 @@ use super::fixture::{AUTO, Fixture, GATED, MANAGED, PROJECT};
 
 #[test]
 fn p8_every_vector_of_a_burst_is_promoted_in_order() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     for number in 1..=5 {
         fixture.set_vector("dev", &format!("menu:{number}"));
     }
@@ -24,8 +23,7 @@ fn p8_every_vector_of_a_burst_is_promoted_in_order() {
 
 #[test]
 fn p8_the_oldest_beyond_256_are_dropped_with_a_warning() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     for number in 1..=300 {
         fixture.set_vector("dev", &format!("menu:{number}"));
     }
@@ -53,9 +51,7 @@ fn p8_a_burst_before_the_first_reconcile_is_kept() {
 
 #[test]
 fn p8_vectors_while_following_another_source_are_skipped() {
-    let fixture = Fixture::gated();
-    fixture.set_vector("dev", "menu:1");
-    fixture.settle(GATED);
+    let fixture = Fixture::awaiting_approval("menu:1");
     let point = |kind: &str, name: &str, landscape: Option<&str>| {
         fixture.edit_config(GATED, json!({"spec": {"source": {"kind": kind, "name": name, "landscape": landscape}}}));
         fixture.settle(GATED);
@@ -71,8 +67,7 @@ fn p8_vectors_while_following_another_source_are_skipped() {
 
 #[test]
 fn p8_consumed_vectors_leave_the_inbox_without_a_warning() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     for number in 1..=300 {
         fixture.set_vector("dev", &format!("menu:{number}"));
         if number % 100 == 0 {
@@ -105,8 +100,7 @@ fn p8_each_config_is_warned_of_its_own_losses_once() {
 
 #[test]
 fn p8_after_a_restart_only_the_present_vector_is_known() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     for number in 1..=3 {
         fixture.set_vector("dev", &format!("menu:{number}"));
     }
@@ -129,8 +123,7 @@ fn p8_vectors_older_than_the_config_are_skipped() {
 
 #[test]
 fn p8_a_deleted_candidate_is_not_recreated() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     for number in 1..=3 {
         fixture.set_vector("dev", &format!("menu:{number}"));
     }
@@ -142,8 +135,7 @@ fn p8_a_deleted_candidate_is_not_recreated() {
 
 #[test]
 fn p8_a_source_version_from_the_future_drops_no_candidate() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     let forged = promotion(GATED, 1).following("eu", "dev").to("eu", "test").of("bread:1").gated();
     forged.annotated(annotation::SOURCE_VERSION, "any/999999999").into(&fixture);
     fixture.settle(GATED);
@@ -157,8 +149,7 @@ fn p8_a_source_version_from_the_future_drops_no_candidate() {
 
 #[test]
 fn p8_a_vector_replaced_right_after_a_takeover_is_kept() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     fixture.set_vector("dev", "menu:a");
     fixture.inbox.take_over();
     fixture.set_vector("dev", "menu:b");
@@ -170,9 +161,7 @@ fn p8_a_vector_replaced_right_after_a_takeover_is_kept() {
 
 #[test]
 fn p8_an_unrelated_change_of_the_source_adds_no_candidate() {
-    let fixture = Fixture::gated();
-    fixture.set_vector("dev", "menu:1");
-    fixture.settle(GATED);
+    let fixture = Fixture::awaiting_approval("menu:1");
     fixture.delete::<VectorPromotion>(PROJECT, "dev-to-test-1");
     fixture.set_vector("dev", "menu:2");
     fixture.settle(GATED);
@@ -205,8 +194,7 @@ fn p8_vectors_are_kept_only_for_approval_and_until_consumed() {
 
 #[test]
 fn p8_a_noisy_source_evicts_only_its_own_candidates() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     fixture.set_vector("dev", "menu:1");
     fixture.set_vector("dev", "menu:2");
     for number in 0..40 {

@@ -5,7 +5,7 @@ use konfidence_types::{Landscape, SourceRef, Stage, TargetRef, VectorPromotion, 
 use kube::core::ResourceExt;
 use serde_json::{Value, json};
 
-use super::fixture::{AUTO, Fixture, GATED, MANAGED, PROJECT, at, promotion};
+use super::fixture::{AUTO, Fixture, GATED, MANAGED, PROJECT, at};
 use crate::promotion::{Action, Phase, WritePhase};
 
 const FIRST: &str = "menu-to-dev-1";
@@ -16,8 +16,7 @@ fn reference(namespace: &str, name: &str) -> Value {
 
 /// Returns a fixture with a promotion in progress to dev whose status was edited to name another Stage.
 fn edited(namespace: &str, name: &str) -> Fixture {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     fixture.insert::<Stage>(json!({"metadata": {"namespace": "other", "name": "prod"}, "spec": {"vector": "other:1"}}));
     fixture.edit_status::<VectorPromotion>(PROJECT, FIRST, reference(namespace, name));
     fixture
@@ -97,9 +96,7 @@ fn p53_an_invalid_name_is_not_looked_up() {
 /// A writer of the status marks a waiting promotion as started on another project's Stage.
 #[test]
 fn p53_a_forged_start_writes_nothing() {
-    let fixture = Fixture::gated();
-    fixture.set_vector("dev", "menu:1");
-    fixture.settle(GATED);
+    let fixture = Fixture::awaiting_approval("menu:1");
     fixture.insert::<Stage>(json!({"metadata": {"namespace": "other", "name": "prod"}, "spec": {"vector": "other:1"}}));
     let mut status = reference("other", "prod");
     status["conditions"] = json!([{
@@ -117,8 +114,7 @@ fn p53_a_forged_start_writes_nothing() {
 
 #[test]
 fn p53_r9_execution_continues_when_the_landscape_moves_back() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     fixture.namespace("elsewhere", PROJECT, "eu");
     fixture.insert::<Stage>(json!({"metadata": {"namespace": "elsewhere", "name": "dev"}, "spec": {"vector": ""}}));
     fixture.edit_status::<Landscape>(PROJECT, "eu", json!({"namespace": "elsewhere"}));

@@ -79,8 +79,7 @@ fn t6_the_fences_value_changes_with_the_promotions_version() {
 
 #[test]
 fn t7_t8_a_late_resumption_conflicts_with_the_retirement() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     let slow = fixture.plan(AUTO);
     assert_eq!(named(&slow)[0].0, Action::Attempt);
     fixture.wait(301);

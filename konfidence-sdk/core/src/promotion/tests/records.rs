@@ -4,7 +4,7 @@ use konfidence_types::{MAX_SEQUENCE, Stage, VectorPromotion, annotation};
 use kube::core::ResourceExt;
 use serde_json::{Value, json};
 
-use super::fixture::{AUTO, Fixture, MANAGED, PROJECT, at, promotion};
+use super::fixture::{AUTO, Fixture, MANAGED, PROJECT, at};
 use crate::promotion::{Phase, Refusal};
 use crate::store::Key;
 
@@ -78,8 +78,7 @@ fn p54_an_unreadable_own_entry_blocks_until_it_is_corrected() {
 
 #[test]
 fn p54_nothing_is_retired_on_a_record_that_does_not_parse() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     set_records(&fixture, &format!(r#"{{"{AUTO}": {{}}}}"#));
     let before = fixture.stage("dev");
     fixture.wait(301);

@@ -72,8 +72,7 @@ fn p58_s6_only_a_new_refusal_replaces_the_stored_message() {
 
 /// Sets each vector on dev while the next `refused` creations are refused. Returns the fixture after one reconcile.
 fn burst(vectors: &[&str], refused: usize) -> Fixture {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     refuse::<VectorPromotion>(&fixture, Verb::Create, refused);
     for vector in vectors {
         fixture.set_vector("dev", vector);
@@ -256,8 +255,7 @@ fn fails_pass(fixture: &Fixture, config: &str, verb: Verb) -> bool {
 
 #[test]
 fn p58_a_lasting_outage_is_reported_and_loses_no_candidate() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     fixture.set_vector("dev", "menu:1");
     fixture.set_vector("dev", "menu:2");
     for _ in 0..3 {
@@ -280,8 +278,7 @@ fn p58_a_lasting_outage_is_reported_and_loses_no_candidate() {
 /// A finish precedes `Ready` in the plan.
 #[test]
 fn p58_a_finish_that_keeps_failing_is_reported() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     fixture.write_record("menu-to-dev-1");
     assert!(fails_pass(&fixture, AUTO, Verb::PatchStatus));
     fixture.wait(30);

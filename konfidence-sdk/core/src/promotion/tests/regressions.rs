@@ -12,8 +12,7 @@ use crate::store::{Key, ObjectRef, Version};
 
 #[test]
 fn s5_a_record_is_evidence_even_after_its_config_is_deleted() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     // A controller wrote the Stage for it, as a member of the config, and died.
     fixture.write_record("menu-to-dev-1");
     fixture.set_vector("dev", "menu:1");

@@ -110,9 +110,7 @@ fn r5_a_success_restored_without_status_does_not_roll_back() {
 #[test]
 fn r5_a_backup_older_than_the_stage_does_not_roll_it_back() {
     for (owner, keeps_status) in [(Owner::Lost, false), (Owner::Lost, true), (Owner::Renewed, false)] {
-        let fixture = Fixture::gated();
-        fixture.set_vector("dev", "menu:1");
-        fixture.settle(GATED);
+        let fixture = Fixture::awaiting_approval("menu:1");
         // At the time of the backup the first is approved but not executed.
         fixture.approve("dev-to-test-1");
         let backup = backup(&fixture, GATED, keeps_status);
@@ -290,9 +288,7 @@ fn p63_a_restored_vector_runs_only_if_the_source_has_it() {
 
 #[test]
 fn p63_an_approved_promotion_waits_for_its_config() {
-    let fixture = Fixture::gated();
-    fixture.set_vector("dev", "menu:1");
-    fixture.settle(GATED);
+    let fixture = Fixture::awaiting_approval("menu:1");
     let backup = backup(&fixture, GATED, false);
     restore(&fixture, &backup, Owner::Lost);
     fixture.approve("dev-to-test-1");

@@ -30,8 +30,7 @@ fn p55_a_start_is_dated_by_its_own_decision() {
 
 #[test]
 fn p55_a_pass_ends_after_32_decisions_and_is_requeued() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     for number in 1..=40 {
         fixture.set_vector("dev", &format!("menu:{number}"));
     }
@@ -158,8 +157,7 @@ fn p55_heavily_skewed_controllers_record_a_failed_fence_once() {
 
 #[test]
 fn p37_a_failed_fence_is_one_attempt_while_the_clock_runs() {
-    let fixture = Fixture::initialised();
-    promotion(AUTO, 1).in_progress().into(&fixture);
+    let fixture = Fixture::executing();
     fixture.wait(300);
     fixture.store.fail_next::<konfidence_types::Stage>(crate::store::Verb::Patch, crate::store::Fault::Forbidden);
     fixture.reconcile_by(&Slow(fixture.clock.clone(), 1), AUTO).unwrap();

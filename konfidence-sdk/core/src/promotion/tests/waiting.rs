@@ -10,8 +10,7 @@ use crate::store::{Fault, Verb};
 
 #[test]
 fn p56_beyond_256_the_lowest_waiting_is_superseded() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     for number in 1..=258 {
         fixture.set_vector("dev", &format!("menu:{number}"));
         fixture.settle(GATED);
@@ -27,8 +26,7 @@ fn p56_beyond_256_the_lowest_waiting_is_superseded() {
 
 #[test]
 fn p56_a_creation_trims_the_queue_but_keeps_approved_ones() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     promotion(GATED, 1).gated().approved().to("eu", "nowhere").into(&fixture);
     for sequence in 2..=300 {
         promotion(GATED, sequence).gated().to("eu", "test").into(&fixture);
@@ -41,8 +39,7 @@ fn p56_a_creation_trims_the_queue_but_keeps_approved_ones() {
 
 #[test]
 fn p56_p58_a_refused_creation_supersedes_nothing() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     for sequence in 1..=256 {
         promotion(GATED, sequence).gated().to("eu", "test").into(&fixture);
     }
@@ -70,8 +67,7 @@ fn p56_the_floor_is_computed_once_per_decision() {
 
 #[test]
 fn p48_explain_shows_ten_the_acting_one_and_the_count() {
-    let fixture = Fixture::gated();
-    fixture.settle(GATED);
+    let fixture = Fixture::initialised_gated();
     promotion(GATED, 1).in_progress().into(&fixture);
     for sequence in 2..=40 {
         promotion(GATED, sequence).gated().to("eu", "test").into(&fixture);

@@ -12,7 +12,7 @@ use konfidence_sdk_core::kernel::{Reconciler, Runner};
 use konfidence_sdk_core::registry::{
     Access, Artifact, Digest, FakeCryptography, Location, MemoryRegistry, RegistryExt, media_type,
 };
-use konfidence_sdk_core::store::{Key, MemoryStore, Object, ObjectStore, Patch, Query, Version};
+use konfidence_sdk_core::store::{Key, MemoryStore, Object, ObjectStore, Patch, Query, Version, fixture};
 use konfidence_types::pipeline::{Conditions, Order, Preparation, Product, Registry};
 use serde_json::{Value, json};
 
@@ -148,7 +148,7 @@ impl Bakery {
     }
 
     pub(crate) fn delete<K: Object>(&mut self, name: &str) {
-        block_on(self.store.delete(&key::<K>(name), &Version::of(&*self.get::<K>(name)).into())).unwrap();
+        fixture::delete(&self.store, &key::<K>(name));
         self.settle();
     }
 
