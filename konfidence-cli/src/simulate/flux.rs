@@ -2,6 +2,7 @@
 //!
 //! So the real domain `application` takes a vector through its phases.
 
+use konfidence_sdk::sim::flux::{self, Outcome};
 use konfidence_types::deployer::{APPLICATION_MANAGER, APPLICATION_OBJECT, HelmRelease, Kustomization, OciRepository};
 use konfidence_types::label::MANAGED_BY;
 use kube::ResourceExt;
@@ -41,30 +42,19 @@ pub(super) async fn install(cluster: &Simulated) -> Result<(), Failure> {
 /// Reports on every object of an application whose report is not current.
 pub(super) async fn pass(cluster: &Simulated) -> Result<(), Failure> {
     let kinds = watched();
-    let sources = cluster.list(&kinds[0]).await?;
+    let sources: Vec<Value> = cluster.list(&kinds[0]).await?.iter().map(|source| json!(source)).collect();
     for kind in &kinds {
         for object in cluster.list(kind).await? {
-            let (spec, generation) = (&object.data["spec"], json!(object.metadata.generation));
+            let stored = json!(object);
             let is_ours = object.labels().get(MANAGED_BY).is_some_and(|manager| manager == APPLICATION_MANAGER);
-            let is_named = |name: String| spec["sourceRef"]["name"] == name || spec["chartRef"]["name"] == name;
-            let source = sources.iter().find(|it| it.namespace() == object.namespace() && is_named(it.name_any()));
-            let digest = &source.unwrap_or(&object).data["spec"]["ref"]["digest"];
-            if is_ours && !digest.is_null() && object.data["status"]["observedGeneration"] != generation {
-                let mut conditions =
-                    cluster.conditions(&object, &Value::Null, ["Ready", "Healthy"], "Flux is simulated");
-                if object.name_any().starts_with(&format!("{APPLICATION_OBJECT}-copy-")) {
-                    let ready = &mut conditions[0];
-                    (ready["status"], ready["reason"], ready["message"]) =
-                        ("False".into(), "BuildFailed".into(), NO_PODS.into());
-                }
-                let status = json!({
-                    "conditions": conditions,
-                    "observedGeneration": generation,
-                    "artifact": {"revision": digest},
-                    "lastAttemptedRevision": digest,
-                    "lastAttemptedRevisionDigest": digest,
-                });
-                cluster.report(kind, &object, status).await?;
+            // A source that is reported on causes another pass, so users never see an object that waits for it.
+            if !is_ours || !flux::is_due(&stored) || !flux::applies(&stored, &sources) {
+                continue;
+            }
+            let is_copy = object.name_any().starts_with(&format!("{APPLICATION_OBJECT}-copy-"));
+            let outcome = if is_copy { Outcome::DoesNotBuild(NO_PODS) } else { Outcome::Succeeds };
+            if let Some(mut patch) = flux::reconcile(&stored, &sources, outcome, cluster.clock.now()) {
+                cluster.report(kind, &object, patch["status"].take()).await?;
             }
         }
     }

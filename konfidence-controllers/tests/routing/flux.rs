@@ -1,4 +1,5 @@
-//! A stand-in for Flux and the kubelet: each workload gets a Service and a web server, until it is deleted.
+//! The stand-in for Flux on an API server, with one for the kubelet: each workload gets a Service and a web server,
+//! until it is deleted.
 //!
 //! It serves the tests that stop the controllers after a chosen write or restart the API server. `tests/node` has the real Flux.
 
@@ -13,7 +14,9 @@ use http::HeaderMap;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use konfidence_registry::HttpRegistry;
+use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::registry::{Keyring, Logins, Reference, RegistryExt};
+use konfidence_sdk::sim::flux;
 use konfidence_sdk::store::Object;
 use konfidence_sdk::types::deployer::{HelmRelease, Kustomization, OciRepository};
 use kube::api::{ListParams, Patch, PatchParams, PostParams};
@@ -86,18 +89,16 @@ impl Flux {
 }
 
 impl Workload {
-    /// Returns the name of the source, and the version.
-    async fn pull(&self, client: &Client, spec: &Value) -> Outcome<(String, String)> {
-        let source = spec["sourceRef"]["name"].as_str().or(spec["chartRef"]["name"].as_str()).unwrap();
-        let source = api::<OciRepository>(client).get(source).await?;
+    /// Returns the version that `spec` runs from `source`.
+    async fn pull(&self, source: &OciRepository, spec: &Value) -> Outcome<String> {
         let Self::HelmRelease(logins) = self else {
-            return Ok((source.name_any(), source.as_ref().spec["ref"]["tag"].as_str().unwrap().to_owned()));
+            return Ok(source.as_ref().spec["ref"]["tag"].as_str().unwrap().to_owned());
         };
         let [repository, tag] = ["repository", "tag"].map(|field| spec["values"]["image"][field].as_str().unwrap());
         let image: Reference = format!("http://{repository}@{}", tag.split_once('@').unwrap().1).parse()?;
         let (registry, at) = (HttpRegistry::default(), logins.location(&image));
         let (_, manifest) = registry.read_manifest(&at, &image.digest().unwrap().into()).await?;
-        Ok((source.name_any(), String::from_utf8(registry.read_blob(&at, &manifest.layers[0]).await?.into())?))
+        Ok(String::from_utf8(registry.read_blob(&at, &manifest.layers[0]).await?.into())?)
     }
 }
 
@@ -110,9 +111,10 @@ where
     for (id, (_, running)) in &mut *backends.lock().unwrap() {
         running.take_if(|_| !listed.iter().any(|it| it.name_any() == *id));
     }
-    for object in listed.iter().filter(|it| json!(it)["status"]["conditions"][0].is_null()) {
+    for object in listed.iter().filter(|object| flux::is_due(&json!(object))) {
         let (id, spec) = (object.name_any(), json!(object)["spec"].take());
-        let (source, version) = workload.pull(client, &spec).await?;
+        let source = api::<OciRepository>(client).get(flux::source_name(&json!(object)).unwrap()).await?;
+        let version = workload.pull(&source, &spec).await?;
         if !backends.lock().unwrap().contains_key(&id) {
             // A port is never used twice, so that a request for a retired vector cannot reach another.
             let port = 9000 + u16::try_from(backends.lock().unwrap().len()).unwrap();
@@ -139,8 +141,8 @@ where
             "ports": [{"name": "http", "port": port}],
         });
         create::<EndpointSlice>(client, slice).await?;
-        report_ready::<OciRepository>(client, &source).await?;
-        report_ready::<K>(client, &id).await?;
+        let source = report_ready(client, &source, &[]).await?;
+        report_ready(client, object, &[source]).await?;
     }
     Ok(())
 }
@@ -152,14 +154,16 @@ async fn create<K: Object<Scope = NamespaceResourceScope>>(client: &Client, obje
     }
 }
 
-async fn report_ready<K: Object<Scope = NamespaceResourceScope>>(client: &Client, name: &str) -> Outcome {
-    let ready = json!({
-        "type": "Ready", "status": "True", "reason": "Succeeded", "message": "", "observedGeneration": 1,
-        "lastTransitionTime": "2026-09-01T06:00:00Z",
-    });
-    let status = Patch::Merge(json!({"status": {"conditions": [ready]}}));
-    api::<K>(client).patch_status(name, &PatchParams::default().validation_strict(), &status).await?;
-    Ok(())
+/// Returns the object with its new status.
+async fn report_ready<K>(client: &Client, object: &K, sources: &[Value]) -> Outcome<Value>
+where
+    K: Object<Scope = NamespaceResourceScope>,
+{
+    let Some(patch) = flux::reconcile(&json!(object), sources, flux::Outcome::Succeeds, SystemClock.now()) else {
+        return Ok(json!(object));
+    };
+    let strict = PatchParams::default().validation_strict();
+    Ok(json!(api::<K>(client).patch_status(&object.name_any(), &strict, &Patch::Merge(patch)).await?))
 }
 
 /// Starts a web server that answers with its version, its vector id, and all values of the two headers.

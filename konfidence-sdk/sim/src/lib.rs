@@ -41,6 +41,8 @@
 pub mod argocd;
 mod audit;
 mod deprecated;
+#[doc(hidden)]
+pub mod flux;
 #[cfg(feature = "internal")]
 #[doc(hidden)]
 pub mod internal;

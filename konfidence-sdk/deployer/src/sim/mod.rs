@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk_core::store::engine::ChangeType;
 use konfidence_sdk_core::store::{Key, MemoryStore};
+use konfidence_sdk_sim::flux::{self, Outcome};
 use konfidence_sdk_sim::{Checker, Cluster, Observed, Plug, Scenario, Survey, Violation, violates};
 use konfidence_types::delivery::{DeploymentTarget, StageVersion, VectorDeployment};
 use konfidence_types::deployer::{Kustomization, TEMPLATE_KEY, TEMPLATE_LABEL};
@@ -90,14 +91,13 @@ impl Plug for Templates {
     }
 
     fn next_tick(&self, cluster: &Cluster) -> Option<Timestamp> {
-        let is_new = |it: &Value| it["status"]["observedGeneration"] != it["metadata"]["generation"];
-        cluster.get(&key::<Kustomization>()).filter(|it| is_new(it.json())).map(|_| cluster.now())
+        cluster.get(&key::<Kustomization>()).filter(|object| flux::is_due(object.json())).map(|_| cluster.now())
     }
 
     fn tick(&mut self, cluster: &Cluster, _: usize) -> Option<String> {
-        let generation = cluster.get(&key::<Kustomization>())?.json()["metadata"]["generation"].clone();
-        let status = json!({"conditions": [{"type": "Ready", "status": "True"}], "observedGeneration": generation});
-        cluster.patch(&key::<Kustomization>(), &json!({"status": status}))
+        let object = cluster.get(&key::<Kustomization>())?;
+        let patch = flux::reconcile(object.json(), &[], Outcome::Succeeds, cluster.now())?;
+        cluster.patch(&key::<Kustomization>(), &patch)
     }
 
     fn heal(&mut self, _: &Scenario<Self>, cluster: &Cluster) {

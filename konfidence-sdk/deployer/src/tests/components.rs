@@ -41,7 +41,7 @@ fn r89_the_vector_is_read_only_until_it_is_recorded() {
     assert_eq!(world.get::<OciRepository>(ID)["spec"]["url"], expected);
 
     registry.take_requests();
-    world.flux_says::<OciRepository>("True");
+    world.flux_says::<OciRepository>(Succeeds);
     assert_eq!((world.state(), registry.take_requests().len()), ("True/VectorDeployed".into(), 0));
     world.delete::<OciRepository>(ID);
     world.pass();

@@ -9,24 +9,24 @@ fn r81_r82_a_deleted_object_has_to_become_ready_again() {
     assert_eq!(world.state(), "False/Deploying");
     assert_eq!(world.written(), ["VectorDeployment", "Kustomization"]);
     assert_eq!(world.events.reasons(), ["VectorNotDeployed", "ObjectCreated"]);
-    world.flux_says::<Kustomization>("True");
+    world.flux_says::<Kustomization>(Succeeds);
     assert_eq!(world.state(), "True/VectorDeployed");
 }
 
 #[test]
 fn r82_flux_turns_a_vector_back_only_by_ready_false() {
     let world = World::running();
-    for (ready, expected) in [("Unknown", "True"), ("False", "False"), ("Unknown", "False"), ("True", "True")] {
-        world.flux_says::<Kustomization>(ready);
-        assert!(world.state().starts_with(expected), "{ready}");
+    for (outcome, expected) in [(Runs, "True"), (FAILS, "False"), (Runs, "False"), (Succeeds, "True")] {
+        world.flux_says::<Kustomization>(outcome);
+        assert!(world.state().starts_with(expected), "{outcome:?}");
     }
-    world.flux_says::<Kustomization>("False");
-    world.flux_says::<OciRepository>("False");
+    world.flux_says::<Kustomization>(FAILS);
+    world.flux_says::<OciRepository>(FAILS);
     world.pass();
-    assert_eq!(world.deployed("message"), format!("OCIRepository {ID} is not ready: Seen: so it is"));
+    assert_eq!(world.deployed("message"), format!("OCIRepository {ID} is not ready: OCIArtifactPullFailed: so it is"));
 
-    world.flux_says::<OciRepository>("True");
-    world.flux_says::<Kustomization>("True");
+    world.flux_says::<OciRepository>(Succeeds);
+    world.flux_says::<Kustomization>(Succeeds);
     world.patch::<Kustomization>(ID, json!({"spec": {"suspend": false}}));
     assert_eq!(world.state(), "False/Deploying", "Ready is that of an earlier generation");
 }
@@ -35,7 +35,7 @@ fn r82_flux_turns_a_vector_back_only_by_ready_false() {
 fn r82_a_source_that_has_its_artifact_outlasts_an_outage() {
     let world = World::running();
     world.patch::<OciRepository>(ID, json!({"status": {"artifact": {}}}));
-    world.flux_says::<OciRepository>("False");
+    world.flux_says::<OciRepository>(FAILS);
     let waits = json!({"type": "Ready", "status": "False", "reason": "SourceNotReady"});
     world.patch::<Kustomization>(ID, json!({"status": {"conditions": [waits]}}));
     assert_eq!((world.state(), world.written()), ("True/VectorDeployed".into(), vec![]));
@@ -45,13 +45,14 @@ fn r82_a_source_that_has_its_artifact_outlasts_an_outage() {
 fn r82_a_failure_stays_in_the_message_during_the_next_attempt() {
     let world = World::with(&[APPLY]);
     world.pass();
-    world.flux_says::<Kustomization>("False");
+    world.flux_says::<Kustomization>(FAILS);
     world.pass();
     world.written();
-    world.patch::<Kustomization>(ID, json!({"status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}}));
+    world.flux_says::<Kustomization>(Runs);
     world.pass();
     assert!(
-        world.written().is_empty() && world.deployed("message").contains("Seen: so it is; see its pods with `kubectl")
+        world.written().is_empty()
+            && world.deployed("message").contains("HealthCheckFailed: so it is; see its pods with `kubectl")
     );
 }
 
@@ -87,8 +88,8 @@ fn r94_flux_stops_waiting_for_a_superseded_vector() {
     assert_eq!(world.get::<Kustomization>(ID)["spec"], json!({"prune": true}));
     assert_eq!(world.get::<HelmRelease>(ID)["spec"]["upgrade"]["disableWait"], true);
     assert!(world.get::<OciRepository>(ID).is_null(), "what a user has deleted stays so");
-    world.flux_says::<Kustomization>("True");
-    world.flux_says::<HelmRelease>("True");
+    world.flux_says::<Kustomization>(Succeeds);
+    world.flux_says::<HelmRelease>(Succeeds);
     assert_eq!(world.state(), "False/Superseded");
 }
 
@@ -96,7 +97,7 @@ fn r94_flux_stops_waiting_for_a_superseded_vector() {
 fn r95_a_failing_source_is_tried_every_30_seconds() {
     let world = World::with(&[SOURCE]);
     world.pass();
-    world.flux_says::<OciRepository>("False");
+    world.flux_says::<OciRepository>(FAILS);
     world.pass();
     world.written();
     for (seconds, writes) in [(29, 0), (1, 1), (29, 0), (1, 1)] {

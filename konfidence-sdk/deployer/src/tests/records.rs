@@ -20,7 +20,7 @@ fn r91_a_deployed_vector_keeps_its_objects() {
 fn r91_a_correction_reaches_a_vector_that_has_not_run() {
     let world = World::with(&[SOURCE]);
     world.pass();
-    world.flux_says::<OciRepository>("True");
+    world.flux_says::<OciRepository>(Succeeds);
     world.set_template(&[&SOURCE.replace("url: a", "url: b")]);
     assert_eq!(world.state(), "False/Deploying", "it was ready with the earlier spec");
     assert_eq!(world.get::<OciRepository>(ID)["spec"]["url"], "b");
@@ -57,10 +57,10 @@ fn r92_a_vector_counts_as_deployed_only_once_it_is_pinned() {
     let (world, digest) = (World::with(&[SOURCE]), Digest::of(b"rye").to_string());
     world.pass();
     world.patch::<OciRepository>(ID, json!({"status": {"artifact": {"revision": format!("1.0.0@{digest}")}}}));
-    world.flux_says::<OciRepository>("True");
+    world.flux_says::<OciRepository>(Succeeds);
     assert_eq!(world.state(), "False/Deploying");
     assert_eq!(world.get::<OciRepository>(ID)["spec"]["ref"], json!({"digest": digest}));
-    world.flux_says::<OciRepository>("True");
+    world.flux_says::<OciRepository>(Succeeds);
     assert_eq!(world.state(), "True/VectorDeployed");
 }
 

@@ -1,25 +1,26 @@
 //! One VectorDeployment in `eu` with a template, and what the admin, Flux and Argo CD do.
 
-use std::sync::Arc;
-
 use futures::FutureExt;
 use futures::executor::block_on;
 use jiff::SignedDuration;
 pub(super) use k8s_openapi::api::core::v1::ConfigMap;
 pub(super) use konfidence_types::delivery::{DeploymentTarget, VectorDeployment};
 pub(super) use konfidence_types::deployer::{Application, HelmRelease, Kustomization, OciRepository};
-pub(super) use serde_json::{Value, json};
+pub(super) use serde_json::json;
 
 use crate::Deployer;
-use konfidence_sdk_core::clock::ManualClock;
+use konfidence_sdk_core::clock::{Clock, ManualClock};
 use konfidence_sdk_core::event::RecordedEvents;
 use konfidence_sdk_core::kernel::{Due, Fact, Outcome, Reconciler};
-use konfidence_sdk_core::store::engine::{Collector, Engine, Options};
+pub(super) use konfidence_sdk_core::store::fixture::NamedObjects;
+use konfidence_sdk_core::store::fixture::{store_with_manual_collector, text};
 pub(super) use konfidence_sdk_core::store::{Fault, Verb};
-use konfidence_sdk_core::store::{
-    FaultyStore, Key, MemoryStore, Object, ObjectStore, Patch, Precondition, RecordingStore, Version,
-};
+use konfidence_sdk_core::store::{FaultyStore, Key, MemoryStore, Object, RecordingStore};
+use konfidence_sdk_sim::flux;
+pub(super) use konfidence_sdk_sim::flux::Outcome::{Runs, Succeeds};
 
+/// A failure whose message has several lines, as those of Flux often do.
+pub(super) const FAILS: flux::Outcome<'_> = flux::Outcome::Fails("so\nit is\n");
 pub(super) const ID: &str = "dev-454d9sd667v7z";
 pub(super) const RECORD: &str = "eu.dev-454d9sd667v7z";
 pub(super) const SOURCE: &str =
@@ -38,9 +39,14 @@ pub(super) struct World {
     controller: Reconciler<Deployer>,
 }
 
-/// Returns where objects of `K` are.
-fn key<K: Object>(name: &str) -> Key<K> {
-    Key::new(if K::kind(&()) == "ConfigMap" { "konfidence-system" } else { "eu" }, name)
+impl NamedObjects for World {
+    fn memory(&self) -> &MemoryStore {
+        &self.store
+    }
+
+    fn key<K: Object>(&self, name: &str) -> Key<K> {
+        Key::new(if K::kind(&()) == "ConfigMap" { "konfidence-system" } else { "eu" }, name)
+    }
 }
 
 impl World {
@@ -50,9 +56,7 @@ impl World {
     }
 
     pub(super) fn of(deployer: Deployer, vector: &str, objects: &[&str]) -> Self {
-        let clock = ManualClock::new("2026-09-01T06:00:00Z".parse().unwrap());
-        let options = Options { collector: Collector::OnRequest, ..Options::new(Arc::new(clock.clone())) };
-        let store = MemoryStore::over(Engine::new(options));
+        let (store, clock) = store_with_manual_collector("2026-09-01T06:00:00Z".parse().unwrap());
         let faults = FaultyStore::new(store.clone(), 0);
         let (requests, events) = (RecordingStore::new(faults.clone()), RecordedEvents::default());
         let controller = deployer.over(requests.clone()).with_clock(clock.clone()).with_events(events.clone());
@@ -75,8 +79,8 @@ impl World {
     pub(super) fn running() -> Self {
         let world = Self::with(&[SOURCE, APPLY]);
         world.pass();
-        world.flux_says::<OciRepository>("True");
-        world.flux_says::<Kustomization>("True");
+        world.flux_says::<OciRepository>(Succeeds);
+        world.flux_says::<Kustomization>(Succeeds);
         assert_eq!(world.state(), "True/VectorDeployed");
         assert_eq!(world.events.reasons(), ["ObjectCreated", "ObjectCreated", "VectorDeployed"]);
         let written = ["VectorDeployment", "ConfigMap", "OCIRepository", "Kustomization", "VectorDeployment"];
@@ -94,31 +98,9 @@ impl World {
         self.patch::<ConfigMap>("web", json!({"data": {"objects.yaml": objects.join("\n---\n")}}));
     }
 
-    pub(super) fn create<K: Object>(&self, name: &str, mut object: Value) {
-        json_patch::merge(&mut object, &json!({"metadata": {"namespace": key::<K>(name).namespace(), "name": name}}));
-        self.store.insert_raw::<K>(object).unwrap();
-    }
-
-    /// Returns the JSON of an object; null if it does not exist.
-    pub(super) fn get<K: Object>(&self, name: &str) -> Value {
-        let stored = self.store.collection::<K>().get(key::<K>(name).namespace(), name);
-        stored.map(|it| it.json().clone()).unwrap_or_default()
-    }
-
-    pub(super) fn patch<K: Object>(&self, name: &str, merge: Value) {
-        let (key, is_status) = (key::<K>(name), merge.get("status").is_some());
-        let patch = Patch::new(Version::of_json(&self.get::<K>(name)), merge);
-        block_on(if is_status { self.store.patch_status(&key, &patch) } else { self.store.patch(&key, &patch) })
-            .unwrap();
-    }
-
-    pub(super) fn delete<K: Object>(&self, name: &str) {
-        block_on(self.store.delete(&key::<K>(name), &Precondition::NONE)).unwrap();
-    }
-
     /// Runs a pass. If that starts to read the vector, runs that job and the pass after it too.
     pub(super) fn pass(&self) -> Outcome {
-        let mut outcome = block_on(self.controller.reconcile(&key(ID))).unwrap();
+        let mut outcome = block_on(self.controller.reconcile(&self.key(ID))).unwrap();
         while let Some(due) = self.controller.domain().background.next().now_or_never() {
             match due {
                 Due::Job(job) => block_on(job),
@@ -141,7 +123,7 @@ impl World {
     }
 
     pub(super) fn deployed(&self, field: &str) -> String {
-        self.get::<VectorDeployment>(ID)["status"]["conditions"][0][field].as_str().unwrap_or_default().into()
+        text(&self.get::<VectorDeployment>(ID)["status"]["conditions"][0][field]).into()
     }
 
     /// Takes the kinds of the objects that were written since the last call.
@@ -151,14 +133,14 @@ impl World {
         written
     }
 
-    /// Lets Flux report `Ready` on the current generation of an object.
-    pub(super) fn flux_says<K: Object>(&self, status: &str) {
-        let generation = &self.get::<K>(ID)["metadata"]["generation"];
-        let ready = json!({"type": "Ready", "status": status, "reason": "Seen", "message": "so\nit is\n", "observedGeneration": generation});
-        self.patch::<K>(ID, json!({"status": {"conditions": [ready]}}));
+    /// Lets Flux report on the current generation of an object.
+    pub(super) fn flux_says<K: Object>(&self, outcome: flux::Outcome<'_>) {
+        if let Some(patch) = flux::reconcile(&self.get::<K>(ID), &[], outcome, self.clock.now()) {
+            self.patch::<K>(ID, patch);
+        }
     }
 
     pub(super) fn explain(&self) -> Fact {
-        block_on(self.controller.explain(&key(ID))).unwrap()
+        block_on(self.controller.explain(&self.key(ID))).unwrap()
     }
 }

@@ -1,4 +1,4 @@
-//! A world whose Stage `prod` is updated in place, with a Flux that writes down what it applies.
+//! A world whose Stage `prod` is updated in place, with a list of what the stand-in for Flux applies.
 //!
 //! `tests/node` shows the same releases with the real Flux.
 
@@ -11,6 +11,7 @@ use konfidence_sdk::deployer::VectorSource;
 use konfidence_sdk::registry::application::{ARTIFACT, CONFIG};
 use konfidence_sdk::registry::vector::{Component, Content, Format, Vector};
 use konfidence_sdk::registry::{Artifact, Bytes, Descriptor, Digest, Manifest, MemoryRegistry, Reference};
+use konfidence_sdk::sim::flux::{self, Outcome};
 use konfidence_sdk::store::{Namespace, Object};
 use konfidence_types::VectorTemplate;
 use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget};
@@ -149,49 +150,36 @@ impl Landscape {
     }
 
     fn version_of(&self, object: &Value) -> u32 {
-        self.versions[source_of(object)]
+        self.versions[flux::source_name(object).unwrap()]
     }
 
     fn reconcile<K: Object>(&mut self) {
-        for object in self.world.all::<K>() {
-            let (spec, generation) = (&object["spec"], &object["metadata"]["generation"]);
-            if object["status"]["observedGeneration"] == *generation
-                || spec["suspend"] == true
-                || spec["serviceAccountName"].is_null()
-            {
-                continue;
-            }
-            let part = match spec["upgrade"]["disableHooks"].as_bool() {
-                Some(is_without) => Some(if is_without { "chart without hooks" } else { "chart" }),
-                None => spec["path"].as_str().and_then(|path| path.rsplit('/').next()),
-            };
+        let sources = self.world.all::<OciRepository>();
+        let is_ours = |object: &Value| !object["spec"]["serviceAccountName"].is_null();
+        for object in self.world.all::<K>().into_iter().filter(is_ours).filter(flux::is_due) {
+            let part = part_of(&object).filter(|_| flux::applies(&object, &sources));
             let entry = part.map(|part| format!("{} {part}", self.version_of(&object)));
             if entry.as_deref() == Some(self.hanging) {
                 continue;
             }
-            let (has_failed, name) =
-                (entry.as_deref() == Some(self.failing), object["metadata"]["name"].as_str().unwrap());
-            let (status, reason) = match part {
-                _ if !has_failed => ("True", "Succeeded"),
-                Some("chart") => ("False", "UpgradeFailed"),
-                _ => ("False", "HealthCheckFailed"),
-            };
-            let digest = &self.world.get::<OciRepository>(source_of(&object))["spec"]["ref"]["digest"];
-            let status = json!({
-                "conditions": [{"type": "Ready", "status": status, "reason": reason, "message": "as told", "observedGeneration": generation}],
-                "observedGeneration": generation, "lastAttemptedGeneration": generation, "failures": i64::from(has_failed),
-                "artifact": {"revision": digest}, "lastAttemptedRevision": digest, "lastAttemptedRevisionDigest": digest,
-            });
-            self.world.write::<K>(name, json!({"status": status}));
-            let selected = entry.as_ref().and_then(|_| self.pods.apply(&self.world, &object, has_failed));
-            self.applied
-                .extend(entry.map(|entry| entry + &selected.map(|it| format!(" for {it}")).unwrap_or_default()));
+            let has_failed = entry.as_deref() == Some(self.failing);
+            let outcome = if has_failed { Outcome::Fails("as told") } else { Outcome::Succeeds };
+            if let Some(patch) = flux::reconcile(&object, &sources, outcome, self.world.clock.now()) {
+                self.world.write::<K>(object["metadata"]["name"].as_str().unwrap(), patch);
+            }
+            if let Some(entry) = entry {
+                let selected = self.pods.apply(&self.world, &object, has_failed);
+                self.applied.push(selected.map_or(entry.clone(), |copy| format!("{entry} for {copy}")));
+            }
         }
     }
 }
 
-/// A source is its own.
-fn source_of(object: &Value) -> &str {
-    let names = [&object["spec"]["sourceRef"], &object["spec"]["chartRef"], &object["metadata"]];
-    names.iter().find_map(|it| it["name"].as_str()).unwrap()
+/// Returns the part of a release that an object applies. A source has none.
+fn part_of(object: &Value) -> Option<&str> {
+    match object["spec"]["upgrade"]["disableHooks"].as_bool() {
+        Some(true) => Some("chart without hooks"),
+        Some(false) => Some("chart"),
+        None => object["spec"]["path"].as_str()?.rsplit('/').next(),
+    }
 }

@@ -1,5 +1,6 @@
 //! The pods behind the one Service `web` of an application. Whatever Flux applies, that Service has to lead to one version.
 
+use konfidence_sdk::sim::flux;
 use konfidence_types::delivery::{EndpointSlice, Service};
 use konfidence_types::deployer::{COPY_LABEL, Deployment, Kustomization};
 
@@ -37,6 +38,7 @@ impl Pods {
     pub(super) fn apply(&mut self, world: &World, object: &Value, has_failed: bool) -> Option<String> {
         let (name, spec) = (object["metadata"]["name"].as_str().unwrap(), &object["spec"]);
         if let Some(id) = name.strip_prefix("konfidence-copy-").filter(|_| !has_failed) {
+            assert!(flux::prunes_on_deletion(object), "the pods of {id} would outlast their copy");
             let (own, labels) = (format!("web-{id}"), json!({COPY_LABEL: id}));
             let service = json!({"clusterIP": format!("10.0.0.{}", &id[7..]), "ports": [{"port": 80}]});
             world.write::<Service>(&own, json!({"metadata": {"labels": labels}, "spec": service}));

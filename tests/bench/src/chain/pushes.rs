@@ -10,7 +10,9 @@ use std::env;
 use std::time::Duration;
 
 use konfidence_registry::HttpRegistry;
+use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::registry::{Access, Artifact, Digest, Logins, RegistryExt};
+use konfidence_sdk::sim::flux::{self, Outcome};
 use real_apiserver::Role;
 use real_apiserver::network::ADDRESS;
 use real_apiserver::registry::{self, Distribution};
@@ -149,15 +151,18 @@ async fn deploy(api: &mut Connection, release: &Value, port: u16) -> BenchResult
         "ports": [{"name": "http", "port": port}],
     });
     api.post(&format!("/apis/discovery.k8s.io/v1/{LANDSCAPE}/endpointslices"), &slice).await?;
-    let ready = json!({"status": {"conditions": [{
-        "type": "Ready", "status": "True", "reason": "Succeeded", "message": "", "observedGeneration": 1,
-        "lastTransitionTime": "2026-09-01T06:00:00Z",
-    }]}});
-    api.patch(&format!("/apis/source.toolkit.fluxcd.io/v1/{LANDSCAPE}/ocirepositories/{id}/status"), &ready).await?;
+    let source_path = format!("/apis/source.toolkit.fluxcd.io/v1/{LANDSCAPE}/ocirepositories/{id}");
+    let source = serde_json::from_slice(&api.get(&source_path).await?)?;
+    let source = api.patch(&format!("{source_path}/status"), &success_of(&source, &[])?).await?;
+    let ready = success_of(release, &[serde_json::from_slice(&source)?])?;
     // The controllers may see the write before its response arrives here.
     let sent = Instant::now();
     api.patch(&format!("{}/{LANDSCAPE}/{RELEASES}/{id}/status", group(RELEASES)), &ready).await?;
     Ok(sent)
+}
+
+fn success_of(object: &Value, sources: &[Value]) -> BenchResult<Value> {
+    Ok(flux::reconcile(object, sources, Outcome::Succeeds, SystemClock.now()).ok_or("Flux has reported already")?)
 }
 
 /// Sends requests to the edge until the answer has `digest`.
