@@ -26,9 +26,20 @@ pub(crate) fn commands(heading: &str) -> String {
 /// Installs Konfidence, once for all tests.
 pub(crate) fn install() {
     static INSTALLED: LazyLock<Result<String, String>> = LazyLock::new(|| {
-        attempt(&commands("1.").replace("--wait", &format!("--wait --set {}", crate::rollouts::VALUES)))
+        let install = commands("1.").replace("--wait", &format!("--wait --set {}", crate::rollouts::VALUES));
+        attempt(&format!("kubectl get namespace konfidence-system || {{\n{install}}}"))
     });
     INSTALLED.as_ref().unwrap();
+}
+
+/// The tests of applications use this installation too, if it exists before they begin.
+#[test]
+#[ignore = "runs on a node, before the tests that share its installation"]
+fn the_first_commands_install_two_replicas() {
+    install();
+    let ready =
+        "kubectl -n konfidence-system get deployment konfidence-controllers -o jsonpath={.status.readyReplicas}";
+    assert_eq!(run(ready), "2");
 }
 
 #[test]

@@ -15,6 +15,7 @@ mod killer;
 mod project;
 mod rollouts;
 mod shell;
+mod stand_in;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -23,65 +24,80 @@ use std::{env, fs};
 
 use real_node::{Lifetime, Node};
 
-#[test]
-#[ignore = "needs root; `cargo xtask test --cluster` runs it"]
-fn the_chain_runs_on_real_pods() {
-    on_a_node(&[
+/// Declares the tests that start nodes, and lists their filters in `FILTERS`. Each list in brackets gets a node of its own.
+macro_rules! scenarios {
+    ($($(#[$attribute:meta])+ $name:ident: $([$($filter:literal),+ $(,)?]),+;)+) => {
+        $(
+            #[test]
+            $(#[$attribute])+
+            fn $name() {
+                $(on_a_node(&[$($filter),+]);)+
+            }
+        )+
+        const FILTERS: &[&str] = &[$($($($filter),+),+),+];
+    };
+}
+
+scenarios! {
+    /// A template, an update in place and a release side by side share one installation. An agent needs a cluster without one.
+    #[ignore = "needs root; `cargo xtask test --pods` runs it"]
+    each_way_of_releasing_works_on_real_pods:
+        [
+            "guide::the_first_commands_install_two_replicas",
+            "flux::a_new_chart applications::a_new_user applications::side_by_side::users_move",
+        ],
+        ["clusters::guide::an_agent_releases"];
+
+    #[ignore = "needs root; `cargo xtask test --cluster` runs it"]
+    the_chain_runs_on_real_pods: [
         "applications::a_ applications::tenant::",
         "applications::the_applications_outlast_konfidence",
         "flux:: rollouts::a_",
         "guide::the_last_commands_remove_everything",
-    ]);
+    ];
+
+    #[ignore = "needs root; `cargo xtask test --only gateways` runs it"]
+    stages_share_a_gateway_on_real_pods: ["hosts::"];
+
+    #[ignore = "needs root; `cargo xtask test --only side-by-side` runs it"]
+    applications_run_side_by_side_on_real_pods: ["applications::side_by_side::a_"];
+
+    #[ignore = "needs root; `cargo xtask test --only clusters` runs it"]
+    agents_work_for_a_hub_on_real_pods: ["clusters::outages::"], ["clusters::guide::a_new_user"];
+
+    #[ignore = "needs root; `cargo xtask test --only flux` runs it"]
+    the_stand_in_behaves_as_flux: ["stand_in::"];
+
+    #[ignore = "needs root and the image; `cargo xtask test --only image` runs it"]
+    the_image_runs_on_real_pods: ["image::"];
+
+    #[ignore = "needs root; `cargo xtask test --only kills` runs it"]
+    rollouts_survive_kills_on_real_pods: ["rollouts::they_end"], ["applications::side_by_side::it_ends"];
+
+    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    the_time_of_a_rollback: ["rollouts::measure"];
+
+    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    the_times_of_a_push: ["applications::figures::measure_pushes"];
+
+    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    the_times_side_by_side: ["applications::figures::measure_side_by_side"];
 }
 
+/// A test that no filter selects would never run, and a filter that selects nothing would hide a test that was renamed.
 #[test]
-#[ignore = "needs root; `cargo xtask test --only gateways` runs it"]
-fn stages_share_a_gateway_on_real_pods() {
-    on_a_node(&["hosts::"]);
-}
-
-#[test]
-#[ignore = "needs root; `cargo xtask test --only side-by-side` runs it"]
-fn applications_run_side_by_side_on_real_pods() {
-    on_a_node(&["applications::side_by_side::a_"]);
-}
-
-#[test]
-#[ignore = "needs root; `cargo xtask test --only clusters` runs it"]
-fn agents_work_for_a_hub_on_real_pods() {
-    on_a_node(&["clusters::outages::"]);
-    on_a_node(&["clusters::guide::"]);
-}
-
-#[test]
-#[ignore = "needs root and the image; `cargo xtask test --only image` runs it"]
-fn the_image_runs_on_real_pods() {
-    on_a_node(&["image::"]);
-}
-
-#[test]
-#[ignore = "needs root; `cargo xtask test --only kills` runs it"]
-fn rollouts_survive_kills_on_real_pods() {
-    on_a_node(&["rollouts::they_end"]);
-    on_a_node(&["applications::side_by_side::it_ends"]);
-}
-
-#[test]
-#[ignore = "a benchmark that needs root; docs/performance.md has the command"]
-fn the_time_of_a_rollback() {
-    on_a_node(&["rollouts::measure"]);
-}
-
-#[test]
-#[ignore = "a benchmark that needs root; docs/performance.md has the command"]
-fn the_times_of_a_push() {
-    on_a_node(&["applications::figures::measure_pushes"]);
-}
-
-#[test]
-#[ignore = "a benchmark that needs root; docs/performance.md has the command"]
-fn the_times_side_by_side() {
-    on_a_node(&["applications::figures::measure_side_by_side"]);
+fn every_test_of_a_module_is_in_a_scenario() {
+    let listed = Command::new(env::current_exe().unwrap()).args(["--list", "--ignored", "--format=terse"]).output();
+    let listed = String::from_utf8(listed.unwrap().stdout).unwrap();
+    let names = listed.lines().filter_map(|line| line.strip_suffix(": test"));
+    let of_modules: Vec<_> = names.filter(|name| name.contains("::")).collect();
+    let filters: Vec<_> = FILTERS.iter().flat_map(|filters| filters.split(' ')).collect();
+    for name in &of_modules {
+        assert!(filters.iter().any(|filter| name.contains(filter)), "no scenario runs {name}");
+    }
+    for filter in filters {
+        assert!(of_modules.iter().any(|name| name.contains(filter)), "{filter} selects no test");
+    }
 }
 
 /// Runs the tests that each filter selects, side by side, and checks that the node leaves the machine as it was.

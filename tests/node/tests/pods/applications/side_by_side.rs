@@ -80,8 +80,10 @@ pub(super) fn follow_the_guide(go: &str) {
     let [push, preview, release] = blocks_of(PAGE, "2.", "sh")[..] else { panic!("the section has changed") };
     let ask = "kubectl get --raw /api/v1/namespaces/shop-dev/services/web:80/proxy/";
     run(&[go, blocks_of(PAGE, "1.", "sh")[0], push].concat());
-    let status = until("konfidence status -n shop", "check answers has passed");
-    assert!(status.contains("side by side: cart, web") && status.contains("3 verify: now"), "{status}");
+    // The check can pass a moment before the deployer has seen that the pods are ready.
+    until("konfidence status -n shop", "check answers has passed");
+    let status = until("konfidence status -n shop", "3 verify: now");
+    assert!(status.contains("side by side: cart, web") && status.contains("check answers has passed"), "{status}");
     let opened =
         run(&format!("timeout 1m {} & curl -s --retry 20 --retry-connrefused localhost:8080; kill $!", preview.trim()));
     assert!(opened.ends_with("web 2, cart 2\n"), "{opened}");
@@ -108,6 +110,15 @@ fn a_folder_of_overlays_goes_side_by_side_and_back() {
     there_and_back(&Sample::overlays("plums"));
 }
 
+/// The beginning of the two tests above, which needs no Gateway and no Prometheus.
+#[test]
+#[ignore = "runs on a node"]
+fn users_move_to_the_next_vector_without_a_failed_request() {
+    let sample = Sample::chart("limes");
+    let released = release_side_by_side(&sample);
+    assert_nothing_is_lost(&sample, released.requests, &released.store_before);
+}
+
 #[test]
 #[ignore = "runs on a node"]
 fn it_ends_the_same_way_with_a_kill_between_any_two_writes() {
@@ -126,35 +137,64 @@ fn assert_answered(requests: &Requests, versions: &[u32]) {
     assert_eq!(requests.take(), (versions.iter().map(|it| format!("web {it}, cart {it}")).collect(), Vec::new()));
 }
 
-fn there_and_back(sample: &Sample) {
+#[track_caller]
+fn push(sample: &Sample, version: u32, edit: &str, options: &str) {
+    run(&format!("{}konfidence push {options}", sample.checkout(version, edit)));
+}
+
+#[track_caller]
+fn until_there_are(sample: &Sample, count: usize, objects: &str) {
+    until(&sample.kubectl(&format!("get {objects} -o name | wc -l | sed 's/.*/=&=/'")), &format!("={count}="));
+}
+
+/// Returns the uids of the database's pod and Secret, and its password.
+fn store_identity(sample: &Sample) -> String {
+    run(&sample.kubectl("get pod/db-0 secret/db -o 'jsonpath={.items[*].metadata.uid} {..password}'"))
+}
+
+fn worker_generations(sample: &Sample) -> String {
+    run(&sample.kubectl("get deployment/worker cronjob/report -o 'jsonpath={..metadata.generation}'"))
+}
+
+#[track_caller]
+fn assert_nothing_is_lost(sample: &Sample, requests: Requests, store_before: &str) {
+    assert_eq!(requests.finish(), [""; 0]);
+    assert_eq!(sample.query("select item from orders where shipped order by item"), "bread cake");
+    assert_eq!(store_identity(sample), store_before, "the database has restarted, or has another password");
+}
+
+/// The sample after its version 2 has taken over from version 1.
+struct Released {
+    /// The clients of its own Service, which keep asking.
+    requests: Requests,
+    store_before: String,
+    /// The Deployment `web` of version 1.
+    first_web: String,
+}
+
+/// Takes version 1 from its place to a copy, and releases version 2 beside it.
+fn release_side_by_side(sample: &Sample) -> Released {
     let name = sample.name;
-    let push = |version, edit: &str, options: &str| {
-        run(&format!("{}konfidence push {options}", sample.checkout(version, edit)))
-    };
-    let until_there_are = |count: usize, objects: &str| {
-        until(&sample.kubectl(&format!("get {objects} -o name | wc -l | sed 's/.*/=&=/'")), &format!("={count}="));
-    };
     set_up(sample);
     sample.query("insert into orders values ('bread'), ('cake')");
-    push(1, "", "--wait");
-    let store = sample.kubectl("get pod/db-0 secret/db -o 'jsonpath={.items[*].metadata.uid} {..password}'");
-    let (before, address) = (run(&store), sample.address());
+    push(sample, 1, "", "--wait");
+    let store_before = store_identity(sample);
+    let address = sample.address();
     let requests = Requests::of(8, PAUSE, move || request(&address));
-    push(1, SPLIT, "--wait");
-    until_there_are(0, "deployments --field-selector metadata.name=web");
+    push(sample, 1, SPLIT, "--wait");
+    until_there_are(sample, 0, "deployments --field-selector metadata.name=web");
     assert_answered(&requests, &[1]);
 
     // The next version waits for an approver, while the active one is scaled.
     let policy = blocks_of(PAGE, "2.", "sh")[0].split("END").nth(1).unwrap().replace("keepPrevious: 1h", "");
     enforce(sample, &policy);
     let active = run(&sample.kubectl("get deployments -o name | grep web"));
-    let worker = sample.kubectl("get deployment/worker cronjob/report -o 'jsonpath={..metadata.generation}'");
-    let unchanged = run(&worker);
-    push(2, &[SPLIT, WITH_REVIEWS].concat(), "");
+    let unchanged = worker_generations(sample);
+    push(sample, 2, &[SPLIT, WITH_REVIEWS].concat(), "");
     until(&format!("konfidence status -n {name}"), "check answers has passed");
     run(&sample.kubectl(&format!("scale {} --replicas 5", active.trim())));
     until(&sample.kubectl(&format!("get {} -o 'jsonpath={{.status.readyReplicas}}'", active.trim())), "5");
-    assert_eq!(run(&worker), unchanged);
+    assert_eq!(worker_generations(sample), unchanged);
     assert_answered(&requests, &[1]);
     let at_the_flip = run(&format!(
         "selected() {{ {}; }}; old=$(selected); konfidence continue stage/dev -n {name} >&2
@@ -164,42 +204,46 @@ fn there_and_back(sample: &Sample) {
     ));
     assert_eq!(at_the_flip, "5");
     until(&format!("konfidence explain stage/dev -n {name}-dev"), "5 retire: done");
-    assert_ne!(run(&worker), unchanged);
+    assert_ne!(worker_generations(sample), unchanged);
     assert_answered(&requests, &[1, 2]);
+    Released { requests, store_before, first_web: active.trim().to_owned() }
+}
 
+fn there_and_back(sample: &Sample) {
+    let name = sample.name;
+    let Released { requests, store_before, first_web } = release_side_by_side(sample);
     run(&format!(
         "kubectl -n {name} patch stagepolicy dev --type merge -p '{{\"spec\": {{\"rollout\": {{\"steps\": [{{\"traffic\": 0, \"checks\": [\"answers\"]}}]}}}}}}'"
     ));
     run(&sample.kubectl(&format!(
-        "scale $({} | grep web | grep -v {}) --replicas 1",
+        "scale $({} | grep web | grep -v {first_web}) --replicas 1",
         sample.kubectl("get deployments -o name"),
-        active.trim()
     )));
-    push(3, SPLIT, "--wait");
-    until_there_are(0, "serviceaccounts,services --field-selector metadata.name=reviews");
-    until_there_are(2, "deployments -l konfidence.cloud/copy");
+    push(sample, 3, SPLIT, "--wait");
+    until_there_are(sample, 0, "serviceaccounts,services --field-selector metadata.name=reviews");
+    until_there_are(sample, 2, "deployments -l konfidence.cloud/copy");
     assert_answered(&requests, &[2, 3]);
     run(&format!("konfidence rollback stage/dev -n {name} --reason slow --wait"));
     assert_answered(&requests, &[2, 3]);
 
     // The application's own route comes first, and then the stage's takes its place.
     let own = routed(sample);
-    push(4, &[SPLIT, &own].concat(), "--wait");
+    push(sample, 4, &[SPLIT, &own].concat(), "--wait");
     until(&format!("curl -sf -H 'Host: {name}.example' node:{PORT}"), "web 4");
     let outside = Requests::of(8, PAUSE, move || request_at(("node", PORT), &format!("{name}.example")));
     set_up_route(sample);
-    push(4, &[SPLIT, &own, ROUTE].concat(), "--wait");
-    until_there_are(0, "httproutes --field-selector metadata.name=own");
+    push(sample, 4, &[SPLIT, &own, ROUTE].concat(), "--wait");
+    until_there_are(sample, 0, "httproutes --field-selector metadata.name=own");
     assert_answered(&outside, &[4]);
     assert_answered(&requests, &[2, 4]);
 
     enforce(sample, blocks_of(PAGE, "3.", "yaml")[1]);
-    let unchanged = run(&worker);
+    let unchanged = worker_generations(sample);
     let refusal = sample
         .release(5, &[SPLIT, &own, ROUTE, "sed -i 's/nc -w 5 db 5432/nc -w 5 db 1/' programs.yaml"].concat())
         .unwrap_err();
     assert!(refusal.contains("check errors failed at 20% of the traffic"), "{refusal}");
-    assert_eq!(run(&worker), unchanged);
+    assert_eq!(worker_generations(sample), unchanged);
     assert_answered(&requests, &[4]);
     until(&format!("konfidence explain stage/dev -n {name}-dev"), "3 verify: failed");
     std::thread::sleep(Duration::from_secs(5));
@@ -209,14 +253,13 @@ fn there_and_back(sample: &Sample) {
     run(&format!(
         "kubectl -n {name} patch stagepolicy dev --type json -p '[{{\"op\": \"replace\", \"path\": \"/spec/rollout\", \"value\": {{}}}}]'"
     ));
-    push(4, &[&own, ROUTE].concat(), "--wait");
+    push(sample, 4, &[&own, ROUTE].concat(), "--wait");
     until(
         &sample.kubectl("get deployments -o name | xargs"),
         "deployment.apps/cart deployment.apps/web deployment.apps/worker",
     );
     assert_answered(&outside, &[4]);
     assert_answered(&requests, &[4]);
-    assert_eq!((requests.finish(), outside.finish()), (Vec::new(), Vec::new()));
-    assert_eq!(sample.query("select item from orders where shipped order by item"), "bread cake");
-    assert_eq!(run(&store), before, "the database has restarted, or has another password");
+    assert_eq!(outside.finish(), [""; 0]);
+    assert_nothing_is_lost(sample, requests, &store_before);
 }

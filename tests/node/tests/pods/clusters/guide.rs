@@ -10,10 +10,8 @@ fn commands(heading: &str) -> String {
     blocks_of(PAGE, heading, "sh").concat()
 }
 
-/// L7, L8, L24
-#[test]
-#[ignore = "runs on a node"]
-fn a_new_user_follows_the_guide() {
+/// Follows the first five sections, after which the cluster `eu` serves the sample.
+fn release_to_one_cluster() -> Hub {
     let hub = Hub::start();
     shell::run("node-postgres 8");
     ["shop-eu", "shop-us", "shop-asia"].into_iter().for_each(applications::create_namespace);
@@ -24,6 +22,23 @@ fn a_new_user_follows_the_guide() {
     for line in ["the agent of eu is in contact with its hub", "InContact", "web 1, cart 1", "cluster eu"] {
         assert!(printed.contains(line), "{line}\n{printed}");
     }
+    hub
+}
+
+#[test]
+#[ignore = "runs on a node"]
+fn an_agent_releases_the_sample_twice() {
+    let hub = release_to_one_cluster();
+    hub.run(r#"sed -i 's/^version: "1"/version: "2"/' chart/values.yaml; konfidence push --wait --version 2.0.0"#);
+    hub.until("kubectl --context eu get --raw /api/v1/namespaces/shop-eu/services/web:80/proxy/", "web 2, cart 2");
+    hub.until("kubectl --context eu -n shop-eu get anchor stage.eu -o jsonpath={.spec.active.vector}", "vector:2.0.0");
+}
+
+/// L7, L8, L24
+#[test]
+#[ignore = "runs on a node"]
+fn a_new_user_follows_the_guide() {
+    let hub = release_to_one_cluster();
     mistakes(&hub);
     a_lost_stage_comes_back(&hub);
 
