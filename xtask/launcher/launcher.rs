@@ -23,7 +23,7 @@ fn main() -> io::Result<ExitCode> {
     // A run of all tests gains little from incremental builds, whose caches would double the size of `target`.
     let arguments: Vec<_> = env::args_os().skip(1).collect();
     let is_whole = arguments.split_first().is_some_and(|(task, flags)| {
-        task == "test" && flags.iter().all(|flag| flag == "--cluster" || flag == "--full")
+        task == "test" && flags.iter().all(|flag| flag == "--pods" || flag == "--cluster" || flag == "--full")
     });
     if is_whole && env::var_os("CARGO_INCREMENTAL").is_none() {
         cargo.env("CARGO_INCREMENTAL", "0");

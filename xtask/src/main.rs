@@ -31,7 +31,8 @@
 //! | `cargo xtask release NAME` | records the work tree as a release in `tests/released/` |
 //! | `cargo xtask packages [--check] [--install]` | writes the copies that packages hold and checks their files; with `--install` builds from them |
 //! | `cargo xtask tools` | fetches the pinned tools, and prints a `PATH` that has them |
-//! | `cargo xtask test [--cluster] [--full]` | runs all checks, format, lints, docs, tests, the demo and the examples; with `--cluster` also the tests on real pods, and with `--full` all further parts |
+//! | `cargo xtask test [--pods] [--full]` | runs all checks, format, lints, docs and the ordinary tests; with `--pods` also four releases on real pods, and with `--full` all further parts |
+//! | `cargo xtask test --changed REV [--list]` | also runs the parts that guard what has changed since `REV`; with `--list` only prints them |
 //! | `cargo xtask test --only PART,...` | runs only these further parts |
 
 mod ablation;
@@ -196,7 +197,7 @@ enum Task {
     },
     /// Fetch the pinned tools, and print a PATH that has them
     Tools,
-    /// Run every check and every test
+    /// Run the checks and the ordinary tests, and further parts on request
     Test(test::Arguments),
 }
 

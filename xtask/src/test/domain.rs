@@ -41,7 +41,7 @@ impl Domain {
     /// Returns the parts of the SDK that have its tests, each with parts of the names of those. No name means all.
     fn tests(self) -> &'static [(&'static str, &'static [&'static str])] {
         match self {
-            Self::Application => &[(WHOLE, &["releases::applications::"])],
+            Self::Application => &[("application", &[]), (WHOLE, &["releases::applications::"])],
             Self::Assembly => &[("assembly", &[])],
             Self::Delivery => &[("delivery", &[])],
             Self::Deployer => &[("deployer", &[])],

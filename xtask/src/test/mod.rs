@@ -8,12 +8,18 @@
 //!
 //! Most tests wait for servers and leases, so they run side by side. The compiler and the SDK's tests have no timeouts,
 //! and use the processors at a low priority meanwhile. A failure ends the command after its stage.
+//!
+//! Every run has the *ordinary* tests, and the others are in [parts]. [`places`] says which test is where, and [`guards`]
+//! which parts a change of a folder needs.
 
 mod binaries;
 mod domain;
+mod guards;
 mod parts;
+mod places;
 mod report;
 
+use std::collections::BTreeSet;
 use std::num::NonZero;
 use std::path::Path;
 use std::process::Command;
@@ -25,19 +31,30 @@ use real_apiserver::tools;
 
 use crate::program;
 use crate::{TaskError, TaskResult, api, book, compat, crds, layering, manifests, packages, rbac, statements};
-use binaries::Test;
+use binaries::{Test, Timing};
 use domain::{Domain, SHORT_SCENARIOS};
 use parts::Part;
 pub(crate) use parts::faults;
+use places::Place;
 use report::Report;
 
 const CLIPPY: &str = "clippy --workspace --all-targets --all-features -- --deny warnings";
 
 #[derive(Args)]
+#[expect(clippy::struct_excessive_bools, reason = "they are the flags of a command")]
 pub(crate) struct Arguments {
     /// Run nothing but the tests of this domain's rules
-    #[arg(conflicts_with_all = ["cluster", "full", "quick", "only"])]
+    #[arg(conflicts_with_all = ["changed", "cluster", "full", "pods", "quick", "only"])]
     domain: Option<Domain>,
+    /// Also run the parts that guard what has changed since this commit, with uncommitted and untracked files
+    #[arg(long, value_name = "REV")]
+    changed: Option<String>,
+    /// Run nothing, and print the parts that --changed selects
+    #[arg(long, requires = "changed")]
+    list: bool,
+    /// Also run the part `pods`, which needs root; this is what CI runs
+    #[arg(long)]
+    pods: bool,
     /// Also run the part `cluster`, which needs root
     #[arg(long)]
     cluster: bool,
@@ -45,16 +62,23 @@ pub(crate) struct Arguments {
     #[arg(long)]
     full: bool,
     /// Run only the checks of files, the lints and the unit tests of the libraries
-    #[arg(long, conflicts_with_all = ["cluster", "full", "only"])]
+    #[arg(long, conflicts_with_all = ["changed", "cluster", "full", "pods", "only"])]
     quick: bool,
     /// Run nothing but these parts
-    #[arg(long, value_name = "PART", value_delimiter = ',', conflicts_with_all = ["cluster", "full"])]
+    #[arg(long, value_name = "PART", value_delimiter = ',', conflicts_with_all = ["changed", "cluster", "full", "pods"])]
     only: Vec<Part>,
 }
 
 impl Arguments {
-    fn has(&self, part: Part) -> bool {
-        self.full || self.only.contains(&part) || (self.cluster && part == Part::Cluster)
+    /// Returns the parts that the flags name.
+    fn parts(&self) -> BTreeSet<Part> {
+        let mut parts: BTreeSet<_> = self.only.iter().copied().collect();
+        parts.extend(self.pods.then_some(Part::Pods));
+        parts.extend(self.cluster.then_some(Part::Cluster));
+        if self.full {
+            parts.extend(Part::value_variants());
+        }
+        parts
     }
 }
 
@@ -63,24 +87,30 @@ pub(crate) fn run(root: &Path, arguments: &Arguments) -> TaskResult {
     if let Some(domain) = arguments.domain {
         return domain.run(root);
     }
+    let mut parts = arguments.parts();
+    if let Some(revision) = &arguments.changed {
+        parts.extend(select_changed(root, revision)?);
+    }
+    if arguments.list {
+        return Ok(());
+    }
     let report = Report::new();
-    if !arguments.quick {
-        report.step("tools", fetch);
-    }
-    let done = if arguments.quick {
-        quick(root, &report)
-    } else if arguments.only.is_empty() {
-        stages(root, &report, arguments.has(Part::Cluster))
-    } else {
-        report.verdict()
-    };
-    let is_left = |part: Part| arguments.has(part) && (part != Part::Cluster || !arguments.only.is_empty());
-    for &part in Part::value_variants().iter().filter(|part| done.is_ok() && is_left(**part)) {
-        report.step(&format!("the part {part:?}").to_lowercase(), || part.run(root));
-    }
+    let done =
+        if arguments.quick { quick(root, &report) } else { stages(root, &report, arguments.only.is_empty(), &parts) };
     report.print();
-    done?;
-    report.verdict()
+    done
+}
+
+/// Prints and returns the parts that guard the changes since `revision`.
+fn select_changed(root: &Path, revision: &str) -> TaskResult<Vec<Part>> {
+    let touched = guards::touched_since(root, revision)?;
+    if touched.is_empty() {
+        println!("the ordinary tests guard all changes since {revision}");
+    }
+    for (part, folders) in &touched {
+        println!("{:14}{}", part.to_string(), folders.iter().copied().collect::<Vec<_>>().join(", "));
+    }
+    Ok(touched.into_keys().collect())
 }
 
 /// Runs the checks that need no compiler.
@@ -88,6 +118,7 @@ fn check_files(root: &Path, report: &Report) -> TaskResult {
     let cargo = |line: &str| program::cargo(root, &line.split(' ').collect::<Vec<_>>());
     report.step("layers", || layering::check(root));
     report.step("statements", || statements::check(root));
+    report.step("guards of the folders", || guards::check(root));
     report.step("book", || book::build(root, true));
     report.step("crds", || crds::run(root, true));
     report.step("rbac", || rbac::run(root, true));
@@ -118,13 +149,35 @@ fn quick(root: &Path, report: &Report) -> TaskResult {
     report.verdict()
 }
 
-fn stages(root: &Path, report: &Report, with_cluster: bool) -> TaskResult {
-    check_files(root, report)?;
-    let tests = report.step("build of the tests", || binaries::build(root)).unwrap_or_default();
+/// Runs `parts`, and with `has_ordinary` first the checks and the ordinary tests.
+fn stages(root: &Path, report: &Report, has_ordinary: bool, parts: &BTreeSet<Part>) -> TaskResult {
+    report.step("tools", fetch);
+    let mut places: Vec<_> = parts.iter().copied().filter(|part| places::has_tests(*part)).map(Place::In).collect();
+    if has_ordinary {
+        check_files(root, report)?;
+        places.push(Place::Ordinary);
+    }
+    let mut tests = Vec::new();
+    if !places.is_empty() {
+        tests = report.step("build of the tests", || binaries::build(root, &places)).unwrap_or_default();
+    }
     report.verdict()?;
 
-    let pods = with_cluster.then(|| parts::cluster(&tests)).transpose()?;
-    let (untimed, timed): (Vec<_>, Vec<_>) = tests.into_iter().partition(|test| test.is_untimed);
+    let (mut alone, tests): (Vec<_>, Vec<_>) = tests.into_iter().partition(|test| test.timing == Timing::Alone);
+    let (untimed, timed): (Vec<_>, Vec<_>) = tests.into_iter().partition(|test| test.timing == Timing::Untimed);
+    let (beside_lints, last): (Vec<Part>, Vec<Part>) = parts.iter().partition(|part| part.runs_beside_lints());
+    let mut run_parts = |parts: &[Part]| {
+        // Parts take long, so they do not begin once an ordinary test has failed.
+        if has_ordinary && report.verdict().is_err() {
+            return;
+        }
+        for part in parts {
+            let own: Vec<_> = alone.extract_if(.., |test| test.place == Place::In(*part)).collect();
+            if !own.is_empty() || part.has_commands() {
+                report.step(&format!("the part {part}"), || part.run(root, own));
+            }
+        }
+    };
     thread::scope(|scope| {
         scope.spawn(|| {
             for test in &untimed {
@@ -132,18 +185,21 @@ fn stages(root: &Path, report: &Report, with_cluster: bool) -> TaskResult {
             }
         });
         scope.spawn(|| {
-            side_by_side(root, report, timed);
-            if let Some(mut pods) = pods.filter(|_| report.verdict().is_ok()) {
-                report.step("the part cluster", || program::succeed(&mut pods));
-            }
+            side_by_side(report, timed, || {
+                if has_ordinary {
+                    report.step("compatibility of programs", || compat::check_programs(root));
+                }
+            });
+            run_parts(&beside_lints);
         });
-        compile(root, report)
+        if has_ordinary { compile(root, report) } else { Ok(()) }
     })?;
+    run_parts(&last);
     report.verdict()
 }
 
-/// Runs the tests that wait for servers.
-fn side_by_side(root: &Path, report: &Report, tests: Vec<Test>) {
+/// Runs the tests that wait for servers, and `beside` meanwhile.
+fn side_by_side(report: &Report, tests: Vec<Test>, beside: impl FnOnce()) {
     let queue = Mutex::new(tests.into_iter());
     let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
     let work = || {
@@ -156,7 +212,7 @@ fn side_by_side(root: &Path, report: &Report, tests: Vec<Test>) {
         for _ in 0..if real_apiserver::users_cluster().is_some() { 1 } else { processors.clamp(2, 6) } {
             scope.spawn(work);
         }
-        report.step("compatibility of programs", || compat::check_programs(root));
+        beside();
         // Tests on a user's cluster would see each other's objects.
         if real_apiserver::users_cluster().is_none() {
             work();
@@ -167,20 +223,33 @@ fn side_by_side(root: &Path, report: &Report, tests: Vec<Test>) {
 /// Runs the steps that need the compiler. They yield the processors to the tests, which have timeouts.
 fn compile(root: &Path, report: &Report) -> TaskResult {
     let cargo = |line: &str| at_low_priority(&program::cargo(root, &line.split(' ').collect::<Vec<_>>()));
+    let mut rustdoc = api::document(root)?;
     if has_component(root, "clippy", "clippy")? {
         report.command("clippy", &mut cargo(CLIPPY));
+        reuse_clippys_work(&mut rustdoc);
         // The SDK as a third party builds it: without the features that all other steps enable.
         report.command("clippy with default features", &mut cargo("clippy --package embedded-tool -- --deny warnings"));
         let bare =
             "clippy --package konfidence-sdk --no-default-features --features k8s-openapi/v1_36 -- --deny warnings";
         report.command("clippy without default features", &mut cargo(bare));
     }
-    if report.command("rustdoc", &mut at_low_priority(&api::document(root)?)) {
+    if report.command("rustdoc", &mut at_low_priority(&rustdoc)) {
         report.step("listing of the public API", || api::list(root, true));
         report.step("compatibility of libraries", || compat::check_rust(root));
     }
     report.command("doctests", &mut cargo("test --workspace --all-features --doc --no-fail-fast"));
     Ok(())
+}
+
+/// Sets what `cargo clippy` sets for [`CLIPPY`]. Otherwise cargo would check each library of the workspace again for rustdoc.
+///
+/// If a later clippy passes its arguments in another way, only that saving is lost.
+fn reuse_clippys_work(cargo: &mut Command) {
+    let driver = Path::new(env!("CARGO")).with_file_name("clippy-driver");
+    if driver.exists() {
+        cargo.env("RUSTC_WORKSPACE_WRAPPER", driver);
+        cargo.env("CLIPPY_ARGS", "--deny__CLIPPY_HACKERY__warnings__CLIPPY_HACKERY__");
+    }
 }
 
 fn at_low_priority(command: &Command) -> Command {

@@ -1,8 +1,10 @@
 //! The parts of the tests that take too long or need too much for every run. Each can run alone.
+//!
+//! A part consists of the tests that [the table](super::places) gives it, and of the commands in this file.
 
 use std::path::Path;
 use std::process::Command;
-use std::{env, fs};
+use std::{env, fmt, fs};
 
 use clap::ValueEnum;
 use real_apiserver::tools;
@@ -15,18 +17,29 @@ use crate::{TaskError, TaskResult, files, packages};
 /// The release whose running controllers are upgraded.
 const LAST_RELEASE: &str = "8397d8f";
 
-/// The test that is the part `cluster`.
-const CLUSTER: &str = "the_chain_runs_on_real_pods";
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum Part {
+    /// One release each with a template, in place, side by side and through an agent, on a real node with Flux
+    Pods,
     /// The guide and the faults of deployments, on a real node with Flux
     Cluster,
+    /// The comparison of the embedded API server with a real one, and its limits
+    Apiserver,
+    /// The end-to-end cases on their second and third server
+    Servers,
+    /// Kills, outages and restores of real processes
+    Crashes,
+    /// Installations and upgrades of the chart on a real API server
+    Chart,
+    /// The console in a browser, and its API with sign-in on a real API server
+    Console,
+    /// The further cases of the command line and of `konfidence dev`
+    Commands,
     /// The long runs of the simulator, and the exploration
     Searches,
-    /// The long simulations of assembly, pipelines and rollouts
+    /// The long simulations of all domains, and the ablations of their rules
     Simulations,
-    /// The fault tests at their full sizes
+    /// The tests of `crashes` at their full sizes
     Faults,
     /// The rollouts of `cluster` and `side-by-side` again, with a kill of the controllers between any two writes
     Kills,
@@ -36,6 +49,8 @@ pub(crate) enum Part {
     SideBySide,
     /// A real node as the cluster of an agent: its guide, cut links, a restore of the hub, and bad input
     Clusters,
+    /// The comparison of the simulated Flux with the real one, on a real node
+    Flux,
     /// Pipelines with the real Argo CD, without pods
     Argocd,
     /// The real image on a real node: an upgrade under traffic, the console, and Argo CD with pods
@@ -44,52 +59,57 @@ pub(crate) enum Part {
     Packages,
 }
 
-impl Part {
-    pub(super) fn run(self, root: &Path) -> TaskResult {
-        match self {
-            Self::Cluster => succeed(&mut on_a_node(root, CLUSTER)?),
-            Self::Searches => search(root),
-            Self::Simulations => surveys(root),
-            Self::Faults => faults(root),
-            Self::Kills => succeed(&mut on_a_node(root, "rollouts_survive_kills_on_real_pods")?),
-            Self::Gateways => gateways(root),
-            Self::SideBySide => succeed(&mut on_a_node(root, "applications_run_side_by_side_on_real_pods")?),
-            Self::Clusters => succeed(&mut on_a_node(root, "agents_work_for_a_hub_on_real_pods")?),
-            Self::Argocd => argocd(root),
-            Self::Image => image(root),
-            Self::Packages => packages::install(root),
-        }
+/// Writes the name that `--only` takes.
+impl fmt::Display for Part {
+    fn fmt(&self, formatter: &mut fmt::Formatter) -> fmt::Result {
+        formatter.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name())
     }
 }
 
-/// Returns the part `cluster` as a command without cargo, which would wait for the lints.
-pub(super) fn cluster(tests: &[Test]) -> TaskResult<Command> {
-    real_node::programs::fetch()?;
-    let pods = tests.iter().find(|test| test.name.ends_with("--test pods")).map(|test| &test.command);
-    let pods = pods.ok_or_else(|| TaskError::new("the tests on real pods were not built"))?;
-    let folder = pods.get_current_dir().unwrap_or(Path::new("."));
-    let mut command = program::command(pods.get_program(), folder);
-    command.env("CARGO_MANIFEST_DIR", folder).args(["--ignored", "--nocapture", "--exact", CLUSTER]);
-    Ok(command)
+impl Part {
+    /// Returns whether it mostly waits for pods and needs no cargo, which would wait for the lints.
+    pub(super) fn runs_beside_lints(self) -> bool {
+        matches!(self, Self::Pods | Self::Cluster)
+    }
+
+    /// Returns whether it has more to run than tests of the table.
+    pub(super) fn has_commands(self) -> bool {
+        self.commands().is_some()
+    }
+
+    fn commands(self) -> Option<fn(&Path) -> TaskResult> {
+        match self {
+            Self::Searches => Some(search),
+            Self::Faults => Some(faults),
+            Self::Packages => Some(packages::install),
+            _ => None,
+        }
+    }
+
+    /// Runs `tests`, which are those of its tests that run alone, and then its commands.
+    pub(super) fn run(self, root: &Path, tests: Vec<Test>) -> TaskResult {
+        for mut test in tests {
+            if test.starts_a_node {
+                // Otherwise the test would fetch them, and show no progress meanwhile.
+                real_node::programs::fetch()?;
+                if self == Self::Image {
+                    build_image(root)?;
+                    test.command.env("KONFIDENCE_RELEASED_CONTROLLERS", released_controllers(root)?);
+                }
+            }
+            succeed(&mut test.command)?;
+        }
+        self.commands().map_or(Ok(()), |commands| commands(root))
+    }
 }
 
-/// Returns the command for a test that starts a node. What it needs is fetched first, so that its time is its own.
-fn on_a_node(root: &Path, test: &str) -> TaskResult<Command> {
-    real_node::programs::fetch()?;
-    succeed(program::build(root).args(["--bin=konfidence", "--bin=konfidence-controllers"]))?;
-    let mut cargo = program::cargo(root, &["test", "--workspace", "--all-features", "--test=pods", "--"]);
-    cargo.args(["--ignored", "--nocapture", "--exact", test]);
-    Ok(cargo)
-}
-
-fn image(root: &Path) -> TaskResult {
-    let mut test = on_a_node(root, "the_image_runs_on_real_pods")?;
+/// Builds the image, and the Argo CD that its test runs.
+fn build_image(root: &Path) -> TaskResult {
     real_apiserver::argocd::build().map_err(|error| TaskError::new(error.to_string()))?;
     let helm = env::split_paths(&tools::path()).map(|folder| folder.join("helm")).find(|helm| helm.exists());
     let architecture = if env::consts::ARCH == "aarch64" { "--arch=arm64" } else { "--arch=amd64" };
     let mut build = program::command(program::own_path()?, root);
-    succeed(build.args(["image", architecture, "--helm"]).args(helm))?;
-    succeed(test.env("KONFIDENCE_RELEASED_CONTROLLERS", released_controllers(root)?))
+    succeed(build.args(["image", architecture, "--helm"]).args(helm))
 }
 
 /// Builds the controllers of the last release from git unless they are in the cache, and returns their path.
@@ -124,12 +144,6 @@ fn search(root: &Path) -> TaskResult {
     run("exhaustive", &[])
 }
 
-/// Runs the long simulations of the domains whose plugs exist only in the tests of the SDK.
-fn surveys(root: &Path) -> TaskResult {
-    let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--lib", "--test=sdk", "--"]);
-    succeed(test.args(["--ignored", "sim::tests::", "releases::"]))
-}
-
 /// Runs the fault tests at their full sizes.
 pub(crate) fn faults(root: &Path) -> TaskResult {
     fetch()?;
@@ -138,20 +152,4 @@ pub(crate) fn faults(root: &Path) -> TaskResult {
     let mut chain =
         program::cargo(root, &["test", "--workspace", "--all-features", "--test=cli", "--test=controllers"]);
     succeed(chain.args(["--", "crash::", "whole_chain"]).env("KONFIDENCE_FAULTS", "full"))
-}
-
-fn gateways(root: &Path) -> TaskResult {
-    succeed(&mut on_a_node(root, "stages_share_a_gateway_on_real_pods")?)?;
-    succeed(&mut program::cargo(
-        root,
-        &["test", "--workspace", "--all-features", "--test=cli", "--", "--ignored", "--nocapture", "envoy::"],
-    ))
-}
-
-/// Runs the test of pipelines that builds and starts Argo CD.
-fn argocd(root: &Path) -> TaskResult {
-    succeed(&mut program::cargo(
-        root,
-        &["test", "--workspace", "--all-features", "--test=cli", "--", "--ignored", "pipeline::"],
-    ))
 }

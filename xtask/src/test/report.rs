@@ -42,7 +42,10 @@ impl Report {
         let began = Instant::now();
         let (passed, output) = capture(command).unwrap_or_else(|error| (false, error.to_string()));
         if !passed {
-            eprintln!("\n== {}\n{}", program::line(command), without_successes(&output));
+            let line = program::line(command);
+            // A list of tests to skip would fill the screen.
+            let heading = if line.contains(" --exact --skip=") { name } else { &line };
+            eprintln!("\n== {heading}\n{}", without_successes(&output));
         }
         let skips = output.lines().filter_map(|line| line.split_once(SKIPPED));
         let skips = skips.map(|(_, why)| why.trim_start_matches([':', ' ']).to_owned()).collect();
