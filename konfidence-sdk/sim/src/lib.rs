@@ -43,7 +43,6 @@ mod audit;
 mod deprecated;
 #[doc(hidden)]
 pub mod flux;
-#[cfg(feature = "internal")]
 #[doc(hidden)]
 pub mod internal;
 mod kernel;
