@@ -25,17 +25,16 @@ static FOREIGN_TERM: LazyLock<Regex> = LazyLock::new(|| {
 
 /// Text that contains such a word, and does not ask the reader to know the term.
 static EXEMPT_TEXT: LazyLock<Regex> = LazyLock::new(|| {
-    let patterns = [
+    regex(concat!(
         // The target of a link.
         r"\]\([^)]*\)",
         // Helm's own commands and hooks.
-        r"\bhelm (?:--kube-context \S+ )?(?:template|upgrade)\b|\b(?:pre|post)-upgrade\b",
+        r"|\bhelm (?:--kube-context \S+ )?(?:template|upgrade)\b|\b(?:pre|post)-upgrade\b",
         // The condition of a Stage, which has the name of a pipeline's kind.
-        "`Serving`",
+        "|`Serving`",
         // Names that a team has to type: an account, a flag, and the field and the label of a check's Job.
-        r"konfidence-deployer|--simulate-deployer|job: \{template:|konfidence\.cloud/check-template",
-    ];
-    Regex::new(&patterns.join("|")).expect("valid patterns")
+        r"|konfidence-deployer|--simulate-deployer|job: \{template:|konfidence\.cloud/check-template",
+    ))
 });
 
 /// Reports the terms of other parts that the team's pages use, and whether these pages are too long.
