@@ -149,6 +149,7 @@ fn failure(status: ExitStatus, errors: &str) -> HelmError {
     let one_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     match errors.split_once("Error: ") {
         Some((_, rest)) => HelmError::Refused(one_line(rest.split("\n\nUse --debug").next().unwrap_or(rest))),
+        None if errors.trim().is_empty() => HelmError::Other(format!("helm template ended with {status}")),
         None => HelmError::Other(format!("helm template ended with {status}: {}", one_line(errors))),
     }
 }

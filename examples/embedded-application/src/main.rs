@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 
-use konfidence_sdk::application::{Config, Object, RenderedStage, Unpinned, check_stages};
+use konfidence_sdk::application::{Config, Object, RenderedStage, Unpinned, warnings};
 use konfidence_sdk::registry::{Keyring, MemoryRegistry, Reference};
 
 const CONFIG: &str =
@@ -28,7 +28,9 @@ spec: {selector: {app: web}, ports: [{port: 80}]}
 async fn push(registry: &MemoryRegistry) -> Result<Reference, Box<dyn Error>> {
     let config = Config::parse(CONFIG)?;
     let stages = vec![RenderedStage::of_manifests(&config, "dev", Object::parse_all(OBJECTS, "web.yaml")?)?];
-    check_stages(&config, &stages)?;
+    for warning in warnings(&stages) {
+        eprintln!("warning: {warning}");
+    }
 
     // Without digests the images keep their tags. `resolve_image` asks a registry for one.
     let pinned = Unpinned::new(&config, stages, &[])?.pin(&BTreeMap::new());

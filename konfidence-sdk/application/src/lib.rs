@@ -10,7 +10,7 @@
 //! Kustomize. [`Applications`] is the domain that deploys such a vector. The rules are in `docs/spec/applications.md`, and
 //! `examples/embedded-application` is a complete program.
 //!
-//! A module imports only from the rows below its own, which `cargo xtask check` enforces.
+//! For contributors: a module of this crate imports only from the rows below its own, which `cargo xtask check` enforces.
 //!
 //! | modules | say |
 //! |---|---|

@@ -8,8 +8,8 @@ use crate::format::layout::CopyLayout;
 use crate::format::{Patch, StagePlan};
 use crate::object::{Kind, Object};
 
-/// One stage of an application. [`of_manifests`](Self::of_manifests) and [`chart::Rendering`](crate::chart::Rendering) make one.
-#[derive(Clone, Debug, Default)]
+/// One stage of an application. [`of_manifests`](Self::of_manifests) and `chart::Rendering` make one.
+#[derive(Clone, Debug)]
 pub struct RenderedStage {
     pub(crate) name: String,
     pub(crate) cluster: Option<String>,
@@ -38,7 +38,14 @@ impl RenderedStage {
             cluster: entry.cluster.clone(),
             route: entry.route.clone(),
             plan: StagePlan::new(config.namespace(name, entry), config.timeout()),
-            ..Self::default()
+            objects: Vec::new(),
+            packed_chart: None,
+            chart_name: String::new(),
+            own_namespace: None,
+            moved_from: None,
+            regenerated: Vec::new(),
+            hosts: Vec::new(),
+            warnings: Vec::new(),
         })
     }
 

@@ -5,8 +5,8 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use kube::core::Selector;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelectorRequirement;
+use kube::core::{Expression, Selector};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -28,15 +28,38 @@ pub(crate) fn fields(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flatten()
 }
 
-pub(crate) fn labels(value: &Value) -> Labels {
+/// Reads labels as a stored plan has them, in which a value that is no text is empty.
+pub(super) fn stored_labels(value: &Value) -> Labels {
     fields(value).map(|(name, value)| (name.clone(), text(value).to_owned())).collect()
+}
+
+/// Reads labels as a selector sees them. One that a template has left without a value does not exist in the cluster.
+pub(crate) fn labels(value: &Value) -> Labels {
+    fields(value).filter(|(_, value)| !value.is_null()).map(|(name, value)| (name.clone(), spelling(value))).collect()
+}
+
+/// Reads the selector of a Service, or the `matchLabels` of another.
+pub(super) fn equalities(value: &Value) -> Selector {
+    let expression = |(name, value): (&String, &Value)| match value {
+        Value::Null => Expression::DoesNotExist(name.clone()),
+        value => Expression::Equal(name.clone(), spelling(value)),
+    };
+    fields(value).map(expression).collect()
 }
 
 /// Reads a label selector. Returns `None` for one that is absent or invalid, which selects nothing.
 pub(crate) fn selector(value: &Value) -> Option<Selector> {
     value.as_object()?;
-    let match_expressions = Option::deserialize(&value["matchExpressions"]).ok()?;
-    LabelSelector { match_labels: Some(labels(&value["matchLabels"])), match_expressions }.try_into().ok()
+    let mut selector = equalities(&value["matchLabels"]);
+    for requirement in items(&value["matchExpressions"]) {
+        selector.extend(Expression::try_from(LabelSelectorRequirement::deserialize(requirement).ok()?).ok()?);
+    }
+    Some(selector)
+}
+
+/// Returns a value as text, whatever its type.
+pub(crate) fn spelling(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// Returns the text that a value of a Secret stands for.

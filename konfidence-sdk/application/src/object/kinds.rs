@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use Property::{ClusterWide, Early, Exposes, Granted, Stateless};
 
 /// A kind that a rule names.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
     Autoscaler,
     Claim,
@@ -26,7 +26,6 @@ pub(crate) enum Kind {
     Service,
     ServiceAccount,
     StatefulSet,
-    #[default]
     Other,
 }
 

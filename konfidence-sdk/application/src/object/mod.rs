@@ -15,6 +15,8 @@ mod kinds;
 mod network;
 mod patch;
 mod pods;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeSet;
 
@@ -35,7 +37,7 @@ pub(crate) const GENERATED: &str = "<generated>";
 pub(crate) const HOOK_DELETION: &str = "helm.sh/hook-delete-policy";
 
 /// One object of an application.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Object {
     json: Value,
     /// The file or the template that it comes from.
@@ -60,9 +62,8 @@ pub struct Object {
 }
 
 /// How the content of an object in the cluster differs from the rendered one.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Content {
-    #[default]
     Known,
     /// It differs only where it has the mark [`GENERATED`].
     Generated,
@@ -85,6 +86,13 @@ pub(crate) struct Target {
     pub(crate) name: String,
 }
 
+impl Scaling {
+    fn parse(spec: &Value) -> Self {
+        let [min, max] = ["minReplicas", "maxReplicas"].map(|field| count(&spec[field]).unwrap_or(1));
+        Self { target: Target::parse(&spec["scaleTargetRef"]), min, max }
+    }
+}
+
 impl Target {
     fn parse(reference: &Value) -> Self {
         Self { kind: reference["kind"].as_str().map(str::to_owned), name: text(&reference["name"]).to_owned() }
@@ -99,29 +107,33 @@ impl Object {
     /// Parses an object. `origin` is the file that messages name for it.
     pub fn new(mut json: Value, origin: &str) -> Self {
         let (kind, properties) = kinds::look_up(group_of(&json), text(&json["kind"]));
-        let mut object = Self { origin: origin.into(), kind, properties, ..Self::default() };
+        let mut images = BTreeSet::new();
+        let mut variables = BTreeSet::new();
         visit_containers(&mut json, &mut |container| {
-            object.images.insert(text(&container["image"]).to_owned());
-            object.variables.extend(items(&container["env"]).iter().map(|it| text(&it["name"]).to_owned()));
+            images.insert(text(&container["image"]).to_owned());
+            variables.extend(items(&container["env"]).iter().map(|variable| text(&variable["name"]).to_owned()));
         });
-        object.images.remove("");
-        if let Some(spec) = json.get_mut("spec").filter(|_| kind.is_workload() || kind == Kind::Job) {
-            object.pods = Pods::parse(spec);
-        }
+        images.remove("");
+        let has_pods = kind.is_workload() || kind == Kind::Job;
+        let pods = json.get_mut("spec").filter(|_| has_pods).map(Pods::parse).unwrap_or_default();
+
         let spec = &json["spec"];
-        match kind {
-            Kind::Service => object.service = Some(Service::parse(spec)),
-            Kind::DisruptionBudget => object.budget = json::selector(&spec["selector"]),
-            Kind::Autoscaler | Kind::ScaledObject => {
-                let [min, max] = ["minReplicas", "maxReplicas"].map(|field| count(&spec[field]).unwrap_or(1));
-                object.scaling = Some(Scaling { target: Target::parse(&spec["scaleTargetRef"]), min, max });
-            }
-            _ if object.has(Property::Exposes) => object.routing = Some(Routing::parse(kind, &json)),
-            _ => {}
-        }
         let references = ["scaleTargetRef", "targetRef", "workloadRef"].into_iter().filter_map(|field| spec.get(field));
-        object.targets = references.map(Target::parse).collect();
-        Self { json, ..object }
+        Self {
+            origin: origin.into(),
+            content: Content::Known,
+            kind,
+            images,
+            variables,
+            pods,
+            service: (kind == Kind::Service).then(|| Service::parse(spec)),
+            routing: properties.contains(&Property::Exposes).then(|| Routing::parse(kind, &json)),
+            budget: if kind == Kind::DisruptionBudget { json::selector(&spec["selector"]) } else { None },
+            scaling: matches!(kind, Kind::Autoscaler | Kind::ScaledObject).then(|| Scaling::parse(spec)),
+            targets: references.map(Target::parse).collect(),
+            properties,
+            json,
+        }
     }
 
     /// Returns the objects of a text in YAML or JSON, as `kubectl apply` reads it. The items of a list take its place.
@@ -290,36 +302,4 @@ impl Object {
 
 fn group_of(object: &Value) -> &str {
     text(&object["apiVersion"]).split_once('/').map_or("", |(group, _)| group)
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn unknown_fields_and_wrong_types_survive_an_edit() {
-        let volume = json!({"persistentVolumeClaim": {"claimName": "data"}, "future": GENERATED});
-        let pod = json!({"containers": [{"image": "shop", "ports": GENERATED}], "volumes": [volume]});
-        let mut written = json!({"apiVersion": "apps/v1", "kind": "Deployment", "spec": {"replicas": "2", "template": {"spec": pod}}});
-        let mut object = Object::new(written.clone(), "");
-        assert!(object.is_store());
-
-        let drop_volumes = |json: &mut Value| json["spec"]["template"]["spec"]["volumes"] = json!([]);
-        object.edit(drop_volumes);
-        drop_volumes(&mut written);
-        assert_eq!((object.is_store(), object.json()), (false, &written));
-    }
-
-    #[test]
-    fn a_kind_of_another_group_is_not_taken_for_stateless() {
-        let of = |api_version, kind| Object::new(json!({"apiVersion": api_version, "kind": kind}), "");
-        assert!(of("v1", "Service").has(Property::Stateless));
-        let foreign = of("serving.knative.dev/v1", "Service");
-        assert!(!foreign.has(Property::Stateless) && foreign.service.is_none() && foreign.may_be_managed_store());
-        assert!(of("extensions/v1beta1", "PodSecurityPolicy").is_cluster_wide());
-        assert!(of("cert-manager.io/v1", "ClusterIssuer").is_cluster_wide());
-        assert!(!of("postgresql.cnpg.io/v1", "Cluster").is_cluster_wide());
-    }
 }

@@ -2,17 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use kube::core::{Selector, SelectorExt};
 use serde_json::Value;
 
 use super::guess;
-use super::json::{count, fields, items, labels, text};
+use super::json::{count, equalities, fields, items, spelling, stored_labels, text};
 use super::kinds::Kind;
 use crate::format::layout::Labels;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Service {
     /// `None`: its endpoints are kept by hand, or it is only a name.
-    pub(crate) selector: Option<Labels>,
+    selector: Option<Selector>,
+    pub(crate) stored_selector: Labels,
     pub(crate) type_: String,
     pub(crate) is_headless: bool,
     /// The name and the number of each TCP port.
@@ -25,7 +27,8 @@ impl Service {
         let ports = items(&spec["ports"]);
         let of_tcp = ports.iter().filter(|port| matches!(text(&port["protocol"]), "" | "TCP"));
         Self {
-            selector: (!spec["selector"].is_null()).then(|| labels(&spec["selector"])),
+            selector: (!spec["selector"].is_null()).then(|| equalities(&spec["selector"])),
+            stored_selector: stored_labels(&spec["selector"]),
             type_: text(&spec["type"]).to_owned(),
             is_headless: spec["clusterIP"] == "None",
             tcp_ports: of_tcp
@@ -45,10 +48,9 @@ impl Service {
         self.type_ == "ExternalName"
     }
 
-    /// Returns whether its selector fits these labels. A label that a template has left empty counts as absent.
-    pub(crate) fn selects(&self, labels: &Labels) -> bool {
-        let has_label = |(name, value): (&String, &String)| labels.get(name).map_or("", String::as_str) == value;
-        self.selector.as_ref().is_some_and(|selector| !selector.is_empty() && selector.iter().all(has_label))
+    /// Returns whether its selector fits these labels. An empty one selects nothing.
+    pub(super) fn selects(&self, labels: &Labels) -> bool {
+        self.selector.as_ref().is_some_and(|selector| !selector.selects_all() && selector.matches(labels))
     }
 }
 
@@ -112,7 +114,7 @@ impl Routing {
 }
 
 fn backend(service: &Value, port: &Value) -> String {
-    format!("{}:{}", text(service), port.as_str().map_or_else(|| port.to_string(), str::to_owned))
+    format!("{}:{}", text(service), spelling(port))
 }
 
 fn rules_of_ingress(spec: &Value) -> Vec<(String, Rule)> {

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::guess;
-use super::json::{count, fields, items, labels, quantity, text};
+use super::json::{count, fields, items, labels, quantity, stored_labels, text};
 use super::kinds::Kind;
 use crate::format::layout::Labels;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pods {
-    pub(crate) labels: Labels,
+    pub(super) labels: Labels,
+    pub(crate) stored_labels: Labels,
     /// `None`: the object names no count.
     pub(crate) replicas: Option<i32>,
     /// Whether all old pods are stopped before a new one starts.
@@ -59,6 +60,7 @@ impl Pods {
         let claims = volumes.iter().filter_map(|volume| volume["persistentVolumeClaim"]["claimName"].as_str());
         Self {
             labels: labels(&spec["template"]["metadata"]["labels"]),
+            stored_labels: stored_labels(&spec["template"]["metadata"]["labels"]),
             replicas: count(&spec["replicas"]),
             are_recreated: spec["strategy"]["type"] == "Recreate",
             containers: containers.iter().map(Container::parse).collect(),

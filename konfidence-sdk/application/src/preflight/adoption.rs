@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::error::ApplicationError;
 use crate::format::Chart;
-use crate::object::json::{decoded, fields, leaves, path_of, text, value_at};
+use crate::object::json::{decoded, fields, leaves, path_of, spelling, text, value_at};
 use crate::object::{Kind, Object};
 use crate::stage::RenderedStage;
 
@@ -155,6 +155,7 @@ fn lost_values(release: &Value, chart: &Chart, sources: &[Secret]) -> Vec<String
             Some(source) => entry_of(sources, &source.name, &source.key),
             None => value_at(&chart.values, &keys).or(value_at(&release["chart"]["values"], &keys)).map(spelling),
         };
+        // `--set` makes a number of what a file may have as text.
         if wanted != Some(spelling(installed)) {
             lost.push(path);
         }
@@ -165,9 +166,4 @@ fn lost_values(release: &Value, chart: &Chart, sources: &[Secret]) -> Vec<String
 fn entry_of(secrets: &[Secret], name: &str, key: &str) -> Option<String> {
     let secret = secrets.iter().find(|secret| secret.name_any() == name)?;
     Some(String::from_utf8_lossy(&secret.data.as_ref()?.get(key)?.0).into_owned())
-}
-
-/// Returns a value as text, because `--set` makes a number of what a file may have as text.
-fn spelling(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }

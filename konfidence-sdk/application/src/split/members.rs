@@ -71,7 +71,8 @@ pub(super) fn describe(chosen: &[&Object], stage: &RenderedStage, layout: &Layou
     let installed = stage.installed();
     let mut copy = CopyLayout::default();
     for deployment in chosen {
-        let described = Deployment { labels: deployment.pods.labels.clone(), replicas: deployment.pods.replicas };
+        let described =
+            Deployment { labels: deployment.pods.stored_labels.clone(), replicas: deployment.pods.replicas };
         copy.deployments.insert(deployment.name().into(), described);
         copy.services.extend(services(deployment, &installed).map(|service| service.name().to_owned()));
     }

@@ -63,7 +63,7 @@ fn describe(installed: &[&Object]) -> Layout {
         if let Some(service) = &object.service {
             let workloads: BTreeSet<_> = workloads_of(object, installed).map(Object::title).collect();
             if !workloads.is_empty() {
-                let selector = service.selector.clone().unwrap_or_default();
+                let selector = service.stored_selector.clone();
                 let ports = service.tcp_ports.iter().map(|(_, number)| *number).collect();
                 layout.services.insert(object.name().into(), Service { selector, workloads, ports });
             }
