@@ -191,7 +191,7 @@ impl Fixture {
     }
 
     pub(crate) fn set_status(&self, name: &str, status: Value) {
-        patch(self.memory(), &promotion_key(name), json!({"status": status}));
+        patch(self.memory(), &promotion_key(name), Value::from_iter([("status", status)]));
     }
 
     pub(crate) async fn settle(&self, name: &str) {

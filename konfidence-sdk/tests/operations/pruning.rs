@@ -103,7 +103,7 @@ async fn p57_a_promotion_with_a_pruned_gate_still_needs_approval() {
 }
 
 /// Changes a config to look as if its schema had lost `field`: absent, but still listed in `managedFields`.
-async fn lose(fixture: &Fixture, name: &str, field: &str) {
+fn lose(fixture: &Fixture, name: &str, field: &str) {
     let owned = json!([{
         "manager": "kubectl", "operation": "Apply", "apiVersion": "konfidence.cloud/v1alpha1",
         "fieldsType": "FieldsV1", "fieldsV1": {"f:spec": {format!("f:{field}"): {}}},
@@ -118,7 +118,7 @@ async fn p57_a_managed_but_absent_field_is_not_permission() {
         fixture.template_has("menu:2");
         let created = fixture.client().promote(&config("menu-to-dev"), "menu:2", "anna").await;
         created.unwrap();
-        lose(&fixture, "menu-to-dev", field).await;
+        lose(&fixture, "menu-to-dev", field);
         fixture.settle("menu-to-dev").await;
         assert_eq!(fixture.vector_of("dev").await, "menu:1", "{field}: nothing is started");
         fixture.template_has("menu:3");
@@ -140,7 +140,7 @@ async fn p57_a_managed_but_absent_field_is_not_permission() {
 #[tokio::test]
 async fn p57_resume_stores_false_if_the_field_was_pruned() {
     let fixture = Fixture::automatic().await;
-    lose(&fixture, "menu-to-dev", "suspend").await;
+    lose(&fixture, "menu-to-dev", "suspend");
     let resumed = fixture.client().resume(&config("menu-to-dev")).await.unwrap();
     assert!(resumed.changed);
     assert_eq!(resumed.object.spec.suspend, Some(false));

@@ -14,7 +14,7 @@ use crate::{TaskError, TaskResult, files, program, workspace};
 type Row = (&'static str, &'static [Part]);
 
 #[rustfmt::skip]
-#[expect(clippy::enum_glob_use, reason = "the table names nearly all parts")]
+#[allow(clippy::enum_glob_use, reason = "the table names nearly all parts")]
 const GUARDS: &[Row] = {
     use Part::*;
     &[

@@ -30,7 +30,7 @@ const fn row(package: &'static str, target: &'static str, prefix: &'static str, 
 }
 
 #[rustfmt::skip]
-#[expect(clippy::enum_glob_use, reason = "the table names nearly all parts")]
+#[allow(clippy::enum_glob_use, reason = "the table names nearly all parts")]
 pub(super) const PLACES: &[Row] = {
     use Part::*;
     use Place::{Elsewhere, In, Ordinary};
