@@ -16,7 +16,7 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use konfidence_registry::HttpRegistry;
 use konfidence_sdk::clock::{Clock, SystemClock};
 use konfidence_sdk::registry::{Keyring, Logins, Reference, RegistryExt};
-use konfidence_sdk::sim::flux;
+use konfidence_sdk::sim::internal::flux;
 use konfidence_sdk::store::Object;
 use konfidence_sdk::types::deployer::{HelmRelease, Kustomization, OciRepository};
 use kube::api::{ListParams, Patch, PatchParams, PostParams};

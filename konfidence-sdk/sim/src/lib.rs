@@ -42,8 +42,6 @@ pub mod argocd;
 mod audit;
 mod deprecated;
 #[doc(hidden)]
-pub mod flux;
-#[doc(hidden)]
 pub mod internal;
 mod kernel;
 pub mod kratix;

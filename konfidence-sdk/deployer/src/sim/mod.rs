@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk_core::store::engine::ChangeType;
 use konfidence_sdk_core::store::{Key, MemoryStore};
-use konfidence_sdk_sim::flux::{self, Outcome};
+use konfidence_sdk_sim::internal::flux::{self, Outcome};
 use konfidence_sdk_sim::{Checker, Cluster, Observed, Plug, Scenario, Survey, Violation, violates};
 use konfidence_types::delivery::{DeploymentTarget, StageVersion, VectorDeployment};
 use konfidence_types::deployer::{Kustomization, TEMPLATE_KEY, TEMPLATE_LABEL};

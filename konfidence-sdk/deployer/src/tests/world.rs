@@ -16,8 +16,8 @@ pub(super) use konfidence_sdk_core::store::fixture::NamedObjects;
 use konfidence_sdk_core::store::fixture::{store_with_manual_collector, text};
 pub(super) use konfidence_sdk_core::store::{Fault, Verb};
 use konfidence_sdk_core::store::{FaultyStore, Key, MemoryStore, Object, RecordingStore};
-use konfidence_sdk_sim::flux;
-pub(super) use konfidence_sdk_sim::flux::Outcome::{Runs, Succeeds};
+use konfidence_sdk_sim::internal::flux;
+pub(super) use konfidence_sdk_sim::internal::flux::Outcome::{Runs, Succeeds};
 
 /// A failure whose message has several lines, as those of Flux often do.
 pub(super) const FAILS: flux::Outcome<'_> = flux::Outcome::Fails("so\nit is\n");

@@ -11,7 +11,7 @@ use konfidence_sdk::deployer::VectorSource;
 use konfidence_sdk::registry::application::{ARTIFACT, CONFIG};
 use konfidence_sdk::registry::vector::{Component, Content, Format, Vector};
 use konfidence_sdk::registry::{Artifact, Bytes, Descriptor, Digest, Manifest, MemoryRegistry, Reference};
-use konfidence_sdk::sim::flux::{self, Outcome};
+use konfidence_sdk::sim::internal::flux::{self, Outcome};
 use konfidence_sdk::store::{Namespace, Object};
 use konfidence_types::VectorTemplate;
 use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget};

@@ -1,4 +1,6 @@
-//! What the tests of the SDK's domains use beside the public simulator. It may change in any release.
+//! What our own tests and `konfidence dev` use beside the public simulator. It may change in any release.
+
+pub mod flux;
 
 use jiff::Timestamp;
 use konfidence_sdk_core::store::{Key, MemoryStore, Namespace};
