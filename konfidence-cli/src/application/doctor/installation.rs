@@ -86,7 +86,8 @@ impl Installation {
                 "this is `konfidence dev`, which needs --simulate-deployer to stand in for Flux",
             )];
         }
-        let (mut findings, is_agent) = (Vec::new(), self.agent().is_some());
+        let is_agent = self.agent().is_some();
+        let mut findings = Vec::new();
         let needs_flux = runs_stages || is_agent;
         for (name, field, remedy) in
             DEFINITIONS.into_iter().filter(|it| if it.2 == FLUX { needs_flux } else { !is_agent })

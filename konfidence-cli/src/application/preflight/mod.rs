@@ -238,7 +238,8 @@ pub(super) async fn secret_values(cluster: &Cluster, stage: &RenderedStage) -> R
     let namespace = stage.namespace();
     let mut findings = Vec::new();
     for (path, source) in stage.plan().chart.iter().flat_map(|chart| &chart.secrets) {
-        let (secret, key) = (&source.name, &source.key);
+        let secret = &source.name;
+        let key = &source.key;
         let stored = get(cluster, &ApiResource::erase::<Secret>(&()), namespace, secret).await?;
         let lack = stored.is_none_or(|it| it.data["data"][key].is_null()).then(|| {
             format!("the value {path} has no source: run `kubectl -n {namespace} create secret generic {secret} --from-literal={key}=VALUE`")

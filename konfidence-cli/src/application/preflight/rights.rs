@@ -39,7 +39,8 @@ async fn may_create(
         resource_attributes: Some(attributes),
         ..SubjectAccessReviewSpec::default()
     };
-    let (client, params) = (cluster.client.clone(), PostParams::default());
+    let client = cluster.client.clone();
+    let params = PostParams::default();
     let status = if let Some(namespace) = namespace {
         let metadata = ObjectMeta { namespace: Some(namespace.into()), ..ObjectMeta::default() };
         let review = LocalSubjectAccessReview { metadata, spec, status: None };

@@ -95,7 +95,8 @@ impl GatewayArgs {
             })?,
         };
         let failed = |error: std::io::Error| Failure::Other(format!("cannot prepare the requests: {error}"));
-        let (trusted, mut roots) = (tempfile::tempdir().map_err(failed)?, String::new());
+        let trusted = tempfile::tempdir().map_err(failed)?;
+        let mut roots = String::new();
         for file in authorities {
             roots.extend([&read_certificates(file)?, "\n"]);
         }

@@ -122,7 +122,9 @@ impl Trials<'_> {
         header: Option<(&'static str, &str)>,
         port: i32,
     ) -> Result<(Answer, usize, usize), String> {
-        let (mut last, mut sent, mut failed) = ("there is no answer".to_owned(), 0, 0);
+        let mut last = "there is no answer".to_owned();
+        let mut sent = 0;
+        let mut failed = 0;
         let answered = tokio::time::timeout(PATIENCE, async {
             loop {
                 sent += 1;
