@@ -66,8 +66,11 @@ const GUARDS: &[Row] = {
 
         ("konfidence-sdk", &[]),
         ("konfidence-sdk/application", &[Cluster, SideBySide, Clusters]),
+        ("konfidence-sdk/application/src/deploy", &[Cluster, Simulations, SideBySide, Clusters]),
         ("konfidence-sdk/assembly", &[Commands, Simulations]),
         ("konfidence-sdk/core", &[Pods, Servers, Crashes, Simulations]),
+        ("konfidence-sdk/core/src/helm", &[Pods, Commands]),
+        ("konfidence-sdk/core/src/internal/deployers", &[Cluster, SideBySide, Flux]),
         ("konfidence-sdk/core/src/kernel", &[Servers, Crashes, Simulations, Searches, Kills]),
         ("konfidence-sdk/core/src/policy", &[Cluster, Simulations]),
         ("konfidence-sdk/core/src/promotion", &[Servers, Crashes, Simulations, Searches]),

@@ -2,8 +2,8 @@
 //!
 //! ```text
 //!   tools -> quick checks -> build of the tests -+-> tests, several at a time -> real pods -+-> further parts
-//!                                                +-> the SDK's tests                       -+
-//!                                                +-> lints, rustdoc, doctests              -+
+//!                                                +-> the SDK's tests, doctests             -+
+//!                                                +-> lints, rustdoc                        -+
 //! ```
 //!
 //! Most tests wait for servers and leases, so they run side by side. The compiler and the SDK's tests have no timeouts,
@@ -183,6 +183,12 @@ fn stages(root: &Path, report: &Report, has_ordinary: bool, parts: &BTreeSet<Par
             for test in &untimed {
                 report.command(&test.name, &mut at_low_priority(&test.command));
             }
+            // Once they are built they need no cargo, so they run beside the last lints, which keep one processor busy.
+            if has_ordinary {
+                let doctests =
+                    program::cargo(root, &["test", "--workspace", "--all-features", "--doc", "--no-fail-fast"]);
+                report.command("doctests", &mut at_low_priority(&doctests));
+            }
         });
         scope.spawn(|| {
             side_by_side(report, timed, || {
@@ -240,7 +246,6 @@ fn compile(root: &Path, report: &Report) -> TaskResult {
         report.step("listing of the public API", || api::list(root, true));
         report.step("compatibility of libraries", || compat::check_rust(root));
     }
-    report.command("doctests", &mut cargo("test --workspace --all-features --doc --no-fail-fast"));
     Ok(())
 }
 

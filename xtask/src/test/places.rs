@@ -38,6 +38,9 @@ pub(super) const PLACES: &[Row] = {
         // Each domain keeps one short simulation in random worlds.
         row("konfidence-sdk", "sdk", "releases::faults::g40_g44_g48_hold_in_random_worlds", Ordinary),
         row("konfidence-sdk", "sdk", "releases::faults::", In(Simulations)),
+        // These play a whole release once for each of its writes.
+        row("konfidence-sdk", "sdk", "releases::applications::a_release_ends_the_same_way", In(Simulations)),
+        row("konfidence-sdk", "sdk", "releases::watches::g54_a_failure_takes_the_stage_back", In(Simulations)),
         row("konfidence-sdk", "sdk", "releases::search::", In(Simulations)),
         row("konfidence-sdk", "sdk", "sim::s1_to_s6_p12_p13_p22_hold_in_other", In(Simulations)),
         row("konfidence-sdk-assembly", "lib", "sim::tests::the_invariants_hold_in_many", In(Simulations)),
