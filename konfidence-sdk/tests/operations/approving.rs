@@ -2,7 +2,7 @@
 
 use futures::FutureExt;
 use konfidence_sdk::promotion::{Promotions, Refusal};
-use konfidence_sdk::store::fixture::{InterceptedStore, patch};
+use konfidence_sdk::sim::internal::fixture::{InterceptedStore, patch};
 use konfidence_sdk::store::{Fault, MemoryStore, ObjectStore, Precondition, StoreError, Verb};
 use konfidence_sdk::types::{VectorPromotion, condition};
 use serde_json::{Value, json};

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use konfidence_sdk::kernel::Fact;
-use konfidence_sdk::store::fixture::{InterceptedStore, patch};
+use konfidence_sdk::sim::internal::fixture::{InterceptedStore, patch};
 use konfidence_sdk::store::{ObjectStore, Precondition, Verb};
 use konfidence_sdk::types::{SourceRef, TargetRef};
 use serde_json::{Value, json};

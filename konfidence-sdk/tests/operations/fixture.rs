@@ -7,7 +7,7 @@ use konfidence_sdk::clock::ManualClock;
 use konfidence_sdk::event::RecordedEvents;
 use konfidence_sdk::kernel::{Fact, Reconciler};
 use konfidence_sdk::promotion::{PromotionStore, Promotions, Refusal};
-use konfidence_sdk::store::fixture::patch;
+use konfidence_sdk::sim::internal::fixture::patch;
 use konfidence_sdk::store::{
     FaultyStore, Key, Listed, MemoryStore, Namespace, Object, ObjectStore, Precondition, Query, RecordingStore,
 };

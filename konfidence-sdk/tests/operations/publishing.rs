@@ -1,8 +1,8 @@
 //! Publication of a vector, and the vector that a version alone stands for.
 
 use konfidence_sdk::promotion::Refusal;
+use konfidence_sdk::sim::internal::fixture::patch;
 use konfidence_sdk::store::Key;
-use konfidence_sdk::store::fixture::patch;
 use konfidence_sdk::types::{SourceRef, TargetRef, VectorTemplate};
 use serde_json::{Value, json};
 

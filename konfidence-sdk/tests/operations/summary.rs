@@ -1,8 +1,8 @@
 //! The summary of a flow, and the operations that depend on what a user saw of it.
 
 use konfidence_sdk::promotion::{FlowState, FlowSummary, Inbox, Refusal, Snapshot, load};
+use konfidence_sdk::sim::internal::fixture::InterceptedStore;
 use konfidence_sdk::store::Verb;
-use konfidence_sdk::store::fixture::InterceptedStore;
 use konfidence_sdk::types::condition;
 use serde_json::json;
 

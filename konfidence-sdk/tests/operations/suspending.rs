@@ -1,6 +1,6 @@
 //! Suspension and resumption (P14, P39).
 
-use konfidence_sdk::store::fixture::{InterceptedStore, patch};
+use konfidence_sdk::sim::internal::fixture::{InterceptedStore, patch};
 use konfidence_sdk::store::{ObjectStore, Verb};
 use serde_json::json;
 

@@ -25,9 +25,9 @@ use konfidence_sdk::outgoing::{NoResponse, Outgoing, Request, Response};
 use konfidence_sdk::policy::{Checks, Policies, Readings, Refusal, RolloutState, StageGates, StageName};
 use konfidence_sdk::project::{Endorsed, Project, Releases};
 use konfidence_sdk::promotion::Promotions;
+pub(super) use konfidence_sdk::sim::internal::fixture::NamedObjects;
+use konfidence_sdk::sim::internal::fixture::{condition_of, describe, pass_time};
 pub(super) use konfidence_sdk::store::Key;
-pub(super) use konfidence_sdk::store::fixture::NamedObjects;
-use konfidence_sdk::store::fixture::{condition_of, describe, pass_time};
 use konfidence_sdk::store::{MemoryStore, Object};
 
 /// A Tuesday.

@@ -13,11 +13,12 @@ pub(super) use serde_json::{Value, json};
 use crate::{Assembly, Settings};
 use konfidence_sdk_core::clock::ManualClock;
 use konfidence_sdk_core::event::RecordedEvents;
+use konfidence_sdk_core::internal::fixture;
 use konfidence_sdk_core::kernel::{Reconciler, Runner};
 pub(super) use konfidence_sdk_core::registry::memory::{Request, Verb};
 use konfidence_sdk_core::registry::vector::{self, StoredVector, Vector};
 use konfidence_sdk_core::registry::{Access, Digest, FakeCryptography, MemoryRegistry, Reference, Repository};
-use konfidence_sdk_core::store::{Key, MemoryStore, ObjectStore, RecordingStore, fixture};
+use konfidence_sdk_core::store::{Key, MemoryStore, ObjectStore, RecordingStore};
 
 pub(super) const HOST: &str = "r.example";
 pub(super) const TARGET: &str = "r.example/shop/vector";

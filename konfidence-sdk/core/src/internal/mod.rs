@@ -8,6 +8,8 @@ pub mod archive;
 pub mod calendar;
 #[cfg(feature = "registry")]
 pub mod deployers;
+#[cfg(any(test, feature = "fixture"))]
+pub mod fixture;
 mod ids;
 pub mod lent;
 mod lists;

@@ -26,9 +26,6 @@ mod engine;
 mod error;
 #[cfg(any(test, feature = "test-util"))]
 mod faulty;
-#[cfg(any(test, feature = "fixture"))]
-#[doc(hidden)]
-pub mod fixture;
 mod forward;
 mod index;
 mod key;

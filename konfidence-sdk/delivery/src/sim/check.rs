@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use konfidence_sdk_core::internal::fixture::{items, text};
 use konfidence_sdk_core::store::MemoryStore;
 use konfidence_sdk_core::store::engine::{ChangeType, Document};
-use konfidence_sdk_core::store::fixture::{items, text};
 use konfidence_sdk_sim::{Checker, Observed, Pass, Violation, violates};
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, StageVersion, annotation};
 use konfidence_types::gateway::HttpRoute;

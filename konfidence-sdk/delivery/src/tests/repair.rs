@@ -1,6 +1,6 @@
 use jiff::SignedDuration;
+use konfidence_sdk_core::internal::fixture::InterceptedStore;
 use konfidence_sdk_core::store::Verb;
-use konfidence_sdk_core::store::fixture::InterceptedStore;
 
 use super::world::*;
 use crate::Delivery;

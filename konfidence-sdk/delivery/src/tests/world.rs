@@ -16,9 +16,9 @@ use crate::{Delivery, Memory, Unit, vector_id};
 use konfidence_sdk_core::clock::{Clock, ManualClock};
 use konfidence_sdk_core::event::{NoEvents, RecordedEvents};
 use konfidence_sdk_core::internal::dry_run;
+pub(super) use konfidence_sdk_core::internal::fixture::NamedObjects;
+use konfidence_sdk_core::internal::fixture::{self, condition_of, items, state_of, store_with_manual_collector, text};
 use konfidence_sdk_core::kernel::{self, Fact, Observer, Outcome, Plan, Ports, Reconciler, Report, Task, VersionBook};
-pub(super) use konfidence_sdk_core::store::fixture::NamedObjects;
-use konfidence_sdk_core::store::fixture::{self, condition_of, items, state_of, store_with_manual_collector, text};
 use konfidence_sdk_core::store::{FaultyStore, Key, MemoryStore, Namespace, Object, RecordingStore};
 
 pub(super) const ROUTE: &str = "konfidence-stage-dev";

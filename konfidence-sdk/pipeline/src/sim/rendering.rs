@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use konfidence_sdk_core::internal::fixture::{items, text};
 use konfidence_sdk_core::registry::{Artifact, media_type};
 use konfidence_sdk_core::store::MemoryStore;
 use konfidence_sdk_core::store::engine::ChangeType;
-use konfidence_sdk_core::store::fixture::{items, text};
 use konfidence_sdk_sim::{Checker, Cluster, Observed, Plug, Scenario, Violation, violates};
 use konfidence_types::pipeline::{Order, Preparation, Product};
 use serde_json::{Value, json};

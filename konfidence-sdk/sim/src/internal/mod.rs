@@ -3,6 +3,8 @@
 pub mod flux;
 
 use jiff::Timestamp;
+#[cfg(feature = "internal")]
+pub use konfidence_sdk_core::internal::fixture;
 use konfidence_sdk_core::store::{Key, MemoryStore, Namespace};
 use konfidence_types::Landscape;
 

@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 pub(crate) use super::builder::promotion;
 use crate::clock::{Clock, ManualClock};
 use crate::event::RecordedEvents;
+use crate::internal::fixture;
 use crate::kernel::{
     self, Applied, CheckResult, Decision, Domain, Fact, Facts, Interrupted, KindTable, Observer, Outcome, Plan, Ports,
     Reader, Reconciler, Report,
@@ -25,7 +26,7 @@ use crate::promotion::steps::Step;
 use crate::promotion::{
     Action, Check, Inbox, Memory, Phase, PromotionStore, Promotions, Record, Records, Snapshot, load,
 };
-use crate::store::{FaultyStore, Key, MemoryStore, Object, ObjectStore, Query, RecordingStore, Request, fixture};
+use crate::store::{FaultyStore, Key, MemoryStore, Object, ObjectStore, Query, RecordingStore, Request};
 
 pub(crate) const PROJECT: &str = "bakery";
 pub(crate) const MANAGED: &str = "bakery-eu";

@@ -8,11 +8,12 @@ use futures::executor::block_on;
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::ManualClock;
 use konfidence_sdk_core::event::RecordedEvents;
+use konfidence_sdk_core::internal::fixture;
 use konfidence_sdk_core::kernel::{Reconciler, Runner};
 use konfidence_sdk_core::registry::{
     Access, Artifact, Digest, FakeCryptography, Location, MemoryRegistry, RegistryExt, media_type,
 };
-use konfidence_sdk_core::store::{Key, MemoryStore, Object, ObjectStore, Patch, Query, Version, fixture};
+use konfidence_sdk_core::store::{Key, MemoryStore, Object, ObjectStore, Patch, Query, Version};
 use konfidence_types::pipeline::{Conditions, Order, Preparation, Product, Registry};
 use serde_json::{Value, json};
 
