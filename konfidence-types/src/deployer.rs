@@ -86,6 +86,10 @@ vocabulary! {
         Preparing,
         /// `False`: those pods are starting.
         Starting,
+        /// `False`: this is the active vector, and the return to it has failed. The message has the remedy.
+        ReturnFailed,
+        /// `False`: the migration of an earlier vector still runs.
+        WaitingForMigration,
     }
 }
 
@@ -114,6 +118,8 @@ vocabulary! {
         ObjectsKept,
         /// Warning, about the Stage: it was deleted, and its application keeps running.
         ApplicationLeftRunning,
+        /// About the Stage: a store was stopped before its successor starts, or a pod or a Job that cannot start was deleted.
+        WorkloadStopped,
     }
 }
 
@@ -135,6 +141,16 @@ pub struct Deployment {
 #[non_exhaustive]
 pub struct DeploymentSpec {
     pub replicas: i32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub template: Option<PodTemplate>,
+}
+
+#[doc(hidden)]
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct PodTemplate {
+    pub metadata: ObjectMeta,
 }
 
 #[doc(hidden)]
@@ -180,6 +196,9 @@ pub struct WorkloadStatus {
     /// Flux: the digest of the chart that a `HelmRelease` has tried last.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_attempted_revision_digest: Option<Box<str>>,
+    /// Flux: the digest of the values that a `HelmRelease` has tried last, with those from Secrets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_attempted_config_digest: Option<Box<str>>,
     /// Flux: the generation of a `HelmRelease` that it has tried last.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_attempted_generation: Option<i64>,

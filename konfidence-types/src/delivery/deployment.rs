@@ -79,6 +79,9 @@ pub struct VectorDeploymentStatus {
     /// The percentage of the stage's traffic that its ready replicas can take. It gets no larger share. Absent: all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity: Option<i32>,
+    /// Of an application's active vector: another vector that its own Services and workers have been given. Absent: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub displaced_by: Option<String>,
 }
 
 fn results(generator: &mut SchemaGenerator) -> Schema {

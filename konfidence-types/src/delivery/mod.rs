@@ -82,6 +82,14 @@ pub mod condition_type {
     pub const IN_PLACE: &str = "InPlace";
     /// Stage and VectorDeployment: the vector runs side by side. The reason is its [step](super::ReleaseStep) (D66).
     pub const SIDE_BY_SIDE: &str = "SideBySide";
+    /// Stage and VectorDeployment: what the release of the vector does to the objects that run (D70).
+    pub const IMPACT: &str = "Impact";
+    /// Stage and VectorDeployment: a database stays at a later vector, to which this one has returned (D91).
+    pub const RETURN_INCOMPLETE: &str = "ReturnIncomplete";
+    /// Stage and VectorDeployment: what else a user should know about the application, such as a missing right.
+    pub const REMARKS: &str = "Remarks";
+    /// Stage: whether the application has returned to its active vector, after another one had replaced that (D95).
+    pub const RETURNED: &str = "Returned";
     /// Stage: the active vector cannot take requests while another one is on its way (R97).
     pub const ACTIVE_VECTOR_DOWN: &str = "ActiveVectorDown";
     /// Stage: the deployer reports a failure with this reason, and has not given up (R99).

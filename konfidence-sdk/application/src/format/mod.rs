@@ -54,6 +54,8 @@ pub enum Part {
     CopyServices,
     /// All objects of the copy.
     Copy,
+    /// What has to exist before the migrations of a first release. A stage has it only if that is more than [`Part::Stores`].
+    FirstStores,
 }
 
 impl Application {
@@ -69,6 +71,7 @@ impl Part {
         match self {
             Self::All => format!("{stage}/all"),
             Self::Stores => format!("{stage}/stores"),
+            Self::FirstStores => format!("{stage}/first-stores"),
             Self::Migration(index) => format!("{stage}/migration-{}", index + 1),
             Self::CopyServices => format!("{stage}/copy-services"),
             Self::Copy => format!("{stage}/copy"),

@@ -18,6 +18,7 @@
 //! | `returned` | Stage | promotion | delivery, policy, history |
 //! | `allowance` | Stage | policy | delivery, application, notification |
 //! | `aborted` | Stage | users, policy, application | all |
+//! | `accepted` | Stage | approvers | application, history |
 //! | `unproven`, `recalled` | Stage | policy | promotion |
 //! | [`journal`] | Stage | policy, promotion | history, notification |
 //!
@@ -44,6 +45,7 @@ pub const MARK: Extension<Mark> = Extension::new("konfidence.cloud/mark");
 pub const CLEARED: Extension<Cleared> = Extension::new("konfidence.cloud/cleared");
 pub const ALLOWANCE: Extension<Allowance> = Extension::new("konfidence.cloud/allowance");
 pub const ABORTED: Extension<Abort> = Extension::new("konfidence.cloud/aborted");
+pub const ACCEPTED: Extension<Acceptance> = Extension::new("konfidence.cloud/accepted");
 /// Stage: the vectors that were rolled back, newest first.
 pub const ROLLED_BACK: Extension<Vec<String>> = Extension::new("konfidence.cloud/rolled-back");
 /// Stage: after an abort it has been given its active vector again, which needs no second deployment (G52).
@@ -202,6 +204,24 @@ impl std::fmt::Display for Abort {
         let by = if self.by.is_empty() { "" } else { " by " };
         write!(f, "the rollout was aborted{by}{}: {}", self.by, self.reason)
     }
+}
+
+/// An approver's consent to what one vector endangers (D73). Its author is stored last, as that of an [`Abort`] is.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Acceptance {
+    pub vector: String,
+    /// The hash of the findings, or [`Acceptance::ADOPTION`].
+    pub findings: String,
+    #[serde(rename = "who")]
+    pub by: String,
+}
+
+impl Acceptance {
+    /// Stands for all that a first release takes from a running installation, as `push --skip-adoption-check` allows.
+    pub const ADOPTION: &str = "adoption";
+    /// Number of characters of a hash, which has lower-case letters and digits.
+    pub const HASH_LENGTH: usize = 8;
 }
 
 /// The failure of an active vector's watch, which has promotion take the Stage back (G54).
