@@ -13,6 +13,7 @@ use crate::object::{Kind, Object};
 pub struct RenderedStage {
     pub(crate) name: String,
     pub(crate) cluster: Option<String>,
+    pub(crate) installation: String,
     pub(crate) route: Option<Route>,
     pub(crate) objects: Vec<Object>,
     /// It has no images until they are pinned.
@@ -36,6 +37,7 @@ impl RenderedStage {
         Ok(Self {
             name: name.into(),
             cluster: entry.cluster.clone(),
+            installation: config.installation_of(entry).to_owned(),
             route: entry.route.clone(),
             plan: StagePlan::new(config.namespace(name, entry), config.timeout()),
             objects: Vec::new(),
@@ -62,6 +64,11 @@ impl RenderedStage {
     /// Returns the cluster whose agent runs it, or `None` for that of Konfidence's controllers.
     pub fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()
+    }
+
+    /// Returns the Helm release of Konfidence that deploys it, as `NAMESPACE/RELEASE`.
+    pub fn installation(&self) -> &str {
+        &self.installation
     }
 
     /// Returns its entry `route`.

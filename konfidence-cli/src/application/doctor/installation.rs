@@ -5,10 +5,11 @@ use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::PodSpec;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use konfidence_sdk::application::RenderedStage;
 use kube::api::{ApiResource, ListParams};
 use kube::{Api, ResourceExt};
 
-use crate::application::preflight::{Finding, State, get};
+use crate::application::preflight::{self, Finding, State, get};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 
@@ -59,6 +60,15 @@ impl Installation {
     /// Returns the Deployment that runs the domain `application`.
     pub(super) fn controllers(&self) -> Option<&Deployment> {
         self.deployments.iter().flatten().find(|it| arguments(it).any(|argument| argument == "--domains=application"))
+    }
+
+    /// Checks that the account of that Deployment may act as the account of `stage`.
+    pub(super) async fn impersonation(&self, cluster: &Cluster, stage: &RenderedStage) -> Option<Finding> {
+        let controllers = self.controllers()?;
+        let home = controllers.namespace()?;
+        let account = pod(controllers)?.service_account_name.as_deref()?;
+        let release = controllers.labels().get("app.kubernetes.io/instance")?;
+        Some(preflight::impersonation(cluster, stage, (&home, account), &format!("{home}/{release}")).await)
     }
 
     /// Returns whether the cluster is known to run no part of Konfidence.

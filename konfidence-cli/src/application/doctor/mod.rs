@@ -132,6 +132,7 @@ impl Doctor {
             // That server allows everything to everyone.
             if exists && !installation.is_embedded {
                 findings.push(preflight::excess(cluster, stage.namespace()).await);
+                findings.extend(installation.impersonation(cluster, stage).await);
             }
         }
         Ok(findings)

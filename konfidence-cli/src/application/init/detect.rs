@@ -114,6 +114,7 @@ impl Init {
         let release = self.release.as_ref().unwrap_or(&name);
         config.project.clone_from(self.project.as_ref().unwrap_or(&name));
         config.migrations.clone_from(&self.migration);
+        config.installation = self.installation.iter().rfind(|text| !text.contains('=')).cloned();
 
         let only_path = Some(Path::new(&paths[0])).filter(|_| paths.len() == 1);
         let chart = only_path.filter(|path| path.join("Chart.yaml").is_file());
@@ -142,7 +143,7 @@ impl Init {
         let for_stages = self.namespace.iter().chain(&self.overlay).chain(&self.cluster);
         let mut named: Vec<_> = for_stages.map(|(stage, _)| stage.as_str()).collect();
         let perhaps_for_stages = self.values.iter().filter(|file| !Path::new(file).exists()).chain(&self.gateway);
-        named.extend(perhaps_for_stages.filter_map(|text| Some(text.split_once('=')?.0)));
+        named.extend(perhaps_for_stages.chain(&self.installation).filter_map(|text| Some(text.split_once('=')?.0)));
         match named.into_iter().find(|name| self.stages.iter().all(|stage| stage != name)) {
             Some(unknown) => Err(Failure::Usage(format!("there is no stage {unknown}: add it to --stages"))),
             None => Ok(()),
@@ -154,6 +155,7 @@ impl Init {
         let mut stage = Stage::default();
         stage.namespace = given_for(name, &self.namespace);
         stage.cluster = given_for(name, &self.cluster);
+        stage.installation = self.installation.iter().rev().find_map(|text| value_for(name, text)).map(str::to_owned);
         stage.path = given_for(name, &self.overlay).or_else(|| find_overlay(overlays?, name)).map(Paths::One);
         stage.values = Paths::of(self.values_of(name, chart));
         for path in &self.secret {

@@ -54,6 +54,11 @@ pub(crate) struct Init {
     #[arg(long, value_name = "STAGE=NAME", value_parser = for_stage)]
     cluster: Vec<(String, String)>,
 
+    /// The Helm release of Konfidence's controllers, or of the agent of one stage; may be repeated [default:
+    /// konfidence-system/konfidence, and for an agent konfidence-system/konfidence-agent]
+    #[arg(long, value_name = "[STAGE=]NAMESPACE/RELEASE", value_parser = name::text)]
+    installation: Vec<String>,
+
     /// The overlay of a stage, below PATH [default: overlays/STAGE, or a folder like it]
     #[arg(long, value_name = "STAGE=PATH", value_parser = for_stage)]
     overlay: Vec<(String, String)>,
@@ -95,7 +100,7 @@ pub(crate) struct Init {
     ca_file: Option<PathBuf>,
 
     /// Write only setup.yaml again, from the present konfidence.yaml, as after a new stage or a new kind of object
-    #[arg(long, conflicts_with_all = ["paths", "registry", "stages", "project", "namespace", "cluster", "overlay", "release", "values", "set", "set_string", "secret", "migration", "side_by_side", "gateway"])]
+    #[arg(long, conflicts_with_all = ["paths", "registry", "stages", "project", "namespace", "cluster", "installation", "overlay", "release", "values", "set", "set_string", "secret", "migration", "side_by_side", "gateway"])]
     setup_only: bool,
 
     /// Replace files that exist

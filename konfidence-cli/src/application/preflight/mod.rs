@@ -20,7 +20,7 @@ use kube::{Api, ResourceExt};
 use serde::Serialize;
 
 pub(super) use self::adoption::Handover;
-pub(super) use self::rights::excess;
+pub(super) use self::rights::{excess, impersonation};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;

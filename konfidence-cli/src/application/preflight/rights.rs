@@ -1,4 +1,4 @@
-//! Whether the account of a landscape may write what the application has, and no more than it should (D36).
+//! Whether the account of a landscape may write what the application has, and no more than it should (D36, D74).
 
 use std::collections::BTreeSet;
 
@@ -11,26 +11,42 @@ use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use kube::Api;
 use kube::api::{ObjectMeta, PostParams};
 
-use super::{Finding, apply_setup};
+use super::{Finding, State, apply_setup};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
+
+/// A ServiceAccount, by its namespace and its name.
+type Account<'a> = (&'a str, &'a str);
+
+/// Describes a request in `namespace`, or with `None` in the whole cluster.
+fn request(verb: &str, namespace: Option<&str>, (group, resource): (&str, &str)) -> ResourceAttributes {
+    ResourceAttributes {
+        namespace: namespace.map(str::to_owned),
+        group: Some(group.into()),
+        resource: Some(resource.into()),
+        verb: Some(verb.into()),
+        ..ResourceAttributes::default()
+    }
+}
 
 /// Asks whether the account of `own` may create `resource` in `namespace`, or with `None` in the whole cluster.
 async fn may_create(
     cluster: &Cluster,
     own: &str,
     namespace: Option<&str>,
-    (group, resource): (&str, &str),
+    resource: (&str, &str),
 ) -> Result<bool, Failure> {
-    let attributes = ResourceAttributes {
-        namespace: namespace.map(str::to_owned),
-        group: Some(group.into()),
-        resource: Some(resource.into()),
-        verb: Some("create".into()),
-        ..ResourceAttributes::default()
-    };
+    is_allowed(cluster, (own, APPLICATION_ACCOUNT), request("create", namespace, resource)).await
+}
+
+async fn is_allowed(
+    cluster: &Cluster,
+    (own, account): Account<'_>,
+    attributes: ResourceAttributes,
+) -> Result<bool, Failure> {
+    let namespace = attributes.namespace.clone();
     let spec = SubjectAccessReviewSpec {
-        user: Some(format!("system:serviceaccount:{own}:{APPLICATION_ACCOUNT}")),
+        user: Some(format!("system:serviceaccount:{own}:{account}")),
         groups: Some(vec![
             "system:serviceaccounts".into(),
             format!("system:serviceaccounts:{own}"),
@@ -41,8 +57,8 @@ async fn may_create(
     };
     let client = cluster.client.clone();
     let params = PostParams::default();
-    let status = if let Some(namespace) = namespace {
-        let metadata = ObjectMeta { namespace: Some(namespace.into()), ..ObjectMeta::default() };
+    let status = if let Some(namespace) = &namespace {
+        let metadata = ObjectMeta { namespace: Some(namespace.clone()), ..ObjectMeta::default() };
         let review = LocalSubjectAccessReview { metadata, spec, status: None };
         Api::namespaced(client, namespace).create(&params, &review).await.map(|it| it.status)
     } else {
@@ -107,4 +123,42 @@ pub(in crate::application) async fn excess(cluster: &Cluster, namespace: &str) -
         }
         Err(why) => Finding::unknown(format!("the rights of {account}"), why),
     }
+}
+
+/// Checks that Konfidence may act as the account of `stage`, and that this may delete pods. Releases work without either.
+///
+/// Konfidence runs as `controllers`, from the Helm release `installation`.
+pub(in crate::application) async fn impersonation(
+    cluster: &Cluster,
+    stage: &RenderedStage,
+    controllers: Account<'_>,
+    installation: &str,
+) -> Finding {
+    let namespace = stage.namespace();
+    let account = format!("the account {APPLICATION_ACCOUNT} of {namespace}");
+    let mut acting = request("impersonate", Some(namespace), ("", "serviceaccounts"));
+    acting.name = Some(APPLICATION_ACCOUNT.into());
+    let deleting = request("delete", Some(namespace), ("", "pods"));
+    let answers = tokio::try_join!(
+        is_allowed(cluster, controllers, acting),
+        is_allowed(cluster, (namespace, APPLICATION_ACCOUNT), deleting)
+    );
+    let mut remedy = format!("run `konfidence init --setup-only`, and {}", apply_setup(stage));
+    let lack = match answers {
+        Err(why) => return Finding::unknown(format!("whether Konfidence may act as {account}"), why),
+        Ok((true, true)) => return Finding::new(State::Ok, format!("Konfidence may act as {account}")),
+        Ok((true, false)) => {
+            format!("{account} may not delete pods, so a return cannot replace a crashing pod of a StatefulSet")
+        }
+        Ok((false, _)) => {
+            if installation != stage.installation() {
+                let place = stage
+                    .cluster()
+                    .map_or("konfidence.yaml".into(), |_| format!("stage {} of konfidence.yaml", stage.name()));
+                remedy = format!("write `installation: {installation}` into {place}, {remedy}");
+            }
+            format!("Konfidence may not act as {account}, so it judges a release without seeing what runs there")
+        }
+    };
+    Finding::new(State::Note, format!("{lack}: {remedy}"))
 }

@@ -4,6 +4,7 @@
 mod layout;
 mod pushing;
 mod reading;
+mod setup;
 
 use std::fs;
 use std::net::TcpListener;

@@ -29,6 +29,10 @@ const AUTHORITY: &str = "konfidence-registry-ca";
 const LOGIN: &str = "registry-login";
 /// The account for a CI job.
 const PUSHER: &str = "konfidence-push";
+/// The Role by which Konfidence acts as the account of a stage.
+const IMPERSONATION: &str = "konfidence-impersonation";
+/// What follows the release's name in the account of the domain `application`, for each `layout` of Konfidence's chart.
+const CONTROLLER_ACCOUNTS: [&str; 2] = ["controllers", "application-controller"];
 
 /// Returns the name and the text of the file for Konfidence's own cluster, and of that for each further one.
 ///
@@ -100,10 +104,14 @@ impl SetupFile<'_> {
 
     /// Adds a Role in `namespace` for the `account` of the namespace `home`.
     fn grant(&mut self, namespace: &str, home: &str, account: &str, rules: &[Value]) {
-        self.add("Role", namespace, account, json!({"rules": rules}));
-        let role = json!({"apiGroup": RBAC, "kind": "Role", "name": account});
-        let subject = json!({"kind": "ServiceAccount", "namespace": home, "name": account});
-        self.add("RoleBinding", namespace, account, json!({"roleRef": role, "subjects": [subject]}));
+        self.bind(namespace, account, rules, &[subject(home, account)]);
+    }
+
+    /// Adds a Role, and a binding of the same `name`.
+    fn bind(&mut self, namespace: &str, name: &str, rules: &[Value], subjects: &[Value]) {
+        self.add("Role", namespace, name, json!({"rules": rules}));
+        let role = json!({"apiGroup": RBAC, "kind": "Role", "name": name});
+        self.add("RoleBinding", namespace, name, json!({"roleRef": role, "subjects": subjects}));
     }
 
     /// Returns the name of the project for the controllers, which read vectors only below that.
@@ -201,6 +209,12 @@ impl SetupFile<'_> {
         );
         self.comment("Flux adds its own kinds to those roles, and a vector could then act as Flux.");
         self.grant(namespace, namespace, APPLICATION_ACCOUNT, &rights::of_deployer(stage));
+
+        let (home, release) = stage.installation.split_once('/').unwrap_or_default();
+        let controllers = CONTROLLER_ACCOUNTS.map(|account| subject(home, &format!("{release}-{account}")));
+        self.comment("Konfidence acts as that account to see what a release would harm, and to stop stores in order.");
+        self.comment("Its own account has one of these names. `installation` in konfidence.yaml says where it runs.");
+        self.bind(namespace, IMPERSONATION, &rights::of_controllers(), &controllers);
         if let Some(authority) = self.authority {
             self.add("Secret", namespace, AUTHORITY, json!({"stringData": {"ca.crt": authority}}));
         }
@@ -244,6 +258,10 @@ impl SetupFile<'_> {
         }
         Ok(text)
     }
+}
+
+fn subject(namespace: &str, account: &str) -> Value {
+    json!({"kind": "ServiceAccount", "namespace": namespace, "name": account})
 }
 
 /// Returns a stage's namespace with the labels and annotations that the application itself gives it.

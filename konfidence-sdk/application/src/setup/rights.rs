@@ -1,7 +1,8 @@
-//! The rights of the two accounts of a project: the one as which Flux applies vectors, and the one for a CI job (D36).
+//! The rights in a project: those of the account as which Flux applies vectors, of Konfidence, and of a CI job (D36, D74).
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use serde_json::{Value, json};
 
 use crate::object::{Kind, Object, Property, kinds_with};
@@ -34,7 +35,16 @@ pub(super) fn of_deployer(stage: &RenderedStage) -> Vec<Value> {
     }
     // Flux reads these to judge the health of a workload.
     rules.extend([rule("", &["pods"], &READ), rule("apps", &["replicasets"], &READ)]);
+    // A StatefulSet does not replace a pod that never became ready, so a return has to delete that.
+    rules.push(rule("", &["pods"], &["delete"]));
     rules
+}
+
+/// Returns the rules of Konfidence's controllers in the namespace of a stage: they may act as its account, and as no other.
+pub(super) fn of_controllers() -> Vec<Value> {
+    let mut impersonation = rule("", &["serviceaccounts"], &["impersonate"]);
+    impersonation["resourceNames"] = json!([APPLICATION_ACCOUNT]);
+    vec![impersonation]
 }
 
 /// Helm's history and the copies for a migration are Secrets, and Helm deletes a hook before it runs it again.

@@ -1,5 +1,7 @@
 //! The file `konfidence.yaml` (D1). The comments of its fields are also the descriptions in its JSON schema.
 
+mod cluster;
+
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -58,6 +60,9 @@ pub struct Config {
     /// Images that are not pinned by digest, as `--image` names them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unpinned: Vec<String>,
+    /// The Helm release of Konfidence's controllers, as `NAMESPACE/RELEASE`. Absent: `konfidence-system/konfidence`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub installation: Option<String>,
 }
 
 /// A chart in a folder.
@@ -94,6 +99,9 @@ pub struct Stage {
     /// The cluster in which it runs, by the name under which that has joined. Absent: that of Konfidence's controllers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
+    /// The Helm release of that cluster's agent, as `NAMESPACE/RELEASE`. Absent: `konfidence-system/konfidence-agent`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub installation: Option<String>,
     /// For manifests: what is applied in this stage, such as an overlay, relative to the folder `manifests`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<Paths>,
@@ -165,6 +173,7 @@ impl Config {
             check_name("the stage", name, MAX_LANDSCAPE_NAME)?;
             claim_namespace(&mut owners, name, self.namespace(name, stage))?;
             stage.check(name, self.chart.is_some())?;
+            self.check_cluster_of(name, stage)?;
         }
         Ok(())
     }
