@@ -129,7 +129,7 @@ fn check_files(root: &Path, report: &Report) -> TaskResult {
         report.command("format", &mut cargo("fmt --all --check"));
     }
     if program::has("shellcheck", "the lints of the node's scripts")? {
-        let scripts = "shellcheck tests/node/files/init.sh tests/node/files/bin/*";
+        let scripts = "shellcheck tests/node/files/init.sh tests/node/files/bin/* tests/node/edits/*.sh";
         report.command("shellcheck", program::command("sh", root).args(["-c", scripts]));
     }
     report.verdict()

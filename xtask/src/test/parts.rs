@@ -47,6 +47,8 @@ pub(crate) enum Part {
     Gateways,
     /// The sample application as a chart and as overlays, from in place to weighted steps and back, on a real node
     SideBySide,
+    /// The table of edits, each with plain Helm or kubectl and through Konfidence, on a real node with a database
+    Edits,
     /// A real node as the cluster of an agent: its guide, cut links, a restore of the hub, and bad input
     Clusters,
     /// The comparison of the simulated Flux with the real one, on a real node

@@ -105,6 +105,7 @@ pub(super) const PLACES: &[Row] = {
         row("real-node", "pods", "the_chain_runs_on_real_pods", In(Cluster)),
         row("real-node", "pods", "stages_share_a_gateway_on_real_pods", In(Gateways)),
         row("real-node", "pods", "applications_run_side_by_side_on_real_pods", In(SideBySide)),
+        row("real-node", "pods", "edits_cost_no_data_on_real_pods", In(Edits)),
         row("real-node", "pods", "agents_work_for_a_hub_on_real_pods", In(Clusters)),
         row("real-node", "pods", "the_stand_in_behaves_as_flux", In(Flux)),
         row("real-node", "pods", "the_image_runs_on_real_pods", In(Image)),

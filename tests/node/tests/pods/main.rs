@@ -7,6 +7,7 @@
 mod applications;
 mod clients;
 mod clusters;
+mod edits;
 mod flux;
 mod guide;
 mod hosts;
@@ -45,6 +46,7 @@ scenarios! {
         [
             "guide::the_first_commands_install_two_replicas",
             "flux::a_new_chart applications::a_new_user applications::side_by_side::users_move",
+            "edits::two_edits",
         ],
         ["clusters::guide::an_agent_releases"];
 
@@ -62,8 +64,11 @@ scenarios! {
     #[ignore = "needs root; `cargo xtask test --only side-by-side` runs it"]
     applications_run_side_by_side_on_real_pods: ["applications::side_by_side::a_"];
 
+    #[ignore = "needs root; `cargo xtask test --only edits` runs it"]
+    edits_cost_no_data_on_real_pods: ["edits::no_edit"];
+
     #[ignore = "needs root; `cargo xtask test --only clusters` runs it"]
-    agents_work_for_a_hub_on_real_pods: ["clusters::outages::"], ["clusters::guide::a_new_user"];
+    agents_work_for_a_hub_on_real_pods: ["clusters::outages::"], ["clusters::guide::a_new_user"], ["clusters::guide::an_adoption"];
 
     #[ignore = "needs root; `cargo xtask test --only flux` runs it"]
     the_stand_in_behaves_as_flux: ["stand_in::"];

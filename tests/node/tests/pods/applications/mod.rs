@@ -18,7 +18,7 @@ pub(crate) fn commands(heading: &str) -> String {
 }
 
 /// Installs Konfidence, once for all tests.
-fn install() {
+pub(crate) fn install() {
     static INSTALLED: LazyLock<Result<String, String>> = LazyLock::new(|| {
         attempt(&format!("node-postgres 8; kubectl get namespace konfidence-system || {{\n{}}}", commands("1.")))
     });

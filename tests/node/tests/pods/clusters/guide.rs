@@ -10,13 +10,19 @@ fn commands(heading: &str) -> String {
     blocks_of(PAGE, heading, "sh").concat()
 }
 
-/// Follows the first five sections, after which the cluster `eu` serves the sample.
-fn release_to_one_cluster() -> Hub {
+/// Follows the first section.
+fn start_hub() -> Hub {
     let hub = Hub::start();
     shell::run("node-postgres 8");
     ["shop-eu", "shop-us", "shop-asia"].into_iter().for_each(applications::create_namespace);
     hub.run(&format!("cd $REPOSITORY\n{}{}", applications::commands("1.").replace(" --wait", ""), commands("1.")));
     hub.start_controllers();
+    hub
+}
+
+/// Follows the first five sections, after which the cluster `eu` serves the sample.
+fn release_to_one_cluster() -> Hub {
+    let hub = start_hub();
     // The later scripts go on in the folder that the guide has changed to.
     let printed = hub.run(&(["2.", "3.", "4.", "5."].map(commands).concat() + "cp -R . $TMPDIR/work"));
     for line in ["the agent of eu is in contact with its hub", "InContact", "web 1, cart 1", "cluster eu"] {
@@ -32,6 +38,25 @@ fn an_agent_releases_the_sample_twice() {
     hub.run(r#"sed -i 's/^version: "1"/version: "2"/' chart/values.yaml; konfidence push --wait --version 2.0.0"#);
     hub.until("kubectl --context eu get --raw /api/v1/namespaces/shop-eu/services/web:80/proxy/", "web 2, cart 2");
     hub.until("kubectl --context eu -n shop-eu get anchor stage.eu -o jsonpath={.spec.active.vector}", "vector:2.0.0");
+}
+
+/// The hub cannot read what runs in `eu`, so only the agent can find that the first vector lacks a Service.
+#[test]
+#[ignore = "runs on a node"]
+fn an_adoption_that_loses_an_object_is_stopped_by_the_agent() {
+    let hub = start_hub();
+    hub.run(&(["2.", "3.", "4."].map(commands).concat() + "cp -R . $TMPDIR/work"));
+    hub.run(
+        "cp -R chart running
+        echo '{apiVersion: v1, kind: Service, metadata: {name: reports}, spec: {ports: [{port: 80}]}}' >running/templates/reports.yaml
+        helm --kube-context eu -n shop-eu install shop ./running --wait",
+    );
+    let running = "kubectl --context eu -n shop-eu get service/reports pod/db-0 -o 'jsonpath={.items[*].metadata.uid}'";
+    let before = hub.run(running);
+
+    let stop = hub.run("! konfidence push --wait 2>&1");
+    assert!(stop.contains("Service reports") && stop.contains("--accept"), "{stop}");
+    assert_eq!(hub.run(running), before);
 }
 
 /// L7, L8, L24

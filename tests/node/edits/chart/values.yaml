@@ -1,0 +1,14 @@
+version: 1
+bad: false
+column: item
+replicas: 1
+web: web
+settings: settings
+readyPort: 8080
+db: db
+dbTag: 1
+dbOption: work_mem=4MB
+claim: data
+claimTemplate: false
+size: 1Gi
+token: none
