@@ -1,7 +1,7 @@
 //! What the journal of a Stage adds to its history (H9). Replaying it again changes nothing.
 
-use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::marks::journal::{Decision, JOURNAL, includes};
+use konfidence_sdk_core::internal::marks::{Acceptance, Marked};
 use konfidence_types::history::{Lift, Release, ReleaseOverride};
 use konfidence_types::{Stage, Time};
 
@@ -26,11 +26,19 @@ pub(super) fn add_lifts(stage: &Stage, lifts: &mut Vec<Lift>) {
 pub(super) fn replay(stage: &Stage, releases: &mut Vec<Release>) {
     for entry in stage.value(&JOURNAL).unwrap_or_default() {
         let (time, retries) = (Time(entry.time), |release: &Release| release.retries.unwrap_or(0));
-        let Some(index) = releases.iter().position(|it| {
-            stage.metadata.uid.as_ref() == Some(&it.stage_uid)
-                && (it.generation, &it.vector) == (entry.generation, &entry.vector)
-                && retries(it) <= entry.retries
-        }) else {
+        let is_attempt = |release: &Release| {
+            stage.metadata.uid.as_ref() == Some(&release.stage_uid)
+                && (release.generation, &release.vector) == (entry.generation, &entry.vector)
+        };
+        if let Decision::Overridden(used) = &entry.decision
+            && Acceptance::is_recorded_by(used)
+        {
+            if let Some(newest) = releases.iter().position(is_attempt) {
+                add_acceptance(releases, newest, used, time);
+            }
+            continue;
+        }
+        let Some(index) = releases.iter().position(|it| is_attempt(it) && retries(it) <= entry.retries) else {
             continue;
         };
         if retries(&releases[index]) < entry.retries && releases[index].aborted {
@@ -49,6 +57,20 @@ pub(super) fn replay(stage: &Stage, releases: &mut Vec<Release>) {
             _ => {}
         }
     }
+}
+
+/// Adds an acceptance to the `newest` attempt of its vector. After an abort it begins the next one, because without a policy
+/// the journal has no entry for the retry (D101).
+fn add_acceptance(releases: &mut Vec<Release>, newest: usize, accepted: &ReleaseOverride, time: Time) {
+    let attempt = &releases[newest];
+    if attempt.overrides.iter().any(|known| includes(known, accepted)) || attempt.overrides.len() >= MAX_NAMED {
+        return;
+    }
+    if attempt.aborted {
+        let retry = retry_of(attempt, attempt.retries.unwrap_or(0) + 1, time);
+        releases.insert(newest, retry);
+    }
+    add_override(&mut releases[newest], accepted.clone());
 }
 
 /// Returns the attempt that follows an aborted one.

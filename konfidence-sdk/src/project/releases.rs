@@ -9,7 +9,7 @@ use kube::ResourceExt;
 
 use crate::kernel::{Classified, Reconciler, RefusalClass};
 use crate::policy::{GateState, Policies, StageName};
-use crate::promotion::{Promotions, Refusal};
+use crate::promotion::{Promotions, Refusal, RollbackRequest};
 use crate::store::Key;
 
 /// How long the overrides of a rollback last. They also cover its deployment.
@@ -96,10 +96,27 @@ impl<'a> Releases<'a> {
         author: &Author,
         reason: &str,
     ) -> Result<Endorsed, Box<dyn Classified>> {
+        let mut request = RollbackRequest::default();
+        request.from = from.map(str::to_owned);
+        self.roll_back_to(stage, &request, author, reason).await
+    }
+
+    /// Rolls back as [`roll_back`](Self::roll_back) does, to the vector that `request` asks for (D102).
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Reconciler::roll_back_to`].
+    pub async fn roll_back_to(
+        self,
+        stage: &StageName,
+        request: &RollbackRequest,
+        author: &Author,
+        reason: &str,
+    ) -> Result<Endorsed, Box<dyn Classified>> {
         let is_denial =
             |refusal: &dyn Classified| matches!(refusal.class(), RefusalClass::Forbidden | RefusalClass::Refused);
         let target = TargetRef::stage(&stage.landscape, &stage.name);
-        let created = self.promotions.roll_back(&stage.project, &target, from, &author.name, reason).await?;
+        let created = self.promotions.roll_back_to(&stage.project, &target, request, &author.name, reason).await?;
         let promotion = match self.approve(&Key::of(&*created), Some(&created.spec.vector), author, reason).await {
             Err(refusal) if is_denial(&*refusal) => created,
             approved => approved?.promotion,

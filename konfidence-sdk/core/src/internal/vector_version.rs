@@ -8,6 +8,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::clock::after;
 
+/// Returns whether a user who writes `name` means `vector`: it is that vector, or its version with or without the digest.
+pub fn is_called(vector: &str, name: &str) -> bool {
+    let last_part = vector.rsplit('/').next().unwrap_or(vector);
+    let version = last_part.split_once([':', '@']).map(|(_, version)| version);
+    let tag = version.and_then(|version| version.split('@').next());
+    [Some(vector), version, tag].contains(&Some(name))
+}
+
 /// `<year>.<month>.<day>-<hhmmss><milliseconds>Z`, in UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]

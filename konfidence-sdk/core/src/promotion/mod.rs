@@ -119,8 +119,9 @@ pub use objects::record::{Record, RecordedHold, Records};
 pub use objects::source_gate::awaits_source;
 pub use objects::state::{Phase, awaits_clearance, conditions_of, gate_is_open, needs_approval};
 pub use operations::{
-    Chain, FlowOverview, FlowState, FlowSummary, Overview, PromotionOverview, Refusal, ResolvedVector, ServingOverview,
-    StageNamespaces, StageOverview, TemplateOverview, WaitOverview, approval_comment, is_version, split_vector,
+    Chain, FlowOverview, FlowState, FlowSummary, Overview, PromotionOverview, Refusal, ResolvedVector, RollbackRequest,
+    ServingOverview, StageNamespaces, StageOverview, TemplateOverview, WaitOverview, approval_comment, is_version,
+    split_vector,
 };
 #[cfg(any(test, feature = "mock"))]
 pub use overlay::PromotionOverlay;

@@ -9,7 +9,7 @@ use konfidence_types::history::ReleaseOverride;
 use konfidence_types::{Stage, StageReason, condition, condition_type};
 use serde::{Deserialize, Serialize};
 
-use super::{Abort, Marked, generation};
+use super::{Abort, Acceptance, Marked, generation};
 use crate::condition::{foreign, to_the_second};
 
 /// Stage: the entries, oldest first.
@@ -107,6 +107,15 @@ impl Journal {
             self.note(Decision::Aborted(foreign(&abort.to_string())), aborted_at(stage).unwrap_or(now));
         } else if self.of_attempt().any(|it| matches!(it, Decision::Aborted(_))) {
             self.note(Decision::Retried, now);
+        }
+    }
+
+    /// Notes the acceptance of the Stage's vector. It lasts through later retries, and is noted once (D101).
+    pub fn note_acceptance(&mut self, stage: &Stage, now: Timestamp) {
+        let Some(acceptance) = Acceptance::of(stage) else { return };
+        let decision = Decision::Overridden(acceptance.as_override());
+        if !self.of_generation().any(|entry| entry.decision == decision) {
+            self.note(decision, now);
         }
     }
 

@@ -18,7 +18,7 @@
 //! | `returned` | Stage | promotion | delivery, policy, history |
 //! | `allowance` | Stage | policy | delivery, application, notification |
 //! | `aborted` | Stage | users, policy, application | all |
-//! | `accepted` | Stage | approvers | application, history |
+//! | `accepted` | Stage | approvers; promotion removes it | application, policy, promotion |
 //! | `unproven`, `recalled` | Stage | policy | promotion |
 //! | [`journal`] | Stage | policy, promotion | history, notification |
 //!
@@ -38,6 +38,8 @@ use konfidence_types::{GoDuration, Stage, VectorPromotion, annotation};
 use kube::{Resource, ResourceExt};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+
+use crate::condition::foreign;
 
 /// Project's Namespace: the target of each policy, by its name (G3).
 pub const GUARDED: Extension<BTreeMap<String, PolicyTarget>> = Extension::new("konfidence.cloud/guarded");
@@ -222,6 +224,37 @@ impl Acceptance {
     pub const ADOPTION: &str = "adoption";
     /// Number of characters of a hash, which has lower-case letters and digits.
     pub const HASH_LENGTH: usize = 8;
+    /// What the journal and the history name in place of a gate.
+    const GATE: &str = "impact";
+
+    /// Returns the acceptance of the vector that `stage` asks for.
+    pub fn of(stage: &Stage) -> Option<Self> {
+        stage.value(&ACCEPTED).filter(|acceptance| acceptance.vector == stage.spec.vector)
+    }
+
+    /// Returns what its author has done, as the predicate of a sentence.
+    pub fn deed(&self) -> String {
+        if self.findings == Self::ADOPTION {
+            "accepted what the adoption loses".into()
+        } else {
+            format!("accepted the findings {}", foreign(&self.findings))
+        }
+    }
+
+    /// Returns its entry in the journal and the history. That is an override, because a reader of an earlier release
+    /// discards the whole journal if it does not know one decision.
+    pub fn as_override(&self) -> ReleaseOverride {
+        let mut entry = ReleaseOverride::default();
+        entry.by.clone_from(&self.by);
+        entry.gates = vec![Self::GATE.into()];
+        entry.reason = self.deed();
+        entry
+    }
+
+    /// Returns whether `entry` stands for an acceptance.
+    pub fn is_recorded_by(entry: &ReleaseOverride) -> bool {
+        entry.gates == [Self::GATE]
+    }
 }
 
 /// The failure of an active vector's watch, which has promotion take the Stage back (G54).

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{Checked, Rules};
 use crate::clock::after;
 use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
-use crate::internal::marks::{ALLOWANCE, GUARDED, MARK, Mark, Marked, RECALLED, UNPROVEN, is_rolled_back};
+use crate::internal::marks::{ALLOWANCE, Acceptance, GUARDED, MARK, Mark, Marked, RECALLED, UNPROVEN, is_rolled_back};
 use crate::internal::stages::Serving;
 use crate::kernel::{Facts, Step, Write};
 use crate::policy::progress::PROGRESS;
@@ -74,6 +74,22 @@ impl Rules<'_> {
             (policy.clone(), given.iter().filter(is_outdated).cloned().collect::<Vec<_>>())
         });
         of_policies.filter(|(_, names)| !names.is_empty()).collect()
+    }
+
+    /// Copies an acceptance into the journal, which its author cannot write. A Stage needs no policy for that (D101).
+    #[allow(clippy::unnecessary_wraps, reason = "all families have one type")]
+    pub(super) fn record_acceptance(&mut self) -> Checked {
+        let stage = &*self.view.stage;
+        if Acceptance::of(stage).is_none() {
+            return Ok(());
+        }
+        let mut journal = Journal::of(stage);
+        journal.note_acceptance(stage, self.now);
+        if journal.entries() != stage.value(&JOURNAL).as_ref() {
+            let write = Write::edit(stage, |stage| stage.put(&JOURNAL, journal.entries()));
+            self.plan.push(Step::write(Action::RecordAcceptance, write));
+        }
+        Ok(())
     }
 
     /// G26. The write is conditional, so it succeeds only if the Stage has served without a break until now.

@@ -2,12 +2,15 @@
 //!
 //! The checks here give early and clear refusals. What protects a Stage is admission, and the count of the controller.
 
+mod acceptance;
 mod freeze;
+mod overrides;
 mod records;
 mod rollout;
 
 pub use self::freeze::freeze_environment;
-pub use self::records::{CheckReport, MAX_OVERRIDE};
+pub use self::overrides::MAX_OVERRIDE;
+pub use self::records::CheckReport;
 use super::snapshot::StageView;
 use super::{Policies, StageName, load};
 use crate::kernel::{Classified, Reader, Reconciler, RefusalClass};

@@ -1,27 +1,22 @@
-//! Votes, overrides and reports. Each creates one `GateRecord`.
+//! Votes and reports. Each creates one `GateRecord`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use konfidence_types::VectorPromotion;
 use konfidence_types::pipeline::Serving;
 use konfidence_types::policy::{Author, Check, GateRecord, GateRecordSpec, RecordType, Subjects};
-use konfidence_types::{GoDuration, VectorPromotion};
 use kube::ResourceExt;
 
-use super::{Refusal, bad_request, check_reason, refused};
-use crate::event::Severity;
+use super::{Refusal, check_reason, refused};
 use crate::kernel::{Edited, Reader, Reconciler};
 use crate::naming::fnv;
-use crate::policy::gates::{Gates, STEPS, counts};
+use crate::policy::gates::counts;
 use crate::policy::records::Records;
 use crate::policy::snapshot::{Policy, StageView};
-use crate::policy::steps::STYLE;
 use crate::policy::{Policies, StageName, Verifications, verification};
-use crate::store::{Key, ObjectRef};
-
-/// Maximum duration of an override.
-pub const MAX_OVERRIDE: GoDuration = GoDuration::from_secs(24 * 3600);
+use crate::store::Key;
 
 /// The result of something outside of Konfidence, for a gate or a check `reported`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,7 +92,7 @@ fn named(project: &str, spec: GateRecordSpec, earlier: &Records, now: Timestamp)
     record
 }
 
-fn ensure_pending(view: &StageView, promotion: &VectorPromotion) -> Result<(), Refusal> {
+pub(super) fn ensure_pending(view: &StageView, promotion: &VectorPromotion) -> Result<(), Refusal> {
     if view.pending().iter().any(|pending| pending.metadata.uid == promotion.metadata.uid) {
         return Ok(());
     }
@@ -154,67 +149,6 @@ impl Reconciler<Policies> {
         let mut spec = spec(RecordType::Vote, view.name.to_string(), &promotion.spec.vector, uid, author);
         spec.reason = check_reason(comment, false)?;
         Ok(Some(Edited { object: self.record(&view, spec).await?, changed: true }))
-    }
-
-    /// Lets `promotion` pass `gates` for `duration`, and emits a warning. Without a promotion it is for the vector that the
-    /// Stage asks for. Unless `author` is among the `overriders` of every gate, admission demands a gatekeeper.
-    ///
-    /// # Errors
-    ///
-    /// A [`Refusal`] for an unknown gate, a missing reason, a duration above [`MAX_OVERRIDE`], or if nothing waits.
-    pub async fn override_gates(
-        &self,
-        stage: &StageName,
-        promotion: Option<&VectorPromotion>,
-        gates: &[String],
-        duration: GoDuration,
-        author: &Author,
-        reason: &str,
-    ) -> Result<Arc<GateRecord>, Refusal> {
-        if duration > MAX_OVERRIDE || duration == GoDuration::ZERO {
-            return Err(bad_request(
-                "InvalidDuration",
-                format!("an override lasts more than 0 and at most 24h, not {duration}"),
-            ));
-        }
-        let view = self.view(stage).await?;
-        let all = Gates::new(&view, self.clock().now());
-        let (all, vector, attempt, object) = match promotion {
-            Some(it) if view.cleared().map(|it| it.promotion) != it.uid() => {
-                ensure_pending(&view, it)?;
-                (all.of_promotion(it), &*it.spec.vector, it.uid().unwrap_or_default(), ObjectRef::of(it))
-            }
-            _ if view.progress().is_some()
-                || (view.is_changing() && view.activation.is_some() | view.rollout().is_some()) =>
-            {
-                (all.of_traffic(), view.vector(), view.written_attempt(), ObjectRef::of(&*view.stage))
-            }
-            _ => {
-                return Err(refused(
-                    "NotWaiting",
-                    format!("no vector waits for the traffic of Stage {stage}: name a promotion that waits"),
-                ));
-            }
-        };
-        let has_steps = view.rollout().is_some() || view.progress().is_some();
-        let known: Vec<_> = all.iter().map(|gate| &*gate.name).chain(has_steps.then_some(STEPS)).collect();
-        if gates.is_empty() || gates.iter().any(|gate| !known.contains(&&**gate)) {
-            return Err(bad_request(
-                "UnknownGate",
-                format!("{object} does not have the gates {gates:?}: name some of {known:?}"),
-            ));
-        }
-        let overriders: Vec<_> =
-            all.iter().filter(|gate| gates.contains(&gate.name)).map(|gate| gate.overriders.as_ref()).collect();
-        let signer = with_groups(author, overriders.iter().flatten().flat_map(|it| &it.groups));
-        let mut spec = spec(RecordType::Override, stage.to_string(), vector, attempt, signer);
-        spec.as_gatekeeper = gates.iter().any(|gate| gate == STEPS)
-            || !overriders.iter().all(|it| it.is_some_and(|it| it.includes(author)));
-        (spec.gates, spec.duration, spec.reason) = (gates.to_vec(), Some(duration), check_reason(reason, true)?);
-        let record = self.record(&view, spec).await?;
-        let note = format!("{} overrides {} of {stage} for {duration}: {reason}", author.name, gates.join(", "));
-        self.events().emit(STYLE.event(object, Severity::Warning, "OverrideRecorded", note));
-        Ok(record)
     }
 
     /// Records a report for a check of the Stage's current step, or else for a gate.

@@ -12,6 +12,7 @@ use crate::event::Severity;
 use crate::internal::marks::{ABORTED, Abort, Marked, is_active};
 use crate::kernel::{Edited, Reconciler, operate};
 use crate::policy::progress::Progress;
+use crate::policy::snapshot::StageView;
 use crate::policy::steps::STYLE;
 use crate::policy::{Policies, StageName};
 use crate::store::{Key, ObjectRef, Patch};
@@ -136,12 +137,7 @@ impl Reconciler<Policies> {
                     format!("Stage {stage} has no such aborted rollout: `konfidence status` shows its state"),
                 ));
             }
-            if view.candidate().is_some() {
-                return Err(refused(
-                    "StillAborting",
-                    format!("the traffic of Stage {stage} is still being taken back: try again in a moment"),
-                ));
-            }
+            ensure_traffic_is_back(&view)?;
             Ok(self
                 .store()
                 .patch(&Key::of(&*view.stage), &Patch::edit(&*view.stage, |it| it.put(&ABORTED, None)))
@@ -152,4 +148,13 @@ impl Reconciler<Policies> {
         self.events().emit(STYLE.event(ObjectRef::of(&*retried), Severity::Normal, "RolloutRetried", note));
         Ok(retried)
     }
+}
+
+/// Refuses a retry until delivery has acted on the abort.
+pub(super) fn ensure_traffic_is_back(view: &StageView) -> Result<(), Refusal> {
+    if view.candidate().is_none() {
+        return Ok(());
+    }
+    let message = format!("the traffic of Stage {} is still being taken back: try again in a moment", view.name);
+    Err(refused("StillAborting", message))
 }

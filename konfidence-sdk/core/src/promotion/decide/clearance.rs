@@ -12,7 +12,8 @@ use super::member::Member;
 use crate::clock::after;
 use crate::internal::marks::journal::{Decision, JOURNAL, Journal};
 use crate::internal::marks::{
-    self, ABORTED, Abort, CLEARANCE, CLEARED, Cleared, GATED, GUARDED, MARK, Marked, RETURNED, ROLLBACK, ROLLED_BACK,
+    self, ABORTED, ACCEPTED, Abort, Acceptance, CLEARANCE, CLEARED, Cleared, GATED, GUARDED, MARK, Marked, RETURNED,
+    ROLLBACK, ROLLED_BACK,
 };
 use crate::kernel::Seen;
 use crate::promotion::snapshot::Snapshot;
@@ -104,6 +105,7 @@ pub(super) fn changed_marks(
     if !marks::is_active(stage) {
         journal.note_abort(stage, now);
     }
+    journal.note_acceptance(stage, now);
     journal.turn_to(vector);
     if let Some(clearance) = promotion.value(&CLEARANCE) {
         let cleared = Cleared {
@@ -122,18 +124,35 @@ pub(super) fn changed_marks(
         return changed;
     }
     changed.extend(stage.has(&ABORTED).then_some((ABORTED.name(), None)));
+    // If the vector comes again, the data that it endangers is no longer what the approver has judged (D100).
+    changed.extend(Acceptance::of(stage).map(|_| (ACCEPTED.name(), None)));
     if returns_to(stage, vector) {
         changed.push((RETURNED.name(), Some(true.to_string())));
     } else if stage.has(&RETURNED) {
         changed.push((RETURNED.name(), None));
     }
     if promotion.has(&ROLLBACK) || marks::is_rolled_back(stage, vector) {
-        let left = promotion.has(&ROLLBACK).then(|| stage.spec.vector.clone());
-        let all = left.into_iter().chain(stage.value(&ROLLED_BACK).unwrap_or_default());
-        let all: Vec<_> = all.filter(|it| it != vector).take(MAX_ROLLED_BACK).collect();
+        let mut all = if promotion.has(&ROLLBACK) { left_behind(stage, vector) } else { Vec::new() };
+        all.extend(stage.value(&ROLLED_BACK).unwrap_or_default());
+        all.retain(|it| it != vector);
+        all.truncate(MAX_ROLLED_BACK);
         changed.push((ROLLED_BACK.name(), serde_json::to_string(&all).ok()));
     }
     changed
+}
+
+/// Returns the vectors that a rollback to `vector` takes back: the present one, and those that it skips. Otherwise the next
+/// rollback would go forward to one of those (D102).
+fn left_behind(stage: &Stage, vector: &str) -> Vec<String> {
+    let served = marks::vector_history(stage);
+    let later = &served[..served.iter().position(|it| it == vector).unwrap_or(0)];
+    let mut left = vec![stage.spec.vector.clone()];
+    for skipped in later.iter().take(MAX_ROLLED_BACK) {
+        if !left.contains(skipped) && !marks::is_rolled_back(stage, skipped) {
+            left.push(skipped.clone());
+        }
+    }
+    left
 }
 
 /// Returns whether `vector` has kept serving beside the aborted vector of `stage` (G52).

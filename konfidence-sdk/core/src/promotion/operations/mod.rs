@@ -13,6 +13,7 @@ mod refusal;
 mod reject;
 mod release;
 mod roll_back;
+mod rollback_target;
 mod status;
 mod summary;
 mod suspend;
@@ -29,6 +30,7 @@ pub use overview::{
 };
 pub use project::StageNamespaces;
 pub use refusal::Refusal;
+pub use rollback_target::RollbackRequest;
 pub use summary::{FlowState, FlowSummary};
 pub use version::{ResolvedVector, is_version, split_vector};
 

@@ -1,0 +1,187 @@
+//! Overrides: one `GateRecord` lets one vector pass closed gates (G28, D104).
+
+use std::sync::Arc;
+
+use konfidence_types::policy::{Author, GateRecord, RecordType};
+use konfidence_types::{GoDuration, VectorPromotion};
+use kube::ResourceExt;
+
+use super::records::{ensure_pending, spec, with_groups};
+use super::{Refusal, bad_request, check_reason, refused};
+use crate::condition::foreign;
+use crate::event::Severity;
+use crate::internal::vector_version::is_called;
+use crate::kernel::Reconciler;
+use crate::policy::gates::{Gates, STEPS};
+use crate::policy::snapshot::StageView;
+use crate::policy::steps::STYLE;
+use crate::policy::{Policies, StageName};
+use crate::store::ObjectRef;
+
+/// Maximum duration of an override.
+pub const MAX_OVERRIDE: GoDuration = GoDuration::from_secs(24 * 3600);
+
+/// What an override is for.
+#[derive(Clone, Copy)]
+enum Subject<'a> {
+    Promotion(&'a VectorPromotion),
+    /// The vector that the Stage asks for, with the version or the vector that the user expects there.
+    Stage(Option<&'a str>),
+}
+
+impl Reconciler<Policies> {
+    /// Lets `promotion` pass `gates` for `duration`, and emits a warning. Without a promotion it is for the vector that the
+    /// Stage asks for. Unless `author` is among the `overriders` of every gate, admission demands a gatekeeper.
+    ///
+    /// # Errors
+    ///
+    /// A [`Refusal`] for an unknown gate, a missing reason, a duration above [`MAX_OVERRIDE`], or if nothing waits.
+    pub async fn override_gates(
+        &self,
+        stage: &StageName,
+        promotion: Option<&VectorPromotion>,
+        gates: &[String],
+        duration: GoDuration,
+        author: &Author,
+        reason: &str,
+    ) -> Result<Arc<GateRecord>, Refusal> {
+        let subject = promotion.map_or(Subject::Stage(None), Subject::Promotion);
+        self.record_override(stage, subject, gates, duration, author, reason).await
+    }
+
+    /// Overrides as [`override_gates`](Self::override_gates) does without a promotion, if the Stage asks for `vector`. That
+    /// may be a version alone.
+    ///
+    /// # Errors
+    ///
+    /// Those of `override_gates`, and a [`Refusal`] if the override would let another vector through.
+    pub async fn override_gates_for(
+        &self,
+        stage: &StageName,
+        vector: &str,
+        gates: &[String],
+        duration: GoDuration,
+        author: &Author,
+        reason: &str,
+    ) -> Result<Arc<GateRecord>, Refusal> {
+        self.record_override(stage, Subject::Stage(Some(vector)), gates, duration, author, reason).await
+    }
+
+    /// Returns a warning if an override for the Stage would let a vector through behind which a newer one waits. The user
+    /// may well mean that newer one. Writes nothing.
+    ///
+    /// # Errors
+    ///
+    /// A [`Refusal`] if the Stage does not exist or cannot be read.
+    pub async fn override_warning(&self, stage: &StageName) -> Result<Option<String>, Refusal> {
+        let view = self.view(stage).await?;
+        let newest = waiting_behind(&view).into_iter().next().filter(|_| is_on_its_way(&view));
+        Ok(newest.map(|newer| not_the_newer(&view, newer)))
+    }
+
+    async fn record_override(
+        &self,
+        stage: &StageName,
+        subject: Subject<'_>,
+        gates: &[String],
+        duration: GoDuration,
+        author: &Author,
+        reason: &str,
+    ) -> Result<Arc<GateRecord>, Refusal> {
+        if duration > MAX_OVERRIDE || duration == GoDuration::ZERO {
+            return Err(bad_request(
+                "InvalidDuration",
+                format!("an override lasts more than 0 and at most 24h, not {duration}"),
+            ));
+        }
+        let view = self.view(stage).await?;
+        let all = Gates::new(&view, self.clock().now());
+        let (all, vector, attempt, object) = match subject {
+            Subject::Promotion(it) if view.cleared().map(|it| it.promotion) != it.uid() => {
+                ensure_pending(&view, it)?;
+                (all.of_promotion(it), &*it.spec.vector, it.uid().unwrap_or_default(), ObjectRef::of(it))
+            }
+            _ if is_on_its_way(&view) => {
+                (all.of_traffic(), view.vector(), view.written_attempt(), ObjectRef::of(&*view.stage))
+            }
+            _ => {
+                return Err(refused(
+                    "NotWaiting",
+                    format!("no vector waits for the traffic of Stage {stage}: name a promotion that waits"),
+                ));
+            }
+        };
+        if let Subject::Stage(Some(meant)) = subject {
+            ensure_meant(&view, meant)?;
+        }
+        let has_steps = view.rollout().is_some() || view.progress().is_some();
+        let known: Vec<_> = all.iter().map(|gate| &*gate.name).chain(has_steps.then_some(STEPS)).collect();
+        if gates.is_empty() || gates.iter().any(|gate| !known.contains(&&**gate)) {
+            return Err(bad_request(
+                "UnknownGate",
+                format!("{object} does not have the gates {gates:?}: name some of {known:?}"),
+            ));
+        }
+        let overriders: Vec<_> =
+            all.iter().filter(|gate| gates.contains(&gate.name)).map(|gate| gate.overriders.as_ref()).collect();
+        let signer = with_groups(author, overriders.iter().flatten().flat_map(|it| &it.groups));
+        let mut spec = spec(RecordType::Override, stage.to_string(), vector, attempt, signer);
+        spec.as_gatekeeper = gates.iter().any(|gate| gate == STEPS)
+            || !overriders.iter().all(|it| it.is_some_and(|it| it.includes(author)));
+        (spec.gates, spec.duration, spec.reason) = (gates.to_vec(), Some(duration), check_reason(reason, true)?);
+        let record = self.record(&view, spec).await?;
+        let note = format!("{} overrides {} of {stage} for {duration}: {reason}", author.name, gates.join(", "));
+        self.events().emit(STYLE.event(object, Severity::Warning, "OverrideRecorded", note));
+        Ok(record)
+    }
+}
+
+/// Returns whether the vector that the Stage asks for still has gates, steps or a watch before it.
+fn is_on_its_way(view: &StageView) -> bool {
+    view.progress().is_some() || (view.is_changing() && (view.activation.is_some() || view.rollout().is_some()))
+}
+
+/// Returns the waiting promotions of other vectors that are newer than the one that wrote the Stage, newest first.
+fn waiting_behind(view: &StageView) -> Vec<&VectorPromotion> {
+    let written = view.cleared().and_then(|cleared| cleared.created);
+    let is_behind = |promotion: &&VectorPromotion| {
+        promotion.spec.vector != view.vector() && promotion.creation_timestamp().map(|time| time.0) >= written
+    };
+    view.pending().into_iter().map(|promotion| &**promotion).filter(is_behind).collect()
+}
+
+fn ensure_meant(view: &StageView, meant: &str) -> Result<(), Refusal> {
+    if is_called(view.vector(), meant) {
+        return Ok(());
+    }
+    let message = match waiting_behind(view).into_iter().find(|promotion| is_called(&promotion.spec.vector, meant)) {
+        Some(newer) => not_the_newer(view, newer),
+        None => format!(
+            "an override of Stage {} lets {} through, and not {}: `konfidence status -n {}` shows where that is",
+            view.name,
+            view.vector(),
+            foreign(meant),
+            view.name.project
+        ),
+    };
+    Err(refused("OtherVector", message))
+}
+
+/// Says that an override of the Stage is not for the promotion `newer`, and how that gets its turn.
+fn not_the_newer(view: &StageView, newer: &VectorPromotion) -> String {
+    let (stage, project) = (&view.name, &view.name.project);
+    let remedy = if view.is_changing() && !view.has_failed() {
+        format!(
+            "first end this rollout with `konfidence abort stage/{stage} -n {project}`, or push with `--replace`, \
+             and then override"
+        )
+    } else {
+        format!("override its promotion: `konfidence explain {} -n {project}` shows the gates", newer.name_any())
+    };
+    format!(
+        "an override of Stage {stage} lets {} through, and not the newer {}, which waits behind it. If you mean the \
+         newer one, {remedy}",
+        view.vector(),
+        newer.spec.vector
+    )
+}

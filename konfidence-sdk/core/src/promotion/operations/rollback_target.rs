@@ -1,0 +1,170 @@
+//! The vector to which a rollback goes (G30, D102, D103).
+//!
+//! The candidates are those of `status.vectorHistory`, because only they are exempt from gates, steps and migrations. An
+//! agent may write that list, so the records that only the hub writes have to confirm them.
+
+use std::sync::Arc;
+
+use konfidence_types::cluster::CLUSTER;
+use konfidence_types::delivery::condition_type::RETURNED;
+use konfidence_types::history::StageHistory;
+use konfidence_types::{Stage, TargetRef, VectorPromotion, condition};
+
+use super::version::split_vector;
+use crate::condition::foreign;
+use crate::internal::list;
+use crate::internal::marks::{Abort, Marked, has_application, is_rolled_back, vector_history};
+use crate::internal::vector_version::is_called;
+use crate::promotion::Phase;
+
+/// Maximum number of vectors among which a user chooses.
+const MAX_CHOICES: usize = 10;
+
+/// Which rollback a user asks for. The default goes to the last good vector.
+///
+/// ```
+/// use konfidence_sdk::promotion::RollbackRequest;
+///
+/// let mut request = RollbackRequest::default();
+/// request.to = Some("1.4.0".into());
+/// ```
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct RollbackRequest {
+    /// The vector that the Stage must still ask for, so that a repeated request does not go back twice.
+    pub from: Option<String>,
+    /// One of the last ten vectors that have served there, or its version.
+    pub to: Option<String>,
+    /// The history of the Stage, if it has one. It confirms a vector whose promotion has been cleaned up.
+    pub history: Option<Arc<StageHistory>>,
+}
+
+/// What is recorded about the earlier vectors of a Stage. An error is the cause of a refusal, with its remedy.
+pub(super) struct Past<'a> {
+    pub(super) project: &'a str,
+    pub(super) target: &'a TargetRef,
+    pub(super) stage: &'a Stage,
+    /// Those to the Stage, newest first.
+    pub(super) promotions: &'a [Arc<VectorPromotion>],
+    pub(super) history: Option<&'a StageHistory>,
+}
+
+impl<'a> Past<'a> {
+    /// Returns the vector that `to` names among those that have served.
+    pub(super) fn named(&self, to: &str) -> Result<&'a str, String> {
+        let choices = self.choices();
+        let matching: Vec<_> = choices.iter().copied().filter(|vector| is_called(vector, to)).collect();
+        let (to, current) = (foreign(to), &self.stage.spec.vector);
+        match matching[..] {
+            [vector] => Ok(vector),
+            [] if is_called(current, &to) => Err(self.asked_for_already()),
+            [] if choices.is_empty() => Err(format!(
+                "it remembers no earlier vector that has served there; name {to} with `konfidence promote`"
+            )),
+            [] => Err(format!(
+                "{to} is not among the last vectors that have served there; name one of {}, or use `konfidence promote`",
+                list(&choices.iter().map(|vector| shortest_name(vector, &choices)).collect::<Vec<_>>(), ", ")
+            )),
+            _ => {
+                Err(format!("several vectors of version {to} have served there; name one of {}", list(&matching, ", ")))
+            }
+        }
+    }
+
+    /// Returns the newest earlier vector that was not itself rolled back.
+    pub(super) fn last_good(&self) -> Result<&'a str, String> {
+        let mut good = self.earlier().into_iter().filter(|vector| !is_rolled_back(self.stage, vector));
+        let Some(vector) = good.next() else {
+            return Err(
+                "it remembers no earlier vector that was not rolled back; name one with `konfidence promote`".into()
+            );
+        };
+        if self.has_returned_to(vector) {
+            return Err(self.returned_already(vector, good.find(|before| self.is_confirmed(before))));
+        }
+        if self.stage.has(&CLUSTER) && self.history.is_some() && !self.is_confirmed(vector) {
+            return Err(format!(
+                "its agent reports that {} has served, which the hub has no record of; name a vector with `--to`, or \
+                 with `konfidence promote`",
+                foreign(vector)
+            ));
+        }
+        Ok(vector)
+    }
+
+    /// Returns the vectors that the Stage has had and does not ask for, newest first and each once.
+    fn earlier(&self) -> Vec<&'a str> {
+        let reported = vector_history(self.stage);
+        // Without delivery a Stage has no history but its promotions.
+        let promoted = self.promoted().filter(|_| reported.is_empty());
+        let mut earlier = Vec::new();
+        for vector in reported.iter().map(String::as_str).chain(promoted) {
+            if vector != self.stage.spec.vector && !earlier.contains(&vector) {
+                earlier.push(vector);
+            }
+        }
+        earlier
+    }
+
+    fn promoted(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        let succeeded = self.promotions.iter().filter(|promotion| Phase::of_promotion(promotion) == Phase::Succeeded);
+        succeeded.map(|promotion| &*promotion.spec.vector)
+    }
+
+    fn choices(&self) -> Vec<&'a str> {
+        self.earlier().into_iter().filter(|vector| self.is_confirmed(vector)).take(MAX_CHOICES).collect()
+    }
+
+    /// Returns whether the hub itself has recorded that it gave `vector` to the Stage, other than in aborted attempts.
+    fn is_confirmed(&self, vector: &str) -> bool {
+        let releases = self.history.map_or(&[][..], |history| &history.spec.releases);
+        let attempts: Vec<_> = releases.iter().filter(|release| release.vector == vector).collect();
+        if !attempts.is_empty() {
+            return attempts.iter().any(|attempt| !attempt.aborted);
+        }
+        let is_status_the_record = self.history.is_none() && !self.stage.has(&CLUSTER);
+        is_status_the_record || self.promoted().any(|promoted| promoted == vector)
+    }
+
+    /// Returns whether an abort has taken the application back to `vector`. While that return runs, and after it has failed,
+    /// the vector does not serve, and a rollback to it is a new attempt.
+    fn has_returned_to(&self, vector: &str) -> bool {
+        let Some(status) = &self.stage.status else { return false };
+        has_application(self.stage)
+            && Abort::of(self.stage, &self.stage.spec.vector).is_some()
+            && status.active.as_ref().is_some_and(|active| active.vector == vector)
+            && condition(&status.conditions, RETURNED).is_none_or(|returned| returned.status == "True")
+    }
+
+    fn returned_already(&self, serving: &str, before: Option<&str>) -> String {
+        let choices = self.choices();
+        let further = match before {
+            Some(before) => format!("to go further back, add `--to {}`", shortest_name(before, &choices)),
+            None => "it remembers no good vector before that".into(),
+        };
+        format!(
+            "the rollout of {} was aborted, so {serving} serves already; {further}. With `--to {}` it asks for the \
+             serving vector again, and holds its flow",
+            self.stage.spec.vector,
+            shortest_name(serving, &choices)
+        )
+    }
+
+    fn asked_for_already(&self) -> String {
+        let current = &self.stage.spec.vector;
+        if Abort::of(self.stage, current).is_none() {
+            return format!("it asks for {current} already; `konfidence status -n {}` shows its state", self.project);
+        }
+        format!(
+            "it asks for {current} already, whose rollout was aborted; to try that again, run \
+             `konfidence retry stage/{}/{} -n {}`",
+            self.target.landscape, self.target.name, self.project
+        )
+    }
+}
+
+/// Returns the version of `vector`, or all of it if another of the `choices` has that version too.
+fn shortest_name<'a>(vector: &'a str, choices: &[&str]) -> &'a str {
+    let is_unique = |version: &&str| choices.iter().all(|other| *other == vector || !is_called(other, version));
+    split_vector(vector).map(|(_, version)| version).filter(is_unique).unwrap_or(vector)
+}
