@@ -116,6 +116,10 @@ pub(crate) struct Retry {
     #[arg(value_parser = Subject::of(&[Kind::Promotions, Kind::Stages]))]
     name: Subject,
 
+    /// With stage/NAME: accept the findings that have stopped its vector, by the hash that the abort names; for approvers
+    #[arg(long, value_name = "HASH")]
+    accept: Option<String>,
+
     #[command(flatten)]
     outcome: OutcomeArgs,
 }
@@ -123,9 +127,14 @@ pub(crate) struct Retry {
 impl Retry {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
+        if self.accept.is_some() && self.name.kind != Kind::Stages {
+            let message =
+                format!("--accept is for a stage, and {} names a promotion: write stage/NAME", self.name.name);
+            return Err(Failure::Usage(message));
+        }
         let cluster = self.outcome.result.cluster.connect().await?;
         if self.name.kind == Kind::Stages {
-            return policy::retry(&cluster, &self.name, &self.outcome).await;
+            return policy::retry(&cluster, &self.name, self.accept.as_deref(), &self.outcome).await;
         }
         let key = Key::new(&cluster.namespace, &self.name.name);
         let retrying =

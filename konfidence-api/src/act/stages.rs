@@ -3,7 +3,7 @@
 use konfidence_sdk::kernel::Reconciler;
 use konfidence_sdk::policy::{CheckReport, Policies, StageName};
 use konfidence_sdk::project::Releases;
-use konfidence_sdk::promotion::Refusal;
+use konfidence_sdk::promotion::{Refusal, RollbackRequest};
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_sdk::types::policy::{Author, GateRecord, PolicyTarget, StagePolicy};
 use konfidence_sdk::types::{GoDuration, Stage, VectorPromotion};
@@ -11,6 +11,7 @@ use konfidence_sdk::types::{GoDuration, Stage, VectorPromotion};
 use super::Done;
 use super::perform::{Performed, Performer, Refused, done, edited};
 use crate::auth::{Resource, Right};
+use crate::read::histories;
 
 pub(crate) enum StageOperation {
     Freeze { reason: String, whole_landscape: bool },
@@ -21,7 +22,7 @@ pub(crate) enum StageOperation {
     Continue { attempt: String, comment: String },
     Abort { vector: Option<String>, reason: String },
     Retry { vector: String },
-    RollBack { from: String, reason: String },
+    RollBack { from: String, to: Option<String>, reason: String },
 }
 
 impl StageOperation {
@@ -125,12 +126,27 @@ impl Performer<'_> {
             StageOperation::Retry { vector } => {
                 done(&policies.retry_rollout(&stage, Some(vector), &author.name).await?)
             }
-            StageOperation::RollBack { from, reason } => done(
-                &Releases::new(&self.promotions(), &policies)
-                    .roll_back(&stage, Some(from), &author, reason)
-                    .await?
-                    .promotion,
-            ),
+            StageOperation::RollBack { from, to, reason } => {
+                self.roll_back(&stage, from, to.as_deref(), reason).await?
+            }
         })
+    }
+
+    async fn roll_back(&self, stage: &StageName, from: &str, to: Option<&str>, reason: &str) -> Performed {
+        // A prediction sends no request.
+        let history = if self.store.is_dry() {
+            histories::recent(self.call, Some(&stage.landscape), &stage.name).await
+        } else {
+            histories::whole(self.call, Some(&stage.landscape), &stage.name).await
+        };
+        let mut request = RollbackRequest::default();
+        request.from = Some(from.into());
+        request.to = to.map(str::to_owned);
+        // A rollback also works without a history.
+        request.history = history.ok().flatten();
+        let (promotions, policies) = (self.promotions(), self.policies());
+        let endorsed =
+            Releases::new(&promotions, &policies).roll_back_to(stage, &request, &self.author(), reason).await?;
+        Ok(done(&endorsed.promotion))
     }
 }

@@ -23,7 +23,7 @@ pub(super) fn action(call: &Call, operation: StageOperation) -> Action {
 }
 
 pub(super) fn any_rollback(stage: &Stage) -> StageOperation {
-    StageOperation::RollBack { from: stage.spec.vector.clone(), reason: ANY.into() }
+    StageOperation::RollBack { from: stage.spec.vector.clone(), to: None, reason: ANY.into() }
 }
 
 pub(super) fn any_freeze() -> StageOperation {

@@ -50,7 +50,9 @@ pub(super) fn routes() -> Vec<Route> {
         }),
         Route::post::<VectorPromotion, _>(
             "Takes a Stage back to its last good vector",
-            |landscape, RollingBack { from, reason }| StageOperation::RollBack { from, reason }.within(landscape),
+            |landscape, RollingBack { from, to, reason }| {
+                StageOperation::RollBack { from, to, reason }.within(landscape)
+            },
         ),
         Route::post::<Config, _>("Ends the hold of a flow", |_, Nothing {}| Operation::Release),
         Route::post::<Config, _>("Suspends a flow", |_, Nothing {}| Operation::SuspendFlow(true)),
@@ -80,6 +82,8 @@ struct Chosen {
 struct RollingBack {
     /// The vector that the Stage asks for now, so that a repeated request does not go back twice.
     from: String,
+    /// One of the last ten vectors that have served there, or its version. Absent: the last good one.
+    to: Option<String>,
     /// Why; everyone sees it.
     reason: String,
 }

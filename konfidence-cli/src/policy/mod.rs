@@ -3,6 +3,7 @@
 mod follow;
 mod freeze;
 mod records;
+mod rollback;
 mod rollout;
 
 use konfidence_sdk::policy::StageName;
@@ -13,7 +14,8 @@ use kube::ResourceExt;
 pub(crate) use self::follow::follow;
 pub(crate) use self::freeze::{Freeze, Lift, Unfreeze};
 pub(crate) use self::records::{Override, Report};
-pub(crate) use self::rollout::{Abort, Continue, Pause, Rollback, retry};
+pub(crate) use self::rollback::Rollback;
+pub(crate) use self::rollout::{Abort, Continue, Pause, retry};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::kind::Kind;

@@ -1,6 +1,8 @@
 //! `konfidence override` and `report`.
 
+use std::io::IsTerminal;
 use std::sync::Arc;
+use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use konfidence_sdk::event::NoEvents;
@@ -14,9 +16,13 @@ use konfidence_types::{GoDuration, VectorPromotion};
 use super::Subject;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
+use crate::format::complain;
 use crate::kind::Kind;
 use crate::name;
 use crate::outcome::ResultArgs;
+
+/// How long a person at a terminal has to cancel an override that may be for the wrong vector.
+const TIME_TO_CANCEL: Duration = Duration::from_secs(10);
 
 /// Let one promotion pass closed gates; this is recorded, and raises an alert
 #[derive(Args)]
@@ -37,12 +43,20 @@ pub(crate) struct Override {
     #[arg(long = "for", value_name = "DURATION", default_value = "1h")]
     duration: GoDuration,
 
+    /// With stage/NAME: override only if that lets this version or vector through, and not an earlier one
+    #[arg(long, value_name = "VERSION", value_parser = name::text)]
+    vector: Option<String>,
+
     #[command(flatten)]
     result: ResultArgs,
 }
 
 impl Override {
     pub(crate) async fn run(self) -> Result<(), Failure> {
+        if self.vector.is_some() && self.subject.kind != Kind::Stages {
+            let message = format!("--vector is for stage/NAME: promotion {} has one vector only", self.subject.name);
+            return Err(Failure::Usage(message));
+        }
         let cluster = self.result.cluster.connect().await?;
         let (stage, promotion) = if self.subject.kind == Kind::Stages {
             (self.subject.stage(&cluster).await?, None)
@@ -54,10 +68,15 @@ impl Override {
             })?;
             (StageName::target_of(&found), Some(found))
         };
+        if promotion.is_none() && self.vector.is_none() {
+            warn_of_newer_vector(&cluster, &stage).await?;
+        }
+        let Self { gates, duration, reason, .. } = &self;
         let overriding = cluster.act(async |author, _, policies| {
-            Ok(policies
-                .override_gates(&stage, promotion.as_deref(), &self.gates, self.duration, author, &self.reason)
-                .await?)
+            Ok(match &self.vector {
+                Some(vector) => policies.override_gates_for(&stage, vector, gates, *duration, author, reason).await?,
+                None => policies.override_gates(&stage, promotion.as_deref(), gates, *duration, author, reason).await?,
+            })
         });
         let (record, by) = overriding.await?;
         self.result.report(
@@ -65,6 +84,19 @@ impl Override {
             format!("{by} overrides {} of {stage} for vector {}", self.gates.join(", "), record.spec.vector),
         )
     }
+}
+
+/// Warns if a newer vector waits behind the one that an override of `stage` lets through (D104).
+///
+/// The override acts within a second, so a person gets time to cancel it. A question would block a script that has a terminal.
+async fn warn_of_newer_vector(cluster: &Cluster, stage: &StageName) -> Result<(), Failure> {
+    let Some(warning) = cluster.policies().override_warning(stage).await? else { return Ok(()) };
+    complain(format!("warning: {warning}; `--vector VERSION` says which one you mean"));
+    if std::io::stderr().is_terminal() {
+        complain(format!("the override is made in {} seconds, unless you press Ctrl-C", TIME_TO_CANCEL.as_secs()));
+        tokio::time::sleep(TIME_TO_CANCEL).await;
+    }
+    Ok(())
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]

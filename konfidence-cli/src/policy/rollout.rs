@@ -1,14 +1,12 @@
-//! `konfidence pause`, `continue`, `abort`, `retry stage/NAME` and `rollback`.
+//! `konfidence pause`, `continue`, `abort` and `retry stage/NAME`.
 
 use clap::Args;
-use konfidence_sdk::project::Releases;
-use konfidence_sdk::store::Key;
 use konfidence_types::cluster::CONNECTED;
 use konfidence_types::condition;
 use konfidence_types::delivery::ReleaseStep;
 use konfidence_types::delivery::condition_type::SIDE_BY_SIDE;
 
-use super::{Subject, remarks};
+use super::Subject;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
@@ -115,58 +113,26 @@ impl Abort {
     }
 }
 
-pub(crate) async fn retry(cluster: &Cluster, stage: &Subject, outcome: &OutcomeArgs) -> Result<(), Failure> {
+/// Retries the aborted rollout of a Stage, and with `hash` accepts the findings that have stopped it.
+pub(crate) async fn retry(
+    cluster: &Cluster,
+    stage: &Subject,
+    hash: Option<&str>,
+    outcome: &OutcomeArgs,
+) -> Result<(), Failure> {
     let stage = stage.stage(cluster).await?;
-    let (retried, _) =
-        cluster.act(async |author, _, policies| Ok(policies.retry_rollout(&stage, None, &author.name).await?)).await?;
-    outcome.result.report(&*retried, format!("the rollout of {} in {stage} begins again", retried.spec.vector))?;
+    let retrying = cluster.act(async |author, _, policies| {
+        Ok(match hash {
+            Some(hash) => policies.retry_accepting(&stage, None, hash, &author.name).await?,
+            None => policies.retry_rollout(&stage, None, &author.name).await?,
+        })
+    });
+    let (retried, by) = retrying.await?;
+    let begins = format!("the rollout of {} in {stage} begins again", retried.spec.vector);
+    let message = match hash {
+        Some(hash) => format!("{by} accepts the findings {hash}, and {begins}; any other findings stop it again"),
+        None => begins,
+    };
+    outcome.result.report(&*retried, message)?;
     outcome.follow(cluster, &stage, &retried.spec.vector).await
-}
-
-/// Take a stage back to its last good vector, and hold its flow
-///
-/// It also approves and overrides what you may, and names what is still missing.
-#[derive(Args)]
-pub(crate) struct Rollback {
-    /// stage/NAME or stage/LANDSCAPE/NAME
-    #[arg(value_parser = Subject::of(&[Kind::Stages]))]
-    stage: Subject,
-
-    /// Why, readable by everyone
-    #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
-    reason: String,
-
-    /// Roll back only if the stage still asks for this vector
-    #[arg(long, value_name = "VECTOR", value_parser = name::vector)]
-    from: Option<String>,
-
-    #[command(flatten)]
-    outcome: OutcomeArgs,
-}
-
-impl Rollback {
-    pub(crate) async fn run(self) -> Result<(), Failure> {
-        let cluster = self.outcome.result.cluster.connect().await?;
-        let stage = self.stage.stage(&cluster).await?;
-        Box::pin(crate::application::warn_of_stores(&cluster, &stage)).await;
-        let rolling = cluster.act(async |author, promotions, policies| {
-            Ok(Releases::new(promotions, policies)
-                .roll_back(&stage, self.from.as_deref(), author, &self.reason)
-                .await?)
-        });
-        let (endorsed, _) = rolling.await?;
-        let promotion = &*endorsed.promotion;
-        let message =
-            format!("promotion {} takes {stage} back to vector {}", Key::of(promotion), promotion.spec.vector);
-        self.outcome.report_with(&cluster, promotion, message, &remarks(&endorsed)).await?;
-        // A rollback is over when the traffic is back. One on a Stage with steps, or in place, has been followed already.
-        let written = cluster.policies().stage(&stage).await?;
-        if !konfidence_sdk::policy::has_rollout(&written)
-            && !crate::application::has_application(&written)
-            && written.status.as_ref().is_some_and(|it| it.active.is_some())
-        {
-            self.outcome.follow(&cluster, &stage, &promotion.spec.vector).await?;
-        }
-        Ok(())
-    }
 }

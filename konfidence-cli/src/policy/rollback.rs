@@ -1,0 +1,104 @@
+//! `konfidence rollback`.
+
+use std::sync::Arc;
+
+use clap::Args;
+use konfidence_sdk::history::Unit;
+use konfidence_sdk::policy::{StageName, has_rollout};
+use konfidence_sdk::project::Releases;
+use konfidence_sdk::promotion::RollbackRequest;
+use konfidence_sdk::store::{Key, ObjectStore, StoreError};
+use konfidence_types::delivery::condition_type::RETURNED;
+use konfidence_types::deployer::DeployerReason::ReturnFailed;
+use konfidence_types::history::StageHistory;
+use konfidence_types::{Stage, TargetRef, condition};
+
+use super::{Subject, remarks};
+use crate::application::has_application;
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use crate::format::complain;
+use crate::kind::Kind;
+use crate::name;
+use crate::outcome::OutcomeArgs;
+
+/// Take a stage back to its last good vector, and hold its flow
+///
+/// It also approves and overrides what you may, and names what is still missing.
+#[derive(Args)]
+pub(crate) struct Rollback {
+    /// stage/NAME or stage/LANDSCAPE/NAME
+    #[arg(value_parser = Subject::of(&[Kind::Stages]))]
+    stage: Subject,
+
+    /// Why, readable by everyone
+    #[arg(short = 'm', long, visible_alias = "comment", value_name = "TEXT", value_parser = name::text)]
+    reason: String,
+
+    /// Roll back only if the stage still asks for this vector
+    #[arg(long, value_name = "VECTOR", value_parser = name::vector)]
+    from: Option<String>,
+
+    /// Go to this version or vector, one of the last ten that have served there
+    #[arg(long, value_name = "VERSION", value_parser = name::text)]
+    to: Option<String>,
+
+    #[command(flatten)]
+    outcome: OutcomeArgs,
+}
+
+impl Rollback {
+    pub(crate) async fn run(self) -> Result<(), Failure> {
+        let cluster = self.outcome.result.cluster.connect().await?;
+        let stage = self.stage.stage(&cluster).await?;
+        let mut request = RollbackRequest::default();
+        request.from.clone_from(&self.from);
+        request.to.clone_from(&self.to);
+        request.history = history(&cluster, &stage).await?;
+
+        let target = TargetRef::stage(&stage.landscape, &stage.name);
+        let to = cluster.promotions().rollback_target(&stage.project, &target, &request).await?;
+        warn_of_failed_return(&*cluster.policies().stage(&stage).await?, &to);
+        Box::pin(crate::application::warn_of_stores(&cluster, &stage, &to)).await;
+
+        let rolling = cluster.act(async |author, promotions, policies| {
+            Ok(Releases::new(promotions, policies).roll_back_to(&stage, &request, author, &self.reason).await?)
+        });
+        let (endorsed, _) = rolling.await?;
+        let promotion = &*endorsed.promotion;
+        let message =
+            format!("promotion {} takes {stage} back to vector {}", Key::of(promotion), promotion.spec.vector);
+        self.outcome.report_with(&cluster, promotion, message, &remarks(&endorsed)).await?;
+        // A rollback is over when the traffic is back. One on a Stage with steps, or in place, has been followed already.
+        let written = cluster.policies().stage(&stage).await?;
+        if !has_rollout(&written)
+            && !has_application(&written)
+            && written.status.as_ref().is_some_and(|it| it.active.is_some())
+        {
+            self.outcome.follow(&cluster, &stage, &promotion.spec.vector).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the history of a Stage. A rollback also works where none is kept, and for a user who may not read it.
+async fn history(cluster: &Cluster, stage: &StageName) -> Result<Option<Arc<StageHistory>>, Failure> {
+    let key = Unit::stage(&stage.project, &stage.landscape, &stage.name).key();
+    match cluster.store.get(&key).await {
+        Err(StoreError::NotServed { .. } | StoreError::Forbidden { .. } | StoreError::Unreadable(_)) => Ok(None),
+        found => found.map_err(|error| cluster.read_failure(error)),
+    }
+}
+
+/// Warns if the rollback repeats a return that has failed. It succeeds only if the user has removed the cause.
+fn warn_of_failed_return(stage: &Stage, to: &str) {
+    let Some(status) = &stage.status else { return };
+    let failure = condition(&status.conditions, RETURNED).filter(|returned| returned.reason == ReturnFailed.as_str());
+    let is_repeated = status.active.as_ref().is_some_and(|active| active.vector == to);
+    if let Some(failure) = failure.filter(|_| is_repeated) {
+        complain(format!("warning: the return to {to} has failed: {}", failure.message));
+        complain(
+            "warning: this rollback tries it again; `--wait` shows the result, and `--to` chooses another version",
+        );
+    }
+}
