@@ -1,5 +1,8 @@
 //! One stage of an application, with its objects as they will run.
 
+use std::sync::Arc;
+
+use konfidence_sdk_core::helm::Release;
 use konfidence_sdk_core::registry::Artifact;
 use serde_json::Value;
 
@@ -16,6 +19,12 @@ pub struct RenderedStage {
     pub(crate) installation: String,
     pub(crate) route: Option<Route>,
     pub(crate) objects: Vec<Object>,
+    /// What Helm installs in a first release, if the chart renders that differently. These are never stored.
+    pub(crate) first_objects: Vec<Object>,
+    /// The entries of `neededEarly`.
+    pub(crate) needed_early: Vec<String>,
+    /// `None` unless it is a chart that reads `.Capabilities`.
+    pub(crate) helm_run: Option<Arc<HelmRun>>,
     /// It has no images until they are pinned.
     pub(crate) plan: StagePlan,
     pub(crate) packed_chart: Option<Artifact>,
@@ -30,6 +39,16 @@ pub struct RenderedStage {
     pub(crate) warnings: Vec<String>,
 }
 
+/// The run of Helm that gave the objects of a stage, kept to repeat it for a real cluster.
+#[derive(Debug)]
+pub(crate) struct HelmRun {
+    pub(crate) release: Release,
+    /// As Helm gave them, with the generated values hidden.
+    pub(crate) objects: Vec<Object>,
+    /// The lines of the chart that ask for an API.
+    pub(crate) questions: String,
+}
+
 impl RenderedStage {
     /// Returns the stage `name` of `config`, without objects.
     pub(crate) fn empty(config: &Config, name: &str) -> Result<Self, String> {
@@ -41,6 +60,9 @@ impl RenderedStage {
             route: entry.route.clone(),
             plan: StagePlan::new(config.namespace(name, entry), config.timeout()),
             objects: Vec::new(),
+            first_objects: Vec::new(),
+            needed_early: config.needed_early.clone(),
+            helm_run: None,
             packed_chart: None,
             chart_name: String::new(),
             own_namespace: None,
@@ -84,6 +106,11 @@ impl RenderedStage {
     /// Returns all its objects, with the images that the files name.
     pub fn objects(&self) -> &[Object] {
         &self.objects
+    }
+
+    /// Returns its objects, and then those of a chart that renders a first release differently. So one may come twice.
+    pub fn objects_of_any_release(&self) -> impl Iterator<Item = &Object> {
+        self.objects.iter().chain(&self.first_objects)
     }
 
     /// Returns what the deployer is told about it.

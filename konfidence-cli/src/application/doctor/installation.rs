@@ -9,24 +9,20 @@ use konfidence_sdk::application::RenderedStage;
 use kube::api::{ApiResource, ListParams};
 use kube::{Api, ResourceExt};
 
+use crate::application::preflight::flux::{self, INSTALL as FLUX};
 use crate::application::preflight::{self, Finding, State, get};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 
 const SWITCH: &str = "install or upgrade Konfidence's chart with domains.application.enabled=true";
-const FLUX: &str = "run `flux install` with Flux 2.9 or newer";
 const DOMAINS: [&str; 5] = ["promotion", "landscape", "delivery", "policy", "application"];
 const CANCEL: &str = "CancelHealthCheckOnNewRevision=true";
 
-/// Definitions, each with a field that the needed version has, and the remedy. Without `chartNameChangeStrategy`, Flux
-/// uninstalls a release whose chart is renamed.
-const DEFINITIONS: [(&str, &str, &str); 6] = [
-    ("stages.konfidence.cloud", "vectorHistory", SWITCH),
-    ("deploymenttargets.konfidence.cloud", "registryCaSecret", SWITCH),
-    ("stagepolicies.konfidence.cloud", "service", SWITCH),
-    ("ocirepositories.source.toolkit.fluxcd.io", "layerSelector", FLUX),
-    ("kustomizations.kustomize.toolkit.fluxcd.io", "deletionPolicy", FLUX),
-    ("helmreleases.helm.toolkit.fluxcd.io", "chartNameChangeStrategy", FLUX),
+/// Konfidence's definitions, each with a field that the needed version has.
+const DEFINITIONS: [(&str, &str); 3] = [
+    ("stages.konfidence.cloud", "vectorHistory"),
+    ("deploymenttargets.konfidence.cloud", "registryCaSecret"),
+    ("stagepolicies.konfidence.cloud", "service"),
 ];
 
 pub(super) struct Installation {
@@ -99,9 +95,10 @@ impl Installation {
         let is_agent = self.agent().is_some();
         let mut findings = Vec::new();
         let needs_flux = runs_stages || is_agent;
-        for (name, field, remedy) in
-            DEFINITIONS.into_iter().filter(|it| if it.2 == FLUX { needs_flux } else { !is_agent })
-        {
+        let ours = DEFINITIONS.map(|(name, field)| (name, field, SWITCH));
+        let of_flux = flux::DEFINITIONS.map(|definition| (definition.name, definition.field, FLUX));
+        let needed = ours.into_iter().filter(|_| !is_agent).chain(of_flux.into_iter().filter(|_| needs_flux));
+        for (name, field, remedy) in needed {
             findings.push(match get(cluster, &ApiResource::erase::<CustomResourceDefinition>(&()), "", name).await {
                 Ok(None) => Finding::new(State::Missing, format!("the definition {name} does not exist: {remedy}")),
                 Ok(Some(found)) => {

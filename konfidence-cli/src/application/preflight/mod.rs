@@ -1,6 +1,8 @@
 //! What a cluster must have before a release (D12). `push` refuses on a lack, and `doctor` lists them all.
 
 mod adoption;
+mod capabilities;
+pub(super) mod flux;
 mod remote;
 mod rights;
 
@@ -97,9 +99,10 @@ pub(super) async fn require(
     stages: &[RenderedStage],
     skips_adoption: bool,
 ) -> Result<Vec<Handover>, Failure> {
-    let (project, examined) =
-        tokio::join!(project(cluster), join_all(stages.iter().map(|stage| examine(cluster, stage))));
+    let examining = join_all(stages.iter().map(|stage| examine(cluster, stage)));
+    let (project, flux, examined) = tokio::join!(project(cluster), flux::lack(cluster, stages), examining);
     let mut findings = vec![project?];
+    findings.extend(flux);
     let mut handovers = Vec::new();
     for (index, (stage, (of_stage, handover))) in stages.iter().zip(examined).enumerate() {
         findings.extend(of_stage);
@@ -195,11 +198,19 @@ pub(super) async fn in_namespace(
     is_released: bool,
 ) -> (Vec<Finding>, Option<Handover>) {
     let handover = async { if is_released { None } else { Handover::of(cluster, stage).await } };
-    let (rights, quotas, handover) = tokio::join!(rights::lacks(cluster, stage), quotas(cluster, stage), handover);
+    let (rights, quotas, capabilities, mesh, handover) = tokio::join!(
+        rights::lacks(cluster, stage),
+        quotas(cluster, stage),
+        Box::pin(capabilities::finding(cluster, stage)),
+        Box::pin(mesh(cluster, stage)),
+        handover
+    );
     let mut findings =
         vec![Finding::new(State::Ok, format!("stage {} has the namespace {}", stage.name(), stage.namespace()))];
     findings.extend(rights);
     findings.extend(quotas);
+    findings.extend(capabilities);
+    findings.extend(mesh);
     findings.extend(missing_gateway(cluster, stage).await);
     (findings, handover)
 }
@@ -213,6 +224,13 @@ async fn quotas(cluster: &Cluster, stage: &RenderedStage) -> Vec<Finding> {
     let quotas = api.list(&ListParams::default()).await.map(|listed| listed.items).unwrap_or_default();
     let found = quotas.iter().flat_map(|quota| shortages(stage, quota));
     found.map(|it| Finding::new(if it.is_lasting { State::Missing } else { State::Note }, it.message)).collect()
+}
+
+/// Returns a note if the labels or annotations of the namespace put the pods of a copy into a mesh.
+async fn mesh(cluster: &Cluster, stage: &RenderedStage) -> Option<Finding> {
+    stage.plan().layout.copy.as_ref()?;
+    let namespace = get(cluster, &ApiResource::erase::<Namespace>(&()), "", stage.namespace()).await.ok()??;
+    stage.mesh_warning(&serde_json::json!(namespace)).map(|warning| Finding::new(State::Note, warning))
 }
 
 /// A Gateway that cannot be read is no finding, because a CI job has no rights in its namespace.

@@ -15,7 +15,7 @@ use super::{Finding, State, apply_setup};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 
-/// A ServiceAccount, by its namespace and its name.
+/// An account, by its namespace and its name.
 type Account<'a> = (&'a str, &'a str);
 
 /// Describes a request in `namespace`, or with `None` in the whole cluster.
@@ -76,7 +76,7 @@ type Needed<'a> = (Option<&'a str>, String, String);
 pub(super) async fn lacks(cluster: &Cluster, stage: &RenderedStage) -> Vec<Finding> {
     let own = stage.namespace();
     let mut needed = BTreeSet::new();
-    for object in stage.objects() {
+    for object in stage.objects_of_any_release() {
         let namespace = (!object.is_cluster_wide()).then(|| object.namespace().unwrap_or(own));
         let resource = object.resource();
         needed.insert((namespace, resource.group, resource.plural));

@@ -74,16 +74,30 @@ pub(super) async fn render(
     name: &str,
     stage: &Stage,
 ) -> Result<RenderedStage, String> {
-    let rendering = Rendering::new(&file.config, name, package, &read_values(file, stage)?)?;
-    let [first, second] = rendering.releases();
-    let outputs = if rendering.reads_clock() {
-        let first = helm(first, REMEDIES).await;
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        [first, helm(second, REMEDIES).await]
-    } else {
-        tokio::join!(helm(first, REMEDIES), helm(second, REMEDIES)).into()
-    };
+    let mut rendering = Rendering::new(&file.config, name, package, &read_values(file, stage)?)?;
+    let reads_clock = rendering.reads_clock();
+    if let Some(upgrades) = rendering.upgrades() {
+        let (installation, outputs) =
+            tokio::join!(helm(&rendering.releases()[0], REMEDIES), run_both(upgrades, reads_clock));
+        let installation = installation?;
+        match outputs {
+            [Ok(first), Ok(second)] => {
+                return Ok(rendering.finish_as_upgrade(&file.config, &installation, [first, second])?);
+            }
+            [Err(why), _] | [_, Err(why)] => rendering.note_failed_upgrade(&why),
+        }
+    }
+    let outputs = run_both(rendering.releases(), reads_clock).await;
     Ok(rendering.finish(&file.config, outputs)?)
+}
+
+async fn run_both([first, second]: &[Release; 2], reads_clock: bool) -> [Result<String, String>; 2] {
+    if !reads_clock {
+        return tokio::join!(helm(first, REMEDIES), helm(second, REMEDIES)).into();
+    }
+    let first = helm(first, REMEDIES).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    [first, helm(second, REMEDIES).await]
 }
 
 /// Returns what the `options` of Helm, such as `--set`, change in the values of `stage`.
@@ -113,7 +127,7 @@ fn locate_values(file: &ConfigFile, path: &str) -> PathBuf {
 }
 
 /// Runs `helm template`. `remedy` follows its message.
-async fn helm(release: &Release, remedy: &str) -> Result<String, String> {
+pub(in crate::application) async fn helm(release: &Release, remedy: &str) -> Result<String, String> {
     let why = match HelmProgram::at("helm").template(release).await {
         Ok(output) => return Ok(String::from_utf8_lossy(&output).into_owned()),
         Err(HelmError::Start(error)) if error.kind() == ErrorKind::NotFound => {

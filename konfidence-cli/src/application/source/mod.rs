@@ -13,7 +13,7 @@ use konfidence_sdk::application::format::MAX_BYTES;
 use konfidence_sdk::application::{RenderedStage, chart::Package, check_stages};
 use walkdir::{DirEntry, WalkDir};
 
-pub(super) use self::chart::evaluate_options;
+pub(super) use self::chart::{evaluate_options, helm};
 pub(super) use self::kustomize::has_kustomization;
 pub(super) use self::manifests::unread_folders;
 use super::config::ConfigFile;

@@ -28,6 +28,15 @@ fn titles(objects: &[Value]) -> String {
     titles.join(", ")
 }
 
+/// Pushes the application, and returns the objects of these folders of the stage dev.
+fn stored<const N: usize>(work: &Work, folders: [&str; N]) -> [Vec<Value>; N] {
+    let script = "konfidence push --no-publish --no-pin --version 1.0.0
+        layer=$(oras manifest fetch --plain-http $R/application:1.0.0 | grep -o 'sha256:[0-9a-f]*' | tail -n 1)
+        oras blob fetch --plain-http --output - $R/application@$layer | tar -xz";
+    work.sh(script).ok();
+    folders.map(|folder| work.objects(&format!("cat dev/{folder}/objects.yaml")))
+}
+
 /// D50, D51, D52
 #[test]
 fn the_sample_is_split_once_a_person_has_confirmed_the_proposal() {
@@ -161,5 +170,84 @@ fn what_cannot_run_side_by_side_or_be_routed_gets_its_cause_and_remedy() {
     ] {
         let Some(work) = Work::with(&[CHART, ("app/templates/a.yaml", &objects.join("\n---\n"))]) else { return };
         assert_refused(&work.sh(script), parts);
+    }
+}
+
+/// D88, D89
+#[test]
+fn only_what_a_candidate_needs_is_created_early_and_it_alone_is_isolated() {
+    let of_operators = [
+        "bitnami.com/v1alpha1, kind: SealedSecret",
+        "postgresql.cnpg.io/v1, kind: Cluster",
+        "security.istio.io/v1, kind: AuthorizationPolicy",
+        "example.com/v1, kind: Bucket",
+    ];
+    let mut objects = of_operators.map(|kind| format!("{{apiVersion: {kind}, metadata: {{name: a}}}}")).to_vec();
+    let policy =
+        "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: all}, spec: {podSelector: {}}}";
+    let of_store = policy.replace("all", "db").replace("{}", "{matchLabels: {app: db}}");
+    let job = WEB.replace("apps/v1, kind: Deployment", "batch/v1, kind: Job").replace("web", "migrate");
+    objects.extend([WEB, SERVICE, policy, &of_store, &job].map(str::to_owned));
+    let Some(work) = Work::with(&[("app/all.yaml", &objects.join("\n---\n"))]).map(Work::serving) else { return };
+    assert_has(&work.sh("init --side-by-side").ok(), &["`neededEarly`:\n  AuthorizationPolicy a\n  Bucket a\n"]);
+
+    let naming =
+        |title| format!("sed -i.old /neededEarly/d konfidence.yaml; echo 'neededEarly: [{title}]' >>konfidence.yaml");
+    for (title, cause) in [("Bucket b", "no stage has the object"), ("Deployment web", "runs side by side")] {
+        assert_refused(
+            &work.sh(&format!("{}; konfidence init --setup-only", naming(title))),
+            &[cause, "`neededEarly`"],
+        );
+    }
+    work.sh(&naming("Bucket a")).ok();
+    let [stores, first, copy, migration] = stored(&work, ["stores", "first-stores", "copy", "migration-1"]);
+    assert_eq!(titles(&stores), "Bucket a, Cluster a, SealedSecret a");
+    assert_eq!(
+        titles(&first),
+        "AuthorizationPolicy a, Bucket a, Cluster a, NetworkPolicy all, NetworkPolicy db, SealedSecret a"
+    );
+    for (part, label) in [(copy, "konfidence.cloud/copy"), (migration, "konfidence.cloud/migration")] {
+        let value = &part[0]["spec"]["template"]["metadata"]["labels"][label];
+        let selectors: Vec<_> = part.iter().filter_map(|object| object["spec"].get("podSelector")).collect();
+        assert!(value.is_string() && selectors == [&json!({"matchLabels": {label: value}})], "{part:?}");
+    }
+}
+
+#[test]
+fn d110_the_account_of_a_hook_is_not_renamed_with_its_job() {
+    let hook = "metadata: {name: migrate, annotations: {helm.sh/hook: pre-upgrade} }";
+    let hooks = ["v1, kind: ServiceAccount", "rbac.authorization.k8s.io/v1, kind: RoleBinding", "batch/v1, kind: Job"];
+    let hooks = hooks.map(|kind| format!("{{apiVersion: {kind}, {hook} }}")).join("\n---\n");
+    let objects = [WEB, SERVICE, &hooks].join("\n---\n");
+    let Some(work) = Work::with(&[CHART, ("app/templates/a.yaml", &objects)]).map(Work::serving) else { return };
+    work.sh("init --side-by-side").ok();
+    let folders = stored(&work, ["stores", "migration-1"]).map(|objects| titles(&objects));
+    assert_eq!(folders, ["ServiceAccount migrate", "Job migrate, RoleBinding migrate"]);
+}
+
+/// D111, D112
+#[test]
+fn pods_as_targets_a_mesh_and_migrations_at_start_are_named() {
+    let ingress = INGRESS.replace("name: own", "name: own, annotations: {alb.ingress.kubernetes.io/target-type: ip}");
+    let objects = [WEB, SERVICE, &ingress].join("\n---\n");
+    let Some(work) = Work::with(&[("app/all.yaml", &objects)]).map(Work::serving) else { return };
+    let in_place = work.sh("init");
+    assert_eq!(in_place.stderr, "");
+    assert_has(&in_place.ok(), &["If the application migrates when its pod starts"]);
+    let side_by_side = work.sh("init --force --side-by-side; kubectl apply -f setup.yaml").stderr;
+    assert!(
+        side_by_side.contains("Ingress own has the annotation alb.") && !side_by_side.contains("mesh"),
+        "{side_by_side}"
+    );
+
+    let in_mesh = "Deployment web runs side by side in a mesh";
+    assert_has(
+        &work.sh("kubectl label namespace shop-dev istio-injection=enabled; konfidence doctor").stdout,
+        &[in_mesh],
+    );
+    for (switch, is_warned_of) in [("enabled", true), ("disabled", false)] {
+        let annotated = format!("annotations: {{linkerd.io/inject: {switch}}}, labels:");
+        work.write("app/all.yaml", &objects.replace("labels:", &annotated));
+        assert_eq!(work.sh("konfidence render").stderr.contains(in_mesh), is_warned_of);
     }
 }

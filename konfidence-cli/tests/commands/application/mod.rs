@@ -1,6 +1,7 @@
 //! `init`, `render`, `push`, `diff` and `doctor`, in a folder of the user's.
 #![allow(clippy::unwrap_used, reason = "what fails in a helper fails its test")]
 
+mod charts;
 mod layout;
 mod pushing;
 mod reading;

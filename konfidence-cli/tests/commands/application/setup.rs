@@ -1,8 +1,9 @@
-//! What the set-up files grant.
+//! What the set-up files grant, and what a cluster needs besides them.
 
 use serde_json::{Value, json};
 
 use super::{CONFIG, Work, assert_refused};
+use crate::support::eventually;
 
 const OUR_CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/chart");
 
@@ -21,9 +22,9 @@ fn d74_only_the_stages_own_cluster_may_impersonate_its_account() {
         ("setup.eu.yaml", "shop-prod", "konfidence-agent", "konfidence-system", agent),
     ] {
         let objects = work.objects(&format!("cat {file}"));
-        let [role] = named(&objects, "Role", "konfidence-impersonation")[..] else { panic!("{objects:?}") };
+        let [granted] = named(&objects, "Role", "konfidence-impersonation")[..] else { panic!("{objects:?}") };
         let rule = json!({"apiGroups": [""], "resources": ["serviceaccounts"], "resourceNames": ["konfidence-deployer"], "verbs": ["impersonate"]});
-        assert_eq!((&role["metadata"]["namespace"], &role["rules"]), (&json!(namespace), &json!([rule])));
+        assert_eq!((&granted["metadata"]["namespace"], &granted["rules"]), (&json!(namespace), &json!([rule])));
 
         let domain = "--set domains.application.enabled=true,domains.application.registry=registry.example/shop";
         let chart = work.objects(&format!(
@@ -35,4 +36,20 @@ fn d74_only_the_stages_own_cluster_may_impersonate_its_account() {
     }
     assert_refused(&work.sh("init --force --installation konfidence"), &["write NAMESPACE/RELEASE"]);
     assert_refused(&work.sh("init --force --installation shop-dev/konfidence"), &["in which Konfidence runs"]);
+}
+
+#[test]
+fn d113_nothing_is_pushed_to_a_flux_that_is_too_old() {
+    let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
+    work.sh("init; kubectl apply -f setup.yaml").ok();
+    let spec = json!({"type": "object", "properties": {"interval": {"type": "string"}}});
+    let schema = json!({"type": "object", "properties": {"spec": spec}});
+    let patch = json!([{"op": "replace", "path": "/spec/versions/0/schema/openAPIV3Schema", "value": schema}]);
+    work.sh(&format!("kubectl patch crd kustomizations.kustomize.toolkit.fluxcd.io --type=json -p '{patch}'")).ok();
+    let published = "kubectl get --raw /openapi/v3/apis/kustomize.toolkit.fluxcd.io/v1";
+    eventually("the schema is published", || work.sh(published).stdout.contains("interval"));
+    assert_refused(
+        &work.sh("konfidence push"),
+        &["Flux is too old", "deletionPolicy", "Flux 2.9", "nothing was pushed"],
+    );
 }

@@ -9,11 +9,19 @@
 //! 2. For each stage, merge its files of values with [`values::of_stage`], and make a [`Rendering`].
 //! 3. Run Helm for both of its [`releases`](Rendering::releases), a second apart if it [reads the clock](Rendering::reads_clock).
 //! 4. Give the two outputs to [`Rendering::finish`], in the same order.
+//!
+//! That gives the objects of an installation. If the chart has other runs [as an upgrade](Rendering::upgrades), make those in
+//! step 3, with the first of the `releases`, and end with [`Rendering::finish_as_upgrade`]. A [`ClusterCheck`] compares the result
+//! with that for a real cluster.
 
+mod cluster;
 mod comparison;
 mod package;
 mod rendering;
+mod upgrade;
 pub mod values;
+mod version;
 
+pub use self::cluster::ClusterCheck;
 pub use self::package::{Folder, Package};
 pub use self::rendering::Rendering;

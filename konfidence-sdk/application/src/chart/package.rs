@@ -1,5 +1,6 @@
 //! The files of a chart, without those that it does not use, packed so that equal files give equal bytes (D7).
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use flate2::Compression;
@@ -12,7 +13,7 @@ use super::values;
 use crate::config::{FILE, SETUP_FILE};
 use crate::error::ApplicationError;
 use crate::format::{MAX_BYTES, MAX_LAYER_BYTES};
-use crate::object::json::{items, text};
+use crate::object::json::items;
 
 /// The files that Helm itself reads at the top of a chart or a subchart.
 const OWN_FILES: [&str; 4] = ["Chart.yaml", "values.yaml", "values.schema.json", "requirements.yaml"];
@@ -30,7 +31,7 @@ pub struct Folder {
 /// A chart, as it is stored.
 #[derive(Clone, Debug)]
 pub struct Package {
-    files: Files,
+    pub(super) files: Files,
     /// The content of `Chart.yaml`.
     pub(super) metadata: Value,
     /// Those of `Chart.yaml`, or of `requirements.yaml` in a chart of Helm 2.
@@ -40,7 +41,7 @@ pub struct Package {
 }
 
 #[expect(clippy::expect_used, reason = "the patterns are literals, and the tests compile all of them")]
-fn pattern(text: &'static str) -> Regex {
+pub(super) fn pattern(text: &'static str) -> Regex {
     Regex::new(text).expect("a valid pattern")
 }
 
@@ -147,11 +148,6 @@ impl FileReads {
 }
 
 impl Package {
-    /// Returns the build metadata of its version.
-    pub(super) fn build(&self) -> Option<&str> {
-        Some(text(&self.metadata["version"]).split_once('+')?.1)
-    }
-
     pub(super) fn has_definitions(&self) -> bool {
         self.files.keys().any(|path| within_chart(path).starts_with("crds/"))
     }
@@ -159,6 +155,17 @@ impl Package {
     pub(super) fn reads_clock(&self) -> bool {
         let call = pattern(r"\{\{[^}]*\bnow\b");
         self.templates.values().any(|template| call.is_match(template))
+    }
+
+    /// Returns the text of each file that may end up in an object. With `tpl`, any of them can be a template.
+    pub(super) fn sources(&self) -> impl Iterator<Item = Cow<'_, str>> {
+        let files = self.files.iter().filter(|(path, _)| !path.ends_with("templates/NOTES.txt"));
+        files.map(|(_, content)| String::from_utf8_lossy(content))
+    }
+
+    /// Returns whether those files or the stage's `values` have `word`.
+    pub(super) fn mentions(&self, word: &str, values: &Value) -> bool {
+        self.sources().any(|source| source.contains(word)) || values.to_string().contains(word)
     }
 
     /// Returns the words by which a template reads the cluster: `lookup`, and the names of the helpers that lead to it.
@@ -203,17 +210,6 @@ impl Package {
     fn has_subchart(&self, name: &str) -> bool {
         let is_declared = self.dependencies.iter().any(|it| it["name"] == name || it["alias"] == name);
         is_declared || self.files.contains_key(&format!("charts/{name}/Chart.yaml"))
-    }
-
-    /// Returns the chart with the version that Flux gives it, whose build metadata is the beginning of a digest.
-    pub(super) fn with_build(&self, build: &str) -> Self {
-        let mut package = self.clone();
-        if let Some(file) = package.files.get_mut("Chart.yaml") {
-            let line = pattern(r#"(?m)^version:[ \t]*(["']?)([^\s"'+]+)(\+[\w.-]+)?"#);
-            let before = String::from_utf8_lossy(file);
-            *file = line.replace(&before, format!("version: ${{1}}${{2}}+{build}")).into_owned().into_bytes();
-        }
-        package
     }
 
     pub(super) fn without_subcharts(&self) -> Self {

@@ -1,6 +1,7 @@
-//! A chart, rendered twice by `helm template` from the very archive that is pushed (D3, D8).
+//! A chart, rendered twice by `helm template` from the very archive that is pushed (D3, D8, D86).
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use konfidence_sdk_core::helm::Release;
 use konfidence_sdk_core::registry::{Artifact, Bytes, Descriptor, Manifest, canonical_json, media_type};
@@ -8,10 +9,10 @@ use konfidence_sdk_core::yaml;
 use serde_json::Value;
 
 use super::comparison::{BUILD, Comparison, PLACEHOLDERS};
-use super::{Package, values};
+use super::{Package, cluster, values};
 use crate::config::Config;
 use crate::error::ApplicationError;
-use crate::format::Chart;
+use crate::format::{Chart, SecretKey};
 use crate::object::json::{leaves, text};
 use crate::object::{Content, Kind, Object};
 use crate::render;
@@ -28,6 +29,7 @@ pub struct Rendering {
     stage: RenderedStage,
     package: Package,
     releases: [Release; 2],
+    upgrades: Option<[Release; 2]>,
 }
 
 impl Rendering {
@@ -37,9 +39,11 @@ impl Rendering {
     /// If there is no such stage, or Helm could not store the chart.
     pub fn new(config: &Config, name: &str, package: &Package, given: &Value) -> Result<Self, ApplicationError> {
         let mut stage = RenderedStage::empty(config, name)?;
-        let secrets = &config.stage(name)?.secrets;
+        let entry = config.stage(name)?;
+        let secrets = &entry.secrets;
         let release = config.release().unwrap_or_default();
-        let (package, values) = without_nulls(package, given)?;
+        let (mut package, values) = without_nulls(package, given)?;
+        package.restore_version(&values);
         let archive = package.pack()?;
         if archive.len() > MAX_RELEASE_BYTES && package.without_subcharts().pack()?.len() > MAX_RELEASE_BYTES {
             let limit = MAX_RELEASE_BYTES >> 10;
@@ -48,17 +52,21 @@ impl Rendering {
             return Err(format!("{size}: {remedy}").into());
         }
 
-        let runs = [(archive.clone(), PLACEHOLDERS[0]), (package.with_build(BUILD).pack()?, PLACEHOLDERS[1])];
-        let releases = runs.map(|(archive, placeholder)| {
-            let mut run = Release::new(archive, release, stage.namespace(), values.clone());
-            run.options = secrets.keys().map(|path| format!("--set-string={path}={placeholder}")).collect();
-            run
-        });
+        let mut run = Release::new(archive.clone(), release, stage.namespace(), values.clone());
+        cluster::tell(&mut run, &config.capabilities_of(entry));
+        let releases = both_runs(&run, &package, secrets)?;
+        let mut upgrades = None;
+        if let Some(upgraded) = package.for_upgrade(&values) {
+            run.chart = upgraded.pack()?;
+            run.options.push("--is-upgrade".into());
+            upgrades = Some(both_runs(&run, &upgraded, secrets)?);
+        }
+
         let artifact = as_helm_pushes_it(&package.metadata, archive);
         stage.plan.chart = Some(Chart::new(artifact.digest(), release.into(), values, secrets.clone()));
         stage.packed_chart = Some(artifact);
         text(&package.metadata["name"]).clone_into(&mut stage.chart_name);
-        Ok(Self { stage, package, releases })
+        Ok(Self { stage, package, releases, upgrades })
     }
 
     /// Returns the two runs of `helm template` that it needs.
@@ -66,9 +74,38 @@ impl Rendering {
         &self.releases
     }
 
+    /// Returns the same two runs as an upgrade, unless the chart renders that as it does an installation.
+    pub fn upgrades(&self) -> Option<&[Release; 2]> {
+        self.upgrades.as_ref()
+    }
+
+    /// Notes that one of the [`upgrades`](Self::upgrades) has failed with this message. [`finish`](Self::finish) still works.
+    pub fn note_failed_upgrade(&mut self, why: &str) {
+        let consequence = "copies, migrations and `diff` have the objects of an installation";
+        self.stage.warn(format!("{consequence}, because as an upgrade {why}"));
+    }
+
     /// Returns whether the chart reads the clock. The second run then has to begin a second after the first has ended.
     pub fn reads_clock(&self) -> bool {
         self.package.reads_clock()
+    }
+
+    /// Returns the stage, given the `outputs` of the [`upgrades`](Self::upgrades), and that of the first
+    /// [release](Self::releases) as `installation`.
+    ///
+    /// # Errors
+    /// The first mistake in the objects, or in what `config` says about them.
+    pub fn finish_as_upgrade(
+        mut self,
+        config: &Config,
+        installation: &str,
+        outputs: [String; 2],
+    ) -> Result<RenderedStage, ApplicationError> {
+        self.stage.first_objects = parse_output(installation)?;
+        if let Some(upgrades) = self.upgrades.take() {
+            self.releases = upgrades;
+        }
+        self.finish(config, outputs.map(Ok))
     }
 
     /// Returns the stage, given the output or the error message of each run.
@@ -80,7 +117,7 @@ impl Rendering {
         config: &Config,
         outputs: [Result<String, String>; 2],
     ) -> Result<RenderedStage, ApplicationError> {
-        let Self { mut stage, package, .. } = self;
+        let Self { mut stage, package, releases: [release, _], .. } = self;
         let [first, second] = outputs;
         for (origin, text) in templates(&first?) {
             if yaml::parse(&text).is_err() {
@@ -94,12 +131,23 @@ impl Rendering {
             format!("Flux appends a digest to the chart's version, as in 1.0.0+{BUILD}, and with that {why}")
         })?;
         mark_what_varies(&mut stage, &package, &second)?;
+        stage.helm_run = cluster::keep_run(&package, release, &stage.objects).map(Arc::new);
         if package.has_definitions() {
             stage
                 .warn("the chart's folder crds is not installed: have an admin apply it, with `helm show crds`".into());
         }
         Ok(render::complete(config, stage)?)
     }
+}
+
+/// Returns `run`, whose archive is that of `package`, with the first placeholders. The second run also has Flux's version.
+fn both_runs(run: &Release, package: &Package, secrets: &BTreeMap<String, SecretKey>) -> Result<[Release; 2], String> {
+    let mut runs = [run.clone(), run.clone()];
+    runs[1].chart = package.with_build(BUILD).pack()?;
+    for (run, placeholder) in runs.iter_mut().zip(PLACEHOLDERS) {
+        run.options.extend(secrets.keys().map(|path| format!("--set-string={path}={placeholder}")));
+    }
+    Ok(runs)
 }
 
 /// Returns the chart without the defaults that `given` sets to null, and the other values.
@@ -131,14 +179,20 @@ fn templates(output: &str) -> Vec<(String, String)> {
     templates
 }
 
+pub(super) fn parse_output(output: &str) -> Result<Vec<Object>, String> {
+    let mut objects = Vec::new();
+    for (origin, text) in templates(output) {
+        objects.extend(Object::parse_all(&text, &origin)?);
+    }
+    Ok(objects)
+}
+
 /// Hides what the chart generates, and has Flux restore what its version of the chart would change.
 fn mark_what_varies(stage: &mut RenderedStage, package: &Package, second_output: &str) -> Result<(), String> {
     // A name may be generated, so objects are paired by their template, their kind and their order.
     let mut counterparts = BTreeMap::<_, VecDeque<Object>>::new();
-    for (origin, text) in templates(second_output) {
-        for object in Object::parse_all(&text, &origin)? {
-            counterparts.entry((origin.clone(), object.kind_name().to_owned())).or_default().push_back(object);
-        }
+    for object in parse_output(second_output)? {
+        counterparts.entry((object.origin.clone(), object.kind_name().to_owned())).or_default().push_back(object);
     }
     let lookup_words = package.lookup_words();
     let mut patches = Vec::new();

@@ -13,6 +13,7 @@ use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
 
+pub use self::cluster::Capabilities;
 use crate::error::ApplicationError;
 use crate::format::SecretKey;
 
@@ -53,6 +54,12 @@ pub struct Config {
     /// The names of the Deployments that exist once for each vector, so that a new version is verified beside the old one.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_side_by_side")]
     pub side_by_side: Vec<String>,
+    /// Objects that migrations or new pods need, as `KIND NAME`. One that does not exist is created before them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub needed_early: Vec<String>,
+    /// For a chart: the version and the APIs of the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capabilities: Option<Capabilities>,
     /// How long each migration and the update may take, from `10s` to `24h`. Absent: `5m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
@@ -114,6 +121,9 @@ pub struct Stage {
     /// For a chart: the values that come from Secrets of the stage's namespace, by their path, such as `db.password`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<String, SecretKey>,
+    /// For a chart: the version and the APIs of its cluster, in place of those for all stages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capabilities: Option<Capabilities>,
     /// A route of the stage on a Gateway, which steps with a share of the traffic need.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub route: Option<Route>,

@@ -1,5 +1,7 @@
 //! All that is guessed from names, images and ports, because no field of an object says it.
 
+use serde_json::Value;
+
 use crate::format::split_image;
 
 /// Words in the names of images that hold data.
@@ -88,7 +90,50 @@ pub(super) fn instructs_ingress_controller(annotation: &str) -> bool {
     CONTROLLERS.iter().any(|controller| prefix.contains(controller))
 }
 
+/// Returns the annotation or the class by which an Ingress or a Service has a cloud's load balancer target pods, and not nodes.
+pub(crate) fn sign_of_pods_as_targets(object: &Value) -> Option<String> {
+    const ANNOTATIONS: [(&str, &str); 3] = [
+        ("alb.ingress.kubernetes.io/target-type", "ip"),
+        ("service.beta.kubernetes.io/aws-load-balancer-nlb-target-type", "ip"),
+        ("service.beta.kubernetes.io/aws-load-balancer-type", "nlb-ip"),
+    ];
+    const GOOGLE_ENDPOINT_GROUPS: &str = "cloud.google.com/neg";
+    const CLASSES: [&str; 4] = ["azure-application-gateway", "azure/application-gateway", "gce", "gce-internal"];
+
+    let annotations = &object["metadata"]["annotations"];
+    if let Some((name, value)) = ANNOTATIONS.into_iter().find(|(name, value)| annotations[*name] == *value) {
+        return Some(format!("the annotation {name}: {value}"));
+    }
+    let groups = annotations[GOOGLE_ENDPOINT_GROUPS].as_str().and_then(|groups| groups.parse::<Value>().ok());
+    if groups.is_some_and(|groups| groups["ingress"] == true || groups["exposed_ports"].is_object()) {
+        return Some(format!("the annotation {GOOGLE_ENDPOINT_GROUPS}"));
+    }
+    let class = object["spec"]["ingressClassName"].as_str().or(annotations["kubernetes.io/ingress.class"].as_str())?;
+    CLASSES.contains(&class).then(|| format!("the class {class}"))
+}
+
+/// Returns whether the `metadata` of pods or of their namespace turns a mesh on or off, or `None` if it does neither.
+pub(crate) fn joins_mesh(metadata: &Value) -> Option<bool> {
+    // A switch precedes Istio's revision, which it overrides.
+    const SWITCHES: [&str; 7] = [
+        "consul.hashicorp.com/connect-inject",
+        "kuma.io/sidecar-injection",
+        "linkerd.io/inject",
+        "sidecar.istio.io/inject",
+        "istio-injection",
+        "istio.io/dataplane-mode",
+        "istio.io/rev",
+    ];
+    let mut values = SWITCHES.iter().flat_map(|name| [&metadata["labels"][name], &metadata["annotations"][name]]);
+    values.find_map(Value::as_str).map(|value| !["disabled", "false", "none"].contains(&value))
+}
+
 /// Returns whether files with this API group look like manifests, but configure a tool.
 pub(super) fn is_group_of_tool(group: &str) -> bool {
     ["skaffold", "kustomize.config.k8s.io", "kind.x-k8s.io", "backstage.io"].contains(&group)
+}
+
+/// Returns whether a variable of a database says where its data is.
+pub(crate) fn is_variable_of_data_folder(name: &str) -> bool {
+    name == "PGDATA" || name.ends_with("DATA_DIR") || name.ends_with("DATADIR")
 }

@@ -1,8 +1,17 @@
-//! The table of what each kind means for a release. A kind without a row belongs to an operator, and may hold data.
+//! The table of what each kind means for a release: in which step it is applied, whether it is pruned, and whether it returns.
+//!
+//! | an object whose kind is | is applied | is pruned | after an abort or a rollback |
+//! |---|---|---|---|
+//! | [`Early`] | before the migrations if it is new, and else with the update | | |
+//! | [`Stateless`] | | when a release lacks it | |
+//! | [`HoldsData`] | | | its data stays as the release has left it |
+//! | none of these, or without a row | with the update, which side by side is the settle | never | it is applied as it was |
+//!
+//! A kind without a row belongs to an operator. It may hold data, and it may act on the pods that serve (D88).
 
 use std::collections::BTreeMap;
 
-use Property::{ClusterWide, Early, Exposes, Granted, Stateless};
+use Property::{ClusterWide, Early, Exposes, Granted, HoldsData, Stateless};
 
 /// A kind that a rule names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,6 +27,7 @@ pub(crate) enum Kind {
     Ingress,
     Job,
     Namespace,
+    NetworkPolicy,
     Pod,
     Role,
     RoleBinding,
@@ -35,8 +45,11 @@ pub(crate) enum Property {
     Stateless,
     /// The account of every stage may write it, so that an application can gain it without an admin (D36).
     Granted,
-    /// It is created before the migrations and the pods of a copy, which may need it (D27).
+    /// It is created before the migrations and the pods of a copy, which may need it. A new one changes nothing for the pods
+    /// that serve (D27, D88).
     Early,
+    /// It stands for data, which no return takes back.
+    HoldsData,
     /// It has no namespace.
     ClusterWide,
     /// It brings requests from outside the cluster.
@@ -58,8 +71,8 @@ const BUILT_IN_GROUPS: [&str; 6] = ["", "apps", "autoscaling", "batch", NETWORKI
 const TABLE: &[(&str, &str, Kind, &[Property])] = &[
     ("", "ConfigMap", Kind::ConfigMap, &[Stateless, Granted, Early]),
     ("", "Namespace", Kind::Namespace, &[ClusterWide]),
-    ("", "PersistentVolume", Kind::Other, &[ClusterWide, Early]),
-    ("", "PersistentVolumeClaim", Kind::Claim, &[Granted]),
+    ("", "PersistentVolume", Kind::Other, &[ClusterWide, Early, HoldsData]),
+    ("", "PersistentVolumeClaim", Kind::Claim, &[Granted, HoldsData]),
     ("", "Pod", Kind::Pod, &[]),
     ("", "Secret", Kind::Secret, &[Granted, Early]),
     ("", "Service", Kind::Service, &[Stateless, Granted]),
@@ -68,7 +81,7 @@ const TABLE: &[(&str, &str, Kind, &[Property])] = &[
     (ADMISSION, "ValidatingAdmissionPolicy", Kind::Other, &[ClusterWide]),
     (ADMISSION, "ValidatingAdmissionPolicyBinding", Kind::Other, &[ClusterWide]),
     (ADMISSION, "ValidatingWebhookConfiguration", Kind::Other, &[ClusterWide]),
-    ("apiextensions.k8s.io", "CustomResourceDefinition", Kind::Other, &[ClusterWide]),
+    ("apiextensions.k8s.io", "CustomResourceDefinition", Kind::Other, &[ClusterWide, Early]),
     ("apiregistration.k8s.io", "APIService", Kind::Other, &[ClusterWide]),
     ("apps", "DaemonSet", Kind::DaemonSet, &[Stateless, Granted]),
     ("apps", "Deployment", Kind::Deployment, &[Stateless, Granted]),
@@ -85,25 +98,72 @@ const TABLE: &[(&str, &str, Kind, &[Property])] = &[
     (MONITORING, "ServiceMonitor", Kind::Other, &[Stateless]),
     (NETWORKING, "Ingress", Kind::Ingress, &[Stateless, Granted, Exposes]),
     (NETWORKING, "IngressClass", Kind::Other, &[ClusterWide]),
-    (NETWORKING, "NetworkPolicy", Kind::Other, &[Stateless, Granted]),
-    ("node.k8s.io", "RuntimeClass", Kind::Other, &[ClusterWide]),
+    (NETWORKING, "NetworkPolicy", Kind::NetworkPolicy, &[Stateless, Granted]),
+    ("node.k8s.io", "RuntimeClass", Kind::Other, &[ClusterWide, Early]),
     ("policy", "PodDisruptionBudget", Kind::DisruptionBudget, &[Stateless, Granted]),
     ("policy", "PodSecurityPolicy", Kind::Other, &[ClusterWide]),
     (RBAC, "ClusterRole", Kind::Other, &[Stateless, Early, ClusterWide]),
     (RBAC, "ClusterRoleBinding", Kind::Other, &[Stateless, Early, ClusterWide]),
     (RBAC, "Role", Kind::Role, &[Stateless, Early]),
     (RBAC, "RoleBinding", Kind::RoleBinding, &[Stateless, Early]),
-    ("scheduling.k8s.io", "PriorityClass", Kind::Other, &[ClusterWide]),
+    ("scheduling.k8s.io", "PriorityClass", Kind::Other, &[ClusterWide, Early]),
     ("storage.k8s.io", "CSIDriver", Kind::Other, &[ClusterWide]),
-    ("storage.k8s.io", "StorageClass", Kind::Other, &[ClusterWide]),
+    ("storage.k8s.io", "StorageClass", Kind::Other, &[ClusterWide, Early]),
     (ANY, "IngressRoute", Kind::Other, &[Exposes]),
     (ANY, "Route", Kind::Other, &[Exposes]),
     (ANY, "ScaledObject", Kind::ScaledObject, &[]),
     (ANY, "VirtualService", Kind::Other, &[Exposes]),
 ];
 
+/// An operator makes a Secret from it, or needs it for that.
+const SOURCE_OF_SECRET: &[Property] = &[Early];
+/// An operator runs a database or a broker for it, or creates something in one.
+const MANAGED_STORE: &[Property] = &[Early, HoldsData];
+
+/// The rest of the table: the kinds of well-known operators, by their group.
+const OPERATORS: &[(&str, &[&str], &[Property])] = &[
+    ("bitnami.com", &["SealedSecret"], SOURCE_OF_SECRET),
+    ("cert-manager.io", &["Certificate", "Issuer"], SOURCE_OF_SECRET),
+    ("cert-manager.io", &["ClusterIssuer"], &[Early, ClusterWide]),
+    ("external-secrets.io", &["ClusterSecretStore"], &[Early, ClusterWide]),
+    ("external-secrets.io", &["ExternalSecret", "SecretStore"], SOURCE_OF_SECRET),
+    ("generators.external-secrets.io", &["Password"], SOURCE_OF_SECRET),
+    ("isindir.github.com", &["SopsSecret"], SOURCE_OF_SECRET),
+    ("onepassword.com", &["OnePasswordItem"], SOURCE_OF_SECRET),
+    ("secrets-store.csi.x-k8s.io", &["SecretProviderClass"], SOURCE_OF_SECRET),
+    (
+        "secrets.hashicorp.com",
+        &["VaultAuth", "VaultConnection", "VaultDynamicSecret", "VaultPKISecret", "VaultStaticSecret"],
+        SOURCE_OF_SECRET,
+    ),
+    ("acid.zalan.do", &["postgresql"], MANAGED_STORE),
+    ("barmancloud.cnpg.io", &["ObjectStore"], MANAGED_STORE),
+    ("clickhouse.altinity.com", &["ClickHouseInstallation"], MANAGED_STORE),
+    ("databases.spotahome.com", &["RedisFailover"], MANAGED_STORE),
+    ("dragonflydb.io", &["Dragonfly"], MANAGED_STORE),
+    ("elasticsearch.k8s.elastic.co", &["Elasticsearch"], MANAGED_STORE),
+    ("k8s.mariadb.com", &["Database", "Grant", "MariaDB", "User"], MANAGED_STORE),
+    ("k8ssandra.io", &["K8ssandraCluster"], MANAGED_STORE),
+    ("kafka.strimzi.io", &["Kafka", "KafkaNodePool", "KafkaTopic", "KafkaUser"], MANAGED_STORE),
+    ("mongodbcommunity.mongodb.com", &["MongoDBCommunity"], MANAGED_STORE),
+    ("mysql.oracle.com", &["InnoDBCluster"], MANAGED_STORE),
+    ("objectbucket.io", &["ObjectBucketClaim"], MANAGED_STORE),
+    ("opensearch.opster.io", &["OpenSearchCluster"], MANAGED_STORE),
+    ("pgv2.percona.com", &["PerconaPGCluster"], MANAGED_STORE),
+    ("postgres-operator.crunchydata.com", &["PostgresCluster"], MANAGED_STORE),
+    ("postgresql.cnpg.io", &["Cluster", "Database", "ImageCatalog", "Pooler"], MANAGED_STORE),
+    ("psmdb.percona.com", &["PerconaServerMongoDB"], MANAGED_STORE),
+    ("pxc.percona.com", &["PerconaXtraDBCluster"], MANAGED_STORE),
+    ("rabbitmq.com", &["Exchange", "Permission", "Queue", "RabbitmqCluster", "User", "Vhost"], MANAGED_STORE),
+    ("redis.redis.opstreelabs.in", &["Redis", "RedisCluster", "RedisReplication"], MANAGED_STORE),
+];
+
 /// Returns the meaning of the kind with this group and name.
 pub(super) fn look_up(group: &str, name: &str) -> (Kind, Vec<Property>) {
+    if let Some((.., properties)) = OPERATORS.iter().find(|(known, names, _)| *known == group && names.contains(&name))
+    {
+        return (Kind::Other, properties.to_vec());
+    }
     match TABLE.iter().find(|(_, known, ..)| *known == name) {
         Some((known_group, _, kind, properties)) if [group, ANY].contains(known_group) => (*kind, properties.to_vec()),
         // An old or a foreign group with the same name, such as the Ingress of `extensions`, most likely has the same reach.

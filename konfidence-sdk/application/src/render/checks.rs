@@ -10,9 +10,6 @@ use crate::stage::RenderedStage;
 
 /// Refuses objects without a type or a name, those of Flux and Konfidence, and those that are defined twice.
 pub(super) fn check_objects(stage: &RenderedStage) -> Result<(), String> {
-    if stage.objects.is_empty() {
-        return Err("there is no object: check the paths and the values".into());
-    }
     let mut origins = BTreeMap::new();
     for object in &stage.objects {
         let origin = &object.origin;
@@ -50,9 +47,17 @@ pub fn check_stages(config: &Config, stages: &[RenderedStage]) -> Result<(), App
     }
     require_own_hosts(stages)?;
     for name in &config.migrations {
-        if stages.iter().all(|stage| !stage.plan.migrations.contains(name)) {
+        // Helm itself runs a Job that only a first release has.
+        let mut objects = stages.iter().flat_map(RenderedStage::objects_of_any_release);
+        if !objects.any(|object| object.is(Kind::Job) && object.name() == name) {
             let remedy = "correct `migrations`, which takes the name as it is rendered";
             return Err(format!("no stage has a Job {name}: {remedy}").into());
+        }
+    }
+    for title in &config.needed_early {
+        if stages.iter().flat_map(RenderedStage::installed).all(|object| object.title() != *title) {
+            let remedy = "correct `neededEarly`, which takes KIND NAME as it is rendered, and no hook";
+            return Err(format!("no stage has the object {title:?}: {remedy}").into());
         }
     }
     Ok(())

@@ -23,7 +23,7 @@ pub(super) fn of_deployer(stage: &RenderedStage) -> Vec<Value> {
         granted.extend(kinds.into_iter().map(of_kind));
     }
     let mut resources = BTreeMap::<_, BTreeSet<String>>::new();
-    for object in granted.iter().chain(&stage.objects).filter(|object| !object.is_cluster_wide()) {
+    for object in granted.iter().chain(stage.objects_of_any_release()).filter(|object| !object.is_cluster_wide()) {
         resources.entry((object.group(), may_delete(object, stage))).or_default().insert(object.resource().plural);
     }
 

@@ -3,9 +3,15 @@
 use std::collections::BTreeSet;
 
 use crate::config::{self, Config, Paths};
-use crate::object::{Kind, Object};
-use crate::split::{Judgement, judge_workloads};
+use crate::object::{Kind, Object, Property};
+use crate::split::{Judgement, judge_workloads, precedes_first_migration};
 use crate::stage::RenderedStage;
+
+/// The files do not show what a program does when it starts.
+const NO_MIGRATION: &str = "no Job was found; name one with --migration. If the application migrates when its pod starts, it \
+                            changes the database under the version that serves, and no abort undoes that";
+const APPLIED_LATE: &str =
+    "applied after migrations and copies, except in a first release; name any that those need in `neededEarly`";
 
 /// Returns the lines of a survey: the stages, and their workloads, images, stores, migrations and exposure.
 pub fn survey(config: &Config, stages: &[RenderedStage]) -> Vec<String> {
@@ -23,7 +29,8 @@ pub fn survey(config: &Config, stages: &[RenderedStage]) -> Vec<String> {
     survey.list("workloads that are updated in place", in_place, None);
     survey.list("images", stages.iter().flat_map(|stage| &stage.objects).flat_map(|it| it.images.clone()), None);
     survey.list_objects("stores", store, Some("none"));
-    survey.list_objects("migrations", migration, Some("none; name a Job with --migration"));
+    survey.list_objects("migrations", migration, Some(NO_MIGRATION));
+    survey.list_objects(APPLIED_LATE, applied_late, None);
     survey.list_objects("exposure", exposure, Some("none"));
     survey.list("routes", stages.iter().flat_map(paths), None);
     survey.list_objects("no readiness probe, so a release may fail requests", without_probe, None);
@@ -104,6 +111,15 @@ fn migration(stage: &RenderedStage, job: &Object) -> Option<String> {
         None => "no migration: it runs beside the new pods, whenever it changes".into(),
     };
     Some(format!("{} ({when})", job.title()))
+}
+
+/// Describes an object of an unknown operator, if pods start before the update.
+fn applied_late(stage: &RenderedStage, object: &Object) -> Option<String> {
+    let has_early_pods = stage.copy().is_some() || !stage.plan.migrations.is_empty();
+    let is_unknown = object.is(Kind::Other) && !object.has(Property::Early) && precedes_first_migration(object);
+    let title = object.title();
+    (has_early_pods && is_unknown && stage.hook_of(object).is_none() && !stage.needed_early.contains(&title))
+        .then_some(title)
 }
 
 fn exposure(_: &RenderedStage, object: &Object) -> Option<String> {

@@ -4,7 +4,7 @@ use konfidence_types::deployer::COPY_LABEL;
 use kube::core::SelectorExt;
 use serde_json::{Value, json};
 
-use super::{deployments_named, members};
+use super::{deployments_named, isolation, members};
 use crate::format::layout::{CopyLayout, Labels};
 use crate::format::pin_images;
 use crate::object::json::{labels, remove, retain, selector, text};
@@ -34,6 +34,7 @@ impl RenderedStage {
         let mut originals = installed.clone();
         originals.retain(|object| object.is(Kind::Service) && copy.services.contains(object.name()));
         originals.extend(&config);
+        originals.extend(isolation::policies_of(&chosen, &installed));
         originals.extend(members::workloads(&chosen, &installed));
 
         let mut copies = Vec::new();
@@ -96,6 +97,7 @@ fn copy_of(original: &Object, copy: &CopyLayout, config: &[&Object]) -> Value {
         Kind::Service => narrow_service(&mut json, copy),
         Kind::Deployment => narrow_deployment(&mut json["spec"], copy, config),
         Kind::DisruptionBudget => add_label(&mut json["spec"]["selector"]["matchLabels"], copy),
+        Kind::NetworkPolicy => add_label(&mut json["spec"]["podSelector"]["matchLabels"], copy),
         Kind::Autoscaler => {
             let target = &mut json["spec"]["scaleTargetRef"]["name"];
             *target = copy.name_of(text(target)).into();

@@ -1,10 +1,12 @@
 //! The hooks that Helm runs before an upgrade. Side by side the upgrade comes last, so they run as migrations instead (D59).
 
+use std::collections::BTreeSet;
+
 use super::{MAX_NAME, copy};
 use crate::format::Patch;
 use crate::format::layout::CopyLayout;
 use crate::object::json::remove;
-use crate::object::{Kind, Object};
+use crate::object::{HOOK_ACCOUNT, Kind, Object, Property};
 use crate::stage::RenderedStage;
 
 const BEFORE_UPGRADE: &str = "pre-upgrade";
@@ -12,7 +14,7 @@ const BEFORE_UPGRADE: &str = "pre-upgrade";
 /// A Job that runs before the new pods.
 pub(super) struct Migration {
     pub(super) job: Object,
-    /// The hooks that it may need: config, accounts and their rights.
+    /// The hooks that it may need: config, and the rights of accounts.
     pub(super) hooks: Vec<Object>,
 }
 
@@ -101,7 +103,29 @@ pub(super) fn as_migrations(stage: &RenderedStage) -> Vec<Migration> {
 }
 
 fn may_need(job: &Object, other: &Object) -> bool {
-    job.uses(other) || matches!(other.kind, Kind::ServiceAccount | Kind::Role | Kind::RoleBinding)
+    job.uses(other) || matches!(other.kind, Kind::Role | Kind::RoleBinding)
+}
+
+/// Returns the hooks that those Jobs may need under their own names, so that they are created with the stores (D110).
+///
+/// All that comes with a Job gets its suffix, and a cloud binds an identity to the name of an account.
+pub(super) fn needed_early(stage: &RenderedStage) -> Vec<Object> {
+    if stage.copy().is_none_or(|copy| copy.hooks.is_empty()) {
+        return Vec::new();
+    }
+    let mut titles: BTreeSet<_> = stage.installed().into_iter().map(Object::title).collect();
+    let mut needed = Vec::new();
+    for hook in before_upgrade(stage).into_iter().filter(|hook| !hook.varies() && stage.has_in_namespace(hook)) {
+        let comes_with_job = matches!(hook.kind, Kind::ConfigMap | Kind::Secret | Kind::Role | Kind::RoleBinding);
+        if hook.has(Property::Early) && !comes_with_job && titles.insert(hook.title()) {
+            let mut object = as_ordinary_object(hook);
+            if hook.is(Kind::ServiceAccount) {
+                object.edit(|json| json["metadata"]["annotations"][HOOK_ACCOUNT] = "true".into());
+            }
+            needed.push(object);
+        }
+    }
+    needed
 }
 
 fn as_ordinary_object(hook: &Object) -> Object {

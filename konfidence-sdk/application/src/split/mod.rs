@@ -6,23 +6,30 @@
 //! | `members` | which objects go with them |
 //! | `copy` | how their copies differ |
 //! | `hooks` | which hooks of a chart have to run before them |
+//! | `early` | which other objects have to exist before them |
+//! | `isolation` | which network policies they get |
+//! | `traffic` | which load balancers and meshes get a warning |
 //! | `route` | which hosts and paths the stage's route has |
 //! | `parts` | which objects each phase of a release applies |
 //!
 //! All of it is a pure function of the rendered objects and `konfidence.yaml`.
 
 mod copy;
+mod early;
 mod fitness;
 mod hooks;
+mod isolation;
 mod members;
 mod parts;
 mod route;
+mod traffic;
 
 use std::collections::BTreeSet;
 
 use konfidence_sdk_core::naming::fnv;
 use serde_json::json;
 
+pub(crate) use self::early::{check_needed_early, precedes_first_migration};
 pub(crate) use self::fitness::{Judgement, judge_workloads};
 pub(crate) use self::parts::parts;
 use crate::format::layout::{Autoscaler, ID_LENGTH, Layout, Service};
@@ -52,6 +59,7 @@ pub(crate) fn lay_out(stage: &mut RenderedStage, side_by_side: &[String]) -> Res
         stage.hosts = route.hosts;
     }
     stage.plan.layout = layout;
+    warnings.extend(traffic::warnings(stage));
     stage.warnings.extend(warnings);
     Ok(())
 }

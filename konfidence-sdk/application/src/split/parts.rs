@@ -1,8 +1,9 @@
-//! The objects of a stage, divided among the phases of its release (D27, D55).
+//! The objects of a stage, divided among the phases of its release (D27, D55, D88).
 
 use super::hooks::{self, Migration};
+use super::{early, isolation};
 use crate::format::Part;
-use crate::object::{Kind, Object, Property};
+use crate::object::{Kind, Object};
 use crate::stage::RenderedStage;
 
 /// Returns the objects of each folder that the stage has in the stored layer.
@@ -15,16 +16,23 @@ pub(crate) fn parts(stage: &RenderedStage) -> Vec<(Part, Vec<Object>)> {
         return parts;
     }
     // What only Helm can render is used as it exists in the cluster.
-    let mut known = stage.installed();
+    let installed = stage.installed();
+    let mut known = installed.clone();
     known.retain(|object| !object.varies());
 
     for (index, migration) in migrations.iter().enumerate() {
-        parts.push((Part::Migration(index), with_config(migration, &known)));
+        parts.push((Part::Migration(index), with_config(migration, &known, &installed)));
     }
     let jobs: Vec<_> = migrations.iter().map(|migration| &migration.job).collect();
-    let stores: Vec<_> = known.iter().copied().filter(|object| is_early_store(object, stage, &jobs)).collect();
-    let early = known.iter().copied().filter(|object| is_needed_early(object, &stores, &jobs));
-    parts.push((Part::Stores, early.cloned().collect()));
+    let needed = early::needed(stage, &known, &jobs);
+    let stores: Vec<_> = needed.iter().copied().cloned().chain(hooks::needed_early(stage)).collect();
+    let further =
+        known.iter().copied().filter(|object| early::precedes_first_migration(object) && !object.is_among(&needed));
+    let first_stores: Vec<_> = stores.iter().chain(further).cloned().collect();
+    if first_stores.len() > stores.len() {
+        parts.push((Part::FirstStores, first_stores));
+    }
+    parts.push((Part::Stores, stores));
     if !copied.is_empty() {
         let services = copied.iter().filter(|object| object.is(Kind::Service));
         parts.push((Part::CopyServices, services.cloned().collect()));
@@ -39,28 +47,13 @@ fn migrations(stage: &RenderedStage) -> Vec<Migration> {
     named.map(|job| Migration { job: job.clone(), hooks: Vec::new() }).chain(hooks::as_migrations(stage)).collect()
 }
 
-/// Returns the ConfigMaps and Secrets that a migration uses, then its hooks, and then its Job.
-fn with_config(Migration { job, hooks }: &Migration, known: &[&Object]) -> Vec<Object> {
+/// Returns the ConfigMaps and Secrets that a migration uses, its hooks, its network policies, and last its Job.
+fn with_config(Migration { job, hooks }: &Migration, known: &[&Object], installed: &[&Object]) -> Vec<Object> {
     let is_among_hooks = |config: &Object| hooks.iter().any(|hook| hook.title() == config.title());
     let config = known.iter().copied().filter(|config| job.uses(config) && !is_among_hooks(config));
-    config.chain(hooks).chain([job]).cloned().collect()
-}
-
-/// Returns whether `object` is a store that has to run before the migrations `jobs`.
-fn is_early_store(object: &Object, stage: &RenderedStage, jobs: &[&Object]) -> bool {
-    let is_copied = stage.copy().is_some_and(|copy| copy.deployments.contains_key(object.name()));
-    // A workload with a claim that shares its image with a migration is the application itself, and needs the schema first.
-    let needs_schema = !object.pods.run_known_store() && jobs.iter().any(|job| !job.images.is_disjoint(&object.images));
-    object.is_store() && !is_copied && !needs_schema
-}
-
-/// Returns whether `object` has to exist before the migrations `jobs` and the pods of a copy.
-fn is_needed_early(object: &Object, stores: &[&Object], jobs: &[&Object]) -> bool {
-    if let Some(service) = &object.service {
-        return service.is_external() || stores.iter().any(|store| object.selects(store));
-    }
-    if object.is(Kind::Claim) {
-        return stores.iter().chain(jobs).flat_map(|user| &user.pods.claims).any(|claim| claim == object.name());
-    }
-    object.has(Property::Early) || object.is_among(stores) || object.may_be_managed_store()
+    let mut objects: Vec<_> = config.chain(hooks).cloned().collect();
+    let mut job = job.clone();
+    objects.extend(isolation::for_migration(&mut job, installed));
+    objects.push(job);
+    objects
 }

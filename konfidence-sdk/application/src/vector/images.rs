@@ -81,7 +81,7 @@ impl Unpinned {
     ) -> Result<Self, ApplicationError> {
         let mut unpinned = Self { stages: Vec::new(), wanted: BTreeSet::new() };
         for stage in stages {
-            let images = stage.objects.iter().flat_map(|object| &object.images);
+            let images = stage.objects_of_any_release().flat_map(|object| &object.images);
             let unchanged = images.map(|image| (image.clone(), image.clone())).collect();
             unpinned.stages.push((stage, unchanged));
         }
