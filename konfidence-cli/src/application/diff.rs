@@ -3,27 +3,25 @@
 use std::time::Duration;
 
 use clap::Args;
-use konfidence_api::{difference, remarks};
-use konfidence_sdk::application::format::{self, StagePlan, texts};
+use konfidence_sdk::application::Object;
+use konfidence_sdk::application::impact::{Direction, Effect};
 use konfidence_sdk::application::preflight::risks_of_rollback;
-use konfidence_sdk::application::{Object, RenderedStage};
-use konfidence_sdk::policy::{StageName, has_gone_back};
-use konfidence_sdk::registry::{Reference, vector};
+use konfidence_sdk::policy::StageName;
 use konfidence_sdk::store::{Key, ObjectStore};
-use konfidence_types::delivery::condition_type::{IN_PLACE, SIDE_BY_SIDE};
+use konfidence_types::delivery::condition_type::IN_PLACE;
 use konfidence_types::{Stage, VectorPromotion, condition};
-use serde_json::{Value, json};
 
+use super::change::{Change, Content, Running};
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
-use crate::vector::{Reader, RegistryArgs};
+use crate::vector::RegistryArgs;
 use crate::{hints, name};
 
 /// How long a rollback waits for the registry. It must not depend on one.
 const ROLLBACK_PATIENCE: Duration = Duration::from_secs(5);
 
-/// Show how the manifests of a promotion differ from those that its stage runs, without the values of Secrets
+/// Show the impact of a promotion, and how its manifests differ from those that its stage runs, without the values of Secrets
 ///
 /// It is for vectors of `konfidence push`. `konfidence vector diff` compares the components of any two vectors.
 #[derive(Args)]
@@ -57,70 +55,47 @@ impl Diff {
         };
         let name = StageName::target_of(&promotion);
         let stage = cluster.policies().stage(&name).await?;
-        let (from, to) = (active(&stage), &promotion.spec.vector);
-        let ((active_plan, active_objects), (plan, objects)) =
-            tokio::try_join!(objects(&reader, from, &name.name), objects(&reader, to, &name.name))?;
-        let mut lines = remarks(active_plan.as_ref(), plan.as_ref());
-        lines.extend(difference(&texts(&active_objects), &texts(&objects), usize::MAX));
-        match self.output {
-            Some(format) => format.print(&json!({"stage": name.to_string(), "from": from, "to": to, "lines": lines})),
-            None if lines.is_empty() => say(format!("no object of {name} differs")),
-            None => lines.iter().try_for_each(say),
-        }
+        let to = &promotion.spec.vector;
+        let (running, wanted) =
+            tokio::try_join!(Running::read(&reader, &stage), Content::read(&reader, to, &name.name))?;
+        let change = Change::new(&name.to_string(), running, to, wanted);
+        let Some(format) = self.output else { return change.in_full().iter().try_for_each(say) };
+        let mut data = change.as_data();
+        data["to"] = to.as_str().into();
+        data["lines"] = change.difference().into();
+        format.print(&data)
     }
 }
 
-fn active(stage: &Stage) -> &str {
-    stage.status.as_ref().and_then(|status| status.active.as_ref()).map_or("", |active| &active.vector)
-}
-
-/// Returns the plan and the objects that `vector` has for a stage; none for an empty one.
-async fn objects(reader: &Reader, vector: &str, stage: &str) -> Result<(Option<StagePlan>, Vec<Value>), Failure> {
-    if vector.is_empty() {
-        return Ok((None, Vec::new()));
-    }
-    let not_pushed =
-        || Failure::Other(format!("{vector} has no application of `konfidence push`: use `konfidence vector diff`"));
-    let reference: Reference = vector.parse().map_err(|_| not_pushed())?;
-    reader.admit(&reference)?;
-    let content = vector::read(&reader.registry, reader, &reference).await?.vector.content;
-    let application = format::find(&content, &reference).ok_or_else(not_pushed)?;
-    reader.admit(&application)?;
-    Ok(format::read_objects(&reader.registry, reader, &application, stage).await?)
-}
-
-/// Warns of what a push means for a stage, given the vector that it runs. What cannot be read gives no warning.
-pub(super) async fn warn_of_change(cluster: &Cluster, reader: &Reader, stage: &RenderedStage) {
-    let key = Key::<Stage>::new(stage.namespace(), stage.name());
-    let Ok(Some(stored)) = cluster.store.get(&key).await else { return };
-    let is_side_by_side = stored.status.as_ref().is_some_and(|it| condition(&it.conditions, SIDE_BY_SIDE).is_some());
-    if is_side_by_side || stage.plan().layout.copy.is_some() {
-        let (plan, _) = objects(reader, active(&stored), stage.name()).await.unwrap_or_default();
-        for remark in stage.plan().remarks(plan.as_ref()) {
-            complain(format!("warning: in stage {}, {remark}", stage.name()));
-        }
-    }
-}
-
-/// Warns if a rollback of the Stage would give a workload with a claim another image, which may not read its data.
-pub(crate) async fn warn_of_stores(cluster: &Cluster, name: &StageName) {
+/// Warns of what a rollback of the Stage to the vector `to` does to its stores and its users.
+pub(crate) async fn warn_of_stores(cluster: &Cluster, name: &StageName, to: &str) {
     let Some(stage) = cluster.policies().stage(name).await.ok().filter(|it| has_application(it)) else { return };
-    let mut earlier = stage.status.iter().flat_map(|status| &status.vector_history);
-    let is_candidate = |it: &&String| **it != stage.spec.vector && !has_gone_back(&stage, it);
-    let Some(to) = earlier.find(is_candidate).filter(|to| *to != active(&stage)) else { return };
     let reading = async {
         let reader = RegistryArgs::default().reader()?;
-        tokio::try_join!(objects(&reader, active(&stage), &name.name), objects(&reader, to, &name.name))
+        tokio::try_join!(Running::read(&reader, &stage), Content::read(&reader, to, &name.name))
     };
     let read = tokio::time::timeout(ROLLBACK_PATIENCE, reading).await;
-    let ((_, now), (_, then)) = match read.unwrap_or_else(|_| Err(Failure::other("the registry does not answer"))) {
+    let (running, earlier) = match read.unwrap_or_else(|_| Err(Failure::other("the registry does not answer"))) {
         Ok(both) => both,
         Err(why) => return complain(format!("warning: it is not known whether the image of a store changes: {why}")),
     };
-    let parse = |all: Vec<Value>| all.into_iter().map(|json| Object::new(json, "")).collect::<Vec<_>>();
-    for risk in risks_of_rollback(&parse(now), &parse(then)) {
-        complain(format!("warning: {risk}"));
+    let change = Change::in_direction(&name.name, running, to, earlier, Direction::Back);
+    for warning in change.impact.lines().into_iter().chain(risks_of_older_images(&change)) {
+        complain(format!("warning: {warning}"));
     }
+}
+
+/// Names the stores that go back to an image which may not read their data. A database keeps its image, as the impact says.
+fn risks_of_older_images(change: &Change) -> Vec<String> {
+    let stays = |object: &Object| {
+        let mut findings = change.impact.findings.iter();
+        findings.any(|finding| finding.effect == Effect::CannotBeUndone && finding.object == object.title())
+    };
+    let returning = |content: &Content| {
+        let objects = content.objects.iter().map(|json| Object::new(json.clone(), ""));
+        objects.filter(|object| !stays(object)).collect::<Vec<_>>()
+    };
+    risks_of_rollback(&returning(&change.running.content), &returning(&change.wanted))
 }
 
 pub(crate) fn has_application(stage: &Stage) -> bool {

@@ -1,4 +1,4 @@
-//! A team's own application: `konfidence init`, `render`, `push`, `preview`, `diff`, `doctor` and `schema`.
+//! A team's own application: `konfidence init`, `render`, `push`, `preview`, `diff`, `detach`, `doctor` and `schema`.
 //!
 //! The rules are in `konfidence_sdk::application`. These modules read what those need, call them, and print the result.
 //!
@@ -8,9 +8,13 @@
 //! | `source` | the manifests or the chart, through Kustomize or Helm |
 //! | `images` | the digests of the images, from their registries |
 //! | `preflight` | what a cluster has before a release |
+//! | `change` | what a vector changes, from the stored vectors |
+//! | `queue` | the rollout that a push would wait for |
 //! | `follow` | how far a release is |
 
+mod change;
 mod config;
+mod detach;
 mod diff;
 mod doctor;
 mod follow;
@@ -19,19 +23,25 @@ mod init;
 mod preflight;
 mod preview;
 mod push;
+mod queue;
 mod render;
 mod source;
 
+use k8s_openapi::api::authorization::v1::SelfSubjectAccessReview;
 use konfidence_sdk::application::{ApplicationError, PushError};
-use serde_json::Value;
+use kube::Api;
+use kube::api::{ApiResource, PostParams};
+use serde_json::{Value, json};
 
 pub(crate) use self::config::Schema;
+pub(crate) use self::detach::Detach;
 pub(crate) use self::diff::{Diff, has_application, warn_of_stores};
 pub(crate) use self::doctor::Doctor;
 pub(crate) use self::init::Init;
 pub(crate) use self::preview::Preview;
 pub(crate) use self::push::Push;
 pub(crate) use self::render::Render;
+use crate::cluster::Cluster;
 use crate::failure::Failure;
 
 impl From<ApplicationError> for Failure {
@@ -52,6 +62,22 @@ impl From<PushError> for Failure {
 /// Converts a mistake that the command line has caused.
 fn usage(error: ApplicationError) -> Failure {
     Failure::Usage(error.into())
+}
+
+/// Asks the server whether the caller has a right in `namespace`, on all objects of a kind or on the one with this `name`.
+async fn may(
+    cluster: &Cluster,
+    verb: &str,
+    kind: &ApiResource,
+    namespace: &str,
+    name: Option<&str>,
+) -> Result<bool, Failure> {
+    let right =
+        json!({"namespace": namespace, "group": kind.group, "resource": kind.plural, "name": name, "verb": verb});
+    let review = serde_json::from_value(json!({"spec": {"resourceAttributes": right}})).map_err(Failure::other)?;
+    let reviews = Api::<SelfSubjectAccessReview>::all(cluster.client.clone());
+    let review = reviews.create(&PostParams::default(), &review).await.map_err(|error| cluster.failure(error))?;
+    Ok(review.status.is_some_and(|status| status.allowed))
 }
 
 fn items(value: &Value) -> &[Value] {

@@ -1,15 +1,19 @@
-//! `konfidence push` (D11, D12).
+//! `konfidence push` (D11, D12, D107).
 
 use clap::Args;
 use futures::future::join_all;
 use konfidence_sdk::application::setup::TEMPLATE;
-use konfidence_sdk::application::{Pinned, RenderedStage, warnings};
+use konfidence_sdk::application::{Artifacts, Pinned, RenderedStage, warnings};
+use konfidence_sdk::policy::StageName;
 use konfidence_sdk::store::Key;
-use serde_json::json;
+use serde_json::{Value, json};
 
+use super::change::{self, Change, Content, Running};
 use super::config::{ConfigFile, FileArgs};
+use super::follow::Follower;
 use super::images::ImageArgs;
-use super::{diff, follow, preflight, source};
+use super::preflight::Handover;
+use super::{preflight, queue, source};
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
@@ -19,9 +23,10 @@ use crate::wait::WaitArgs;
 
 /// Render every stage of konfidence.yaml, pin the images, store one vector in the registry, and release it
 ///
-/// The same input gives the same vector, and no new release. It logs in to registries as Docker does. With --wait it follows
-/// the vector through the stages, until one needs an approval.
+/// The same input gives the same vector, and no new release. It logs in to registries as Docker does. It prints the impact on
+/// each stage, and with --wait it follows the vector through the stages, until one needs an approval.
 #[derive(Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Push {
     /// The version of the vector, such as 1.4.0 [default: a hash of its content]
     #[arg(long, value_parser = name::text)]
@@ -30,6 +35,14 @@ pub(crate) struct Push {
     /// Only store the vector, which needs no cluster
     #[arg(long, conflicts_with = "wait")]
     no_publish: bool,
+
+    /// Print the impact on every stage and the difference of its objects, and store nothing
+    #[arg(long, conflicts_with_all = ["wait", "no_publish", "replace"])]
+    dry_run: bool,
+
+    /// Abort a rollout that is under way in the first stage, and take its place
+    #[arg(long, conflicts_with = "no_publish")]
+    replace: bool,
 
     /// Leave the tags of all images as they are, and do not check that they exist
     #[arg(long)]
@@ -68,39 +81,38 @@ impl Push {
         self.cluster.namespace.get_or_insert_with(|| file.config.project.clone());
         let cluster = if self.no_publish { None } else { Some(self.cluster.connect().await?) };
 
-        let pinned = self.render(&file, &reader).await?;
+        let reads = cluster
+            .iter()
+            .flat_map(|cluster| file.config.stages.iter().map(|(name, _)| Running::in_stage(cluster, &reader, name)));
+        let (pinned, running) = tokio::join!(self.render(&file, &reader), join_all(reads));
+        let pinned = pinned?;
         let stages = pinned.stages();
         let artifacts = pinned.pack(&file.config, self.version.as_deref())?;
-        let mut handovers = Vec::new();
-        if let Some(cluster) = &cluster {
-            let checks = Box::pin(preflight::require(cluster, stages, self.skip_adoption_check));
-            let warnings = join_all(stages.iter().map(|stage| diff::warn_of_change(cluster, &reader, stage)));
-            let (checked, _) = tokio::join!(checks, warnings);
-            handovers = checked?;
-        }
-
-        let is_new = artifacts.push(&reader.registry, &reader).await?;
         let vector = artifacts.vector().to_string();
-        let application = artifacts.application().to_string();
-        let digest = artifacts.digest();
-        self.report(format!("{} {vector} ({digest})", if is_new { "pushed" } else { "the registry already has" }))?;
-        let mut is_published = false;
-        let mut outcome = Ok(());
-        if let Some(cluster) = &cluster {
-            for handover in handovers {
-                handover.prepare(cluster).await;
-            }
-            is_published = self.publish(cluster, &vector).await?;
-            outcome = Box::pin(self.follow(cluster, stages, &vector)).await;
-        } else {
-            self.report(format!("a VectorTemplate can follow its application, {application}"))?;
+        let Some(cluster) = &cluster else {
+            self.store(&artifacts, &reader).await?;
+            self.report(format!("a VectorTemplate can follow its application, {}", artifacts.application()))?;
+            return self.print_data(&artifacts, false, &[]);
+        };
+
+        let checked = Box::pin(preflight::require(cluster, stages, self.skip_adoption_check)).await;
+        if self.dry_run {
+            self.show(&artifacts, &compare(stages, running, &vector))?;
+            return checked.map(drop);
         }
+        let handovers = checked?;
+        if self.replace {
+            queue::require_right_to_replace(cluster, &stages[0], &vector).await?;
+        }
+        let changes = compare(stages, running, &vector);
+        announce(&changes);
+
+        self.store(&artifacts, &reader).await?;
+        let retried = self.prepare_adoption(cluster, stages, handovers, &vector).await;
+        let is_published = self.publish(cluster, &vector).await?;
+        let outcome = Box::pin(self.follow(cluster, stages, &vector, retried)).await;
         // A job needs the vector also if its release has failed.
-        if let Some(format) = self.output {
-            format.print(
-                &json!({"vector": vector, "digest": digest, "application": application, "published": is_published}),
-            )?;
-        }
+        self.print_data(&artifacts, is_published, &changes)?;
         outcome
     }
 
@@ -119,6 +131,41 @@ impl Push {
         Ok(pinned)
     }
 
+    async fn store(&self, artifacts: &Artifacts, reader: &Reader) -> Result<(), Failure> {
+        let is_new = artifacts.push(&reader.registry, reader).await?;
+        let deed = if is_new { "pushed" } else { "the registry already has" };
+        self.report(format!("{deed} {} ({})", artifacts.vector(), artifacts.digest()))
+    }
+
+    /// Makes the writes that first releases need, and returns the stages in which one has retried `vector`.
+    async fn prepare_adoption(
+        &self,
+        cluster: &Cluster,
+        stages: &[RenderedStage],
+        handovers: Vec<Handover>,
+        vector: &str,
+    ) -> Vec<String> {
+        for handover in handovers {
+            handover.prepare(cluster).await;
+        }
+        let mut retried = Vec::new();
+        // The deployer compares an adoption too, and would stop the vector.
+        for name in stages.iter().map(RenderedStage::name).filter(|_| self.skip_adoption_check) {
+            let stage = StageName::new(&cluster.namespace, name, name);
+            let accepting = cluster
+                .act(async |author, _, policies| Ok(policies.accept_adoption(&stage, vector, &author.name).await?));
+            match Box::pin(accepting).await {
+                Ok((done, _)) if done.changed && done.object.spec.vector == vector => retried.push(name.to_owned()),
+                Ok(_) => {}
+                Err(why) => complain(format!(
+                    "warning: --skip-adoption-check does not reach stage {name} ({why}): if its first release would lose \
+                     anything there, it stops until an approver accepts that"
+                )),
+            }
+        }
+        retried
+    }
+
     /// Makes `vector` the latest of the project, and returns whether it was another before.
     async fn publish(&self, cluster: &Cluster, vector: &str) -> Result<bool, Failure> {
         let project = &cluster.namespace;
@@ -131,12 +178,50 @@ impl Push {
         Ok(is_new)
     }
 
-    /// Waits for the release with `--wait`, and otherwise only says if another one comes first.
-    async fn follow(&self, cluster: &Cluster, stages: &[RenderedStage], vector: &str) -> Result<(), Failure> {
-        match self.wait.limit() {
-            Some(limit) => follow::release(cluster, stages, vector, limit, &|line| self.report(line)).await,
-            None => follow::queue(cluster, &stages[0], vector).await.map_or(Ok(()), |line| self.report(line)),
+    /// Deals with a rollout that comes first, and with `--wait` waits for the release.
+    async fn follow(
+        &self,
+        cluster: &Cluster,
+        stages: &[RenderedStage],
+        vector: &str,
+        retried: Vec<String>,
+    ) -> Result<(), Failure> {
+        // The vector is published already, so no other that has waited can take the place.
+        let line = match self.wait.limit() {
+            _ if self.replace => queue::replace(cluster, &stages[0], vector).await?,
+            Some(_) => None,
+            None => queue::wait(cluster, &stages[0], vector).await,
+        };
+        line.into_iter().try_for_each(|line| self.report(line))?;
+        let Some(limit) = self.wait.limit() else { return Ok(()) };
+        Follower::new(cluster, vector, retried).release(stages, limit, &|line| self.report(line)).await
+    }
+
+    /// Prints the result of `--dry-run`.
+    fn show(&self, artifacts: &Artifacts, changes: &[Change]) -> Result<(), Failure> {
+        if self.output.is_some() {
+            return self.print_data(artifacts, false, changes);
         }
+        changes.iter().flat_map(Change::in_full).try_for_each(say)?;
+        say(format!("{} was not stored", artifacts.vector()))
+    }
+
+    fn print_data(&self, artifacts: &Artifacts, is_published: bool, changes: &[Change]) -> Result<(), Failure> {
+        let Some(format) = self.output else { return Ok(()) };
+        let of_stage = |change: &Change| {
+            let mut data = change.as_data();
+            if self.dry_run {
+                data["lines"] = change.difference().into();
+            }
+            data
+        };
+        format.print(&json!({
+            "vector": artifacts.vector().to_string(),
+            "digest": artifacts.digest(),
+            "application": artifacts.application().to_string(),
+            "published": is_published,
+            "stages": changes.iter().map(of_stage).collect::<Value>(),
+        }))
     }
 
     /// Prints a line about the result. With `--output`, standard output has only the data.
@@ -147,4 +232,25 @@ impl Push {
         complain(line);
         Ok(())
     }
+}
+
+/// Compares each stage with what runs there. One whose active vector cannot be read gets a warning, and holds up no release.
+fn compare(stages: &[RenderedStage], running: Vec<Result<Running, Failure>>, vector: &str) -> Vec<Change> {
+    let mut changes = Vec::new();
+    for (stage, running) in stages.iter().zip(running) {
+        match running {
+            Ok(running) => changes.push(Change::new(stage.name(), running, vector, Content::of(stage))),
+            Err(why) => complain(format!("warning: the impact on {} is not known: {why}", stage.name())),
+        }
+    }
+    changes
+}
+
+fn announce(changes: &[Change]) {
+    for change in changes {
+        for remark in change.remarks() {
+            complain(format!("warning: in stage {}, {remark}", change.stage));
+        }
+    }
+    change::in_brief(changes).into_iter().for_each(complain);
 }

@@ -1,5 +1,7 @@
 //! Against `konfidence dev`, with its registry and its simulated Flux.
 
+use serde_json::Value;
+
 use super::{CHART, CONFIG, Work, assert_has, assert_refused};
 use crate::support::eventually;
 
@@ -86,6 +88,79 @@ fn images_are_pinned_secrets_stay_hidden_and_a_rollback_of_a_store_warns() {
         &work.sh("konfidence rollback stage/dev -n shop --as anna -m slow").stderr,
         &["StatefulSet db has a claim", "/db:1@"],
     );
+}
+
+/// A Deployment whose claim is named `CLAIM`.
+const WITH_CLAIM: &str = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: db}, spec: {template: {spec: {containers: \
+    [{name: db, image: 'db:1', volumeMounts: [{name: data, mountPath: /data}]}], \
+    volumes: [{name: data, persistentVolumeClaim: {claimName: CLAIM}}]}}}}";
+const PUSH: &str = "push() { konfidence push --no-pin --version \"$@\"; }";
+
+/// Returns the command that gives the stage `dev` a policy with this `rollout`, and waits for the controller's verdict.
+fn enforce(rollout: &str, verdict: &str) -> String {
+    format!(
+        "echo '{{apiVersion: konfidence.cloud/v1alpha1, kind: StagePolicy, metadata: {{namespace: shop, name: dev}}, spec: \
+        {{target: {{landscape: dev, stages: [dev]}}, rollout: {rollout}}}}}' | kubectl apply -f -
+        kubectl -n shop wait stagepolicy dev --for condition={verdict}"
+    )
+}
+
+#[test]
+fn d107_the_impact_is_shown_before_a_release_or_an_approval() {
+    let Some(work) = Work::with(&[("app/a.yaml", &WITH_CLAIM.replace("CLAIM", "a"))]).map(Work::serving) else {
+        return;
+    };
+    work.sh(&format!(
+        "{PUSH}; init; {SET_UP}; push 1.0.0 --wait; konfidence approve to-prod-1 -n shop --as anna --wait"
+    ))
+    .ok();
+    work.write("app/a.yaml", &WITH_CLAIM.replace("CLAIM", "b"));
+    let stop = ["will be stopped before its first change", "endangers data", "Deployment db"];
+
+    let tried = work.sh(&format!("{PUSH}; push 2.0.0 --dry-run")).ok();
+    assert_has(&tried, &[&stop[..], &["impact on dev", "impact on prod", "claimName: b"]].concat());
+    let data: Value = serde_json::from_str(&work.sh(&format!("{PUSH}; push 2.0.0 --dry-run -o json")).ok()).unwrap();
+    assert_eq!([&data["published"], &data["stages"][1]["stops"]], [false, true]);
+    assert_eq!(work.sh("oras repo tags --plain-http $R/vector").ok(), "1.0.0\n");
+
+    let pushed = work.sh(&format!("{PUSH}; push 2.0.0; konfidence promote to-prod 2.0.0 -n shop"));
+    assert_has(&pushed.stderr, &[&stop[..], &["impact on dev, prod: "]].concat());
+    let dialog = format!("curl -sS 'http://{}/p/shop/flows/to-prod?dialog=approve&of=to-prod-2'", work.console);
+    eventually("the console has read the registry", || !work.sh(&dialog).ok().contains("being read"));
+    for shown in [work.sh("konfidence diff to-prod-2 -n shop").ok(), work.sh(&dialog).ok()] {
+        assert_has(shown.split_once("claimName: b").unwrap().0, &stop);
+    }
+}
+
+/// D108, D109
+#[test]
+fn a_push_waits_for_a_rollout_loses_its_place_or_replaces_it() {
+    let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
+    let approval = enforce("{steps: [{traffic: 0, approval: true}]}", "Ready");
+    work.sh(&format!("{PUSH}; init --stages dev; {SET_UP}; push 1.0.0 --wait; {approval}; push 2.0.0")).ok();
+    let at_the_step = |version: &str| {
+        let shown = work.sh("konfidence explain stage/dev -n shop").ok();
+        shown.contains("konfidence continue")
+            && work.sh("kubectl -n shop-dev get stage dev -o jsonpath={.spec}").ok().contains(version)
+    };
+    eventually("the rollout waits for an approver", || at_the_step("2.0.0"));
+
+    let race =
+        "push 3.0.0 --wait=1m 2>log & until grep -q -e --replace log; do kill -0 $!; sleep 0.2; done; push 4.0.0";
+    let lost = work.sh(&format!("{PUSH}; {race}; wait $! || tail -n 1 log")).ok();
+    assert_has(&lost, &["push again with --replace", "vector:4.0.0 was published after", "has taken its place"]);
+
+    assert_has(&work.sh(&format!("{PUSH}; push 5.0.0 --replace")).ok(), &["aborted the rollout of", "2.0.0 in dev"]);
+    eventually("the last vector has the place", || at_the_step("5.0.0"));
+}
+
+#[test]
+fn d109_an_invalid_policy_ends_the_wait() {
+    let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
+    let weighted = enforce("{steps: [{traffic: 20, approval: true}]}", "Ready=false");
+    work.sh(&format!("{PUSH}; init --stages dev; {SET_UP}; push 1.0.0 --wait; {weighted}")).ok();
+    let ended = work.sh(&format!("{PUSH}; push 2.0.0 --wait=1m"));
+    assert_refused(&ended, &["dev does not take", "policy dev is invalid"]);
 }
 
 #[test]

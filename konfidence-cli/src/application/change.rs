@@ -1,0 +1,172 @@
+//! What a vector changes in a stage, from the stored vectors alone. That needs no right in the stage's namespace (D107).
+
+use konfidence_api::{difference, remarks};
+use konfidence_sdk::application::RenderedStage;
+use konfidence_sdk::application::format::{self, StagePlan, pin_images, texts};
+use konfidence_sdk::application::impact::{Direction, Finding, Impact, StoredStage};
+use konfidence_sdk::policy::StageName;
+use konfidence_sdk::registry::{Reference, vector};
+use konfidence_types::Stage;
+use serde_json::{Value, json};
+
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use crate::vector::Reader;
+
+/// Maximum number of findings that stop nothing, and that a push prints for a stage.
+const MAX_BRIEF: usize = 5;
+
+/// What one vector has for a stage.
+#[derive(Default)]
+pub(super) struct Content {
+    /// `None`: there is no vector, or it lacks the stage.
+    pub(super) plan: Option<StagePlan>,
+    pub(super) objects: Vec<Value>,
+}
+
+/// The active vector of a Stage.
+pub(super) struct Running {
+    /// Empty before the first release.
+    pub(super) vector: String,
+    /// The vectors that have been active there.
+    history: Vec<String>,
+    pub(super) content: Content,
+}
+
+/// The step from the active vector of a stage to another.
+pub(super) struct Change {
+    pub(super) stage: String,
+    pub(super) running: Running,
+    pub(super) wanted: Content,
+    pub(super) impact: Impact,
+}
+
+impl Content {
+    /// Reads what `vector` has for `stage`. An empty one has nothing.
+    pub(super) async fn read(reader: &Reader, vector: &str, stage: &str) -> Result<Self, Failure> {
+        if vector.is_empty() {
+            return Ok(Self::default());
+        }
+        let not_pushed = || {
+            Failure::Other(format!("{vector} has no application of `konfidence push`: use `konfidence vector diff`"))
+        };
+        let reference: Reference = vector.parse().map_err(|_| not_pushed())?;
+        reader.admit(&reference)?;
+        let content = vector::read(&reader.registry, reader, &reference).await?.vector.content;
+        let application = format::find(&content, &reference).ok_or_else(not_pushed)?;
+        Self::read_application(reader, &application, stage).await
+    }
+
+    pub(super) async fn read_application(reader: &Reader, at: &Reference, stage: &str) -> Result<Self, Failure> {
+        reader.admit(at)?;
+        let (plan, objects) = format::read_objects(&reader.registry, reader, at, stage).await?;
+        Ok(Self { plan, objects })
+    }
+
+    /// Returns what a push of the pinned `stage` stores.
+    pub(super) fn of(stage: &RenderedStage) -> Self {
+        let mut objects: Vec<_> = stage.objects().iter().map(|object| object.json().clone()).collect();
+        for object in &mut objects {
+            pin_images(object, &stage.plan().images);
+        }
+        Self { plan: Some(stage.plan().clone()), objects }
+    }
+
+    fn as_stored(&self) -> Option<StoredStage> {
+        Some(StoredStage::new(self.plan.clone()?, self.objects.clone()))
+    }
+}
+
+impl Running {
+    pub(super) async fn read(reader: &Reader, stage: &Stage) -> Result<Self, Failure> {
+        let status = stage.status.clone().unwrap_or_default();
+        let vector = status.active.map(|active| active.vector).unwrap_or_default();
+        let content = Content::read(reader, &vector, stage.metadata.name.as_deref().unwrap_or_default()).await?;
+        Ok(Self { vector, history: status.vector_history, content })
+    }
+
+    /// Reads that of the stage `name` of konfidence.yaml.
+    pub(super) async fn in_stage(cluster: &Cluster, reader: &Reader, name: &str) -> Result<Self, Failure> {
+        let stage = cluster.policies().stage(&StageName::new(&cluster.namespace, name, name)).await?;
+        Self::read(reader, &stage).await
+    }
+}
+
+impl Change {
+    /// Compares what runs in `stage` with `wanted`, which is the content of `vector`.
+    pub(super) fn new(stage: &str, running: Running, vector: &str, wanted: Content) -> Self {
+        let has_run = running.history.iter().any(|earlier| earlier == vector);
+        Self::in_direction(stage, running, vector, wanted, if has_run { Direction::Back } else { Direction::Forward })
+    }
+
+    pub(super) fn in_direction(
+        stage: &str,
+        running: Running,
+        vector: &str,
+        wanted: Content,
+        direction: Direction,
+    ) -> Self {
+        let impact = match wanted.as_stored().filter(|_| running.vector != vector) {
+            Some(wanted) => Impact::between(running.content.as_stored().as_ref(), &wanted, direction),
+            None => Impact::default(),
+        };
+        Self { stage: stage.into(), running, wanted, impact }
+    }
+
+    /// Returns what an approver has to know, and cannot see in the objects.
+    pub(super) fn remarks(&self) -> Vec<String> {
+        self.wanted.plan.iter().flat_map(|plan| plan.remarks(self.running.content.plan.as_ref())).collect()
+    }
+
+    /// Returns the remarks, and the lines of the difference between the objects.
+    pub(super) fn difference(&self) -> Vec<String> {
+        let before = &self.running.content;
+        let mut lines = remarks(before.plan.as_ref(), self.wanted.plan.as_ref());
+        lines.extend(difference(&texts(&before.objects), &texts(&self.wanted.objects), usize::MAX));
+        lines
+    }
+
+    /// Returns the impact, and below it the difference.
+    pub(super) fn in_full(&self) -> Vec<String> {
+        let mut lines = impact_lines(&self.stage, &self.impact, usize::MAX);
+        let difference = self.difference();
+        if difference.is_empty() {
+            lines.push(format!("no object of {} differs", self.stage));
+        }
+        lines.extend(difference);
+        lines
+    }
+
+    pub(super) fn as_data(&self) -> Value {
+        let from = &self.running.vector;
+        json!({"stage": self.stage, "from": from, "stops": self.impact.stops(), "findings": self.impact.findings})
+    }
+}
+
+/// Returns the impact of all `changes` in few lines. Stages with the same findings share them.
+pub(super) fn in_brief(changes: &[Change]) -> Vec<String> {
+    let mut groups = Vec::<(&Impact, Vec<&str>)>::new();
+    for change in changes {
+        match groups.iter_mut().find(|(impact, _)| **impact == change.impact) {
+            Some((_, stages)) => stages.push(&change.stage),
+            None => groups.push((&change.impact, vec![&change.stage])),
+        }
+    }
+    groups.iter().flat_map(|(impact, stages)| impact_lines(&stages.join(", "), impact, MAX_BRIEF)).collect()
+}
+
+/// Returns a heading, each finding that stops the release, and at most `limit` others.
+fn impact_lines(stages: &str, impact: &Impact, limit: usize) -> Vec<String> {
+    let verdict = match &impact.findings[..] {
+        [] => " nothing was found",
+        _ if impact.stops() => " the release will be stopped before its first change",
+        _ => "",
+    };
+    let (stopping, others): (Vec<&Finding>, Vec<_>) = impact.findings.iter().partition(|finding| finding.stops());
+    let mut lines = vec![format!("impact on {stages}:{verdict}")];
+    lines.extend(stopping.iter().chain(others.iter().take(limit)).map(|finding| format!("  {finding}")));
+    if let more @ 1.. = others.len().saturating_sub(limit) {
+        lines.push(format!("  and {more} more, which `konfidence push --dry-run` shows"));
+    }
+    lines
+}

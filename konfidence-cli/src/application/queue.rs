@@ -1,0 +1,83 @@
+//! The rollout of another vector that a push finds in its first stage, and `push --replace` (D108).
+
+use konfidence_sdk::application::RenderedStage;
+use konfidence_sdk::kernel::Classified;
+use konfidence_sdk::policy::StageName;
+use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_types::condition_type::READY;
+use konfidence_types::{Stage, StageReason, condition};
+use kube::api::ApiResource;
+
+use super::may;
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+
+/// How a user skips that rollout.
+pub(super) fn remedy(cluster: &Cluster, stage: &str) -> String {
+    let project = &cluster.namespace;
+    format!("to skip that vector, push again with --replace, or run `konfidence abort stage/{stage} -n {project}`")
+}
+
+/// Returns the vector other than `vector` that is on its way into the stage, with the reason of the condition `Ready`.
+async fn rollout(
+    cluster: &Cluster,
+    stage: &RenderedStage,
+    vector: &str,
+) -> Result<Option<(String, Option<StageReason>)>, Failure> {
+    let key = Key::<Stage>::new(stage.namespace(), stage.name());
+    let Some(stored) = cluster.store.get(&key).await? else { return Ok(None) };
+    let status = stored.status.clone().unwrap_or_default();
+    let ready = condition(&status.conditions, READY).filter(|it| it.observed_generation == stored.metadata.generation);
+    let reason = ready.and_then(|ready| ready.reason.parse().ok());
+    let other = &stored.spec.vector;
+    let is_active = status.active.as_ref().is_some_and(|active| active.vector == *other);
+    let has_ended = other.is_empty() || is_active || reason == Some(StageReason::ActivationFailed);
+    Ok((!has_ended && other != vector).then(|| (other.clone(), reason)))
+}
+
+/// Returns a line about the rollout that `vector` has to wait for, since `continue` would release that one.
+pub(super) async fn wait(cluster: &Cluster, stage: &RenderedStage, vector: &str) -> Option<String> {
+    let name = stage.name();
+    let (other, reason) = rollout(cluster, stage, vector).await.ok()??;
+    (reason == Some(StageReason::Activating))
+        .then(|| format!("{name} first ends its rollout of {other}; {}", remedy(cluster, name)))
+}
+
+/// Refuses if there is a rollout that the caller may not abort.
+pub(super) async fn require_right_to_replace(
+    cluster: &Cluster,
+    stage: &RenderedStage,
+    vector: &str,
+) -> Result<(), Failure> {
+    let Some((other, _)) = rollout(cluster, stage, vector).await? else { return Ok(()) };
+    let name = stage.name();
+    let namespace = stage.namespace();
+    if may(cluster, "patch", &ApiResource::erase::<Stage>(&()), namespace, Some(name)).await? {
+        return Ok(());
+    }
+    Err(Failure::Refused(format!(
+        "--replace has to abort the rollout of {other} in {name}, which needs the right patch on stages in {namespace}: have \
+         an approver run `konfidence abort stage/{name} -n {}`, or push without --replace; nothing was pushed",
+        cluster.namespace
+    )))
+}
+
+/// Aborts the rollout that `vector` would wait for, and returns a line about it.
+pub(super) async fn replace(cluster: &Cluster, stage: &RenderedStage, vector: &str) -> Result<Option<String>, Failure> {
+    let Some((other, _)) = rollout(cluster, stage, vector).await? else { return Ok(None) };
+    let name = stage.name();
+    let target = StageName::new(&cluster.namespace, name, name);
+    let reason = format!("{vector} replaces it");
+    let aborting = cluster.act(async |author, _, policies| {
+        match policies.abort(&target, Some(&other), &author.name, &reason).await {
+            Ok(done) => Ok(done.changed),
+            // It has ended in the meantime.
+            Err(refusal) if refusal.code() == "NoRollout" => Ok(false),
+            Err(refusal) => Err(refusal.into()),
+        }
+    });
+    let (is_aborted, _) = Box::pin(aborting).await.map_err(|failure| {
+        failure.within(|why| format!("{vector} is published, and waits for the rollout of {other} in {name}: {why}"))
+    })?;
+    Ok(is_aborted.then(|| format!("aborted the rollout of {other} in {name}")))
+}
