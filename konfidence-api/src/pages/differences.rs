@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use konfidence_sdk::ResourceExt;
+use konfidence_sdk::application::impact::{Direction, Impact};
 use konfidence_sdk::registry::vector::Difference;
 use konfidence_sdk::types::delivery::condition_type::IN_PLACE;
 use konfidence_sdk::types::{Stage, VectorPromotion, condition};
@@ -62,14 +63,19 @@ impl<'a> Differences<'a> {
         } } }
     }
 
-    /// Shows what `to` would change in the objects of `stage`, if that has a pushed application (D14).
+    /// Shows what `to` would change in `stage`, and its impact, if that has a pushed application (D14, D107).
     pub(super) fn of_application(self, stage: &Stage, to: &str) -> Markup {
         let in_place =
             stage.status.as_ref().filter(|it| self.is_allowed && condition(&it.conditions, IN_PLACE).is_some());
-        html! { @if let Some(status) = in_place {
-            @let active = status.active.as_ref().map_or("", |it| &it.vector);
-            (manifests(self.call.service.registries.applications(self.call, active, to, &stage.name_any())))
-        } }
+        let Some(status) = in_place else { return html! {} };
+        let active = status.active.as_ref().map_or("", |it| &it.vector);
+        let has_run = status.vector_history.iter().any(|earlier| earlier == to);
+        let direction = if has_run { Direction::Back } else { Direction::Forward };
+        let change = self.call.service.registries.applications(self.call, [active, to], &stage.name_any(), direction);
+        html! {
+            @if let Some(Ok(change)) = &change { (impact(&change.impact)) }
+            (manifests(change.map(|read| read.map(|change| change.lines.clone()))))
+        }
     }
 
     /// Shows the whole difference, for a dialog.
@@ -86,6 +92,24 @@ impl<'a> Differences<'a> {
             },
         } } }
     }
+}
+
+/// Shows the findings, the most serious first.
+fn impact(impact: &Impact) -> Markup {
+    html! { section data-key="impact" {
+        h3 { "Impact" }
+        @if impact.findings.is_empty() { p.dim { "Nothing was found." } }
+        @if impact.stops() { p.toned.failed { "The release will be stopped before its first change." } }
+        @for finding in &impact.findings {
+            p {
+                span.badge.failed[finding.stops()].blocked[!finding.stops()] { (finding.effect) } " "
+                b { (finding.object) } " " (finding.text)
+                @if !finding.field.is_empty() { " (" code { (finding.field) } ")" }
+                "."
+            }
+            p.hint { (sentence(&finding.remedy)) }
+        }
+    } }
 }
 
 /// Shows the lines of a difference between manifests, or why there are none.

@@ -1,15 +1,38 @@
-//! The difference between two sets of manifests, for a dialog and for `konfidence diff` (W134, D14).
+//! The difference between two sets of manifests, for a dialog and for `konfidence diff` (W134, D14, D107).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
-use konfidence_sdk::application::format::StagePlan;
+use konfidence_sdk::application::format::{StagePlan, texts};
+use konfidence_sdk::application::impact::{Direction, Impact, StoredStage};
+use serde_json::Value;
 use similar::TextDiff;
 
 /// Maximum number of lines of a difference in a dialog.
 pub(super) const MAX_LINES: usize = 400;
 /// Maximum number of characters of a line in a dialog.
 const MAX_WIDTH: usize = 300;
+
+/// The plan and the objects that a pushed vector has for a stage.
+type Side = (Option<StagePlan>, Vec<Value>);
+
+/// What a pushed vector changes in a stage, for a dialog.
+pub(crate) struct Change {
+    pub(crate) impact: Impact,
+    /// The remarks, and then the difference.
+    pub(crate) lines: Arc<Vec<String>>,
+}
+
+impl Change {
+    pub(super) fn between(before: Side, after: Side, direction: Direction) -> Self {
+        let mut lines = remarks(before.0.as_ref(), after.0.as_ref());
+        lines.extend(difference(&texts(&before.1), &texts(&after.1), MAX_LINES));
+        let [running, wanted] = [before, after].map(|(plan, objects)| Some(StoredStage::new(plan?, objects)));
+        let impact = wanted.map(|wanted| Impact::between(running.as_ref(), &wanted, direction));
+        Self { impact: impact.unwrap_or_default(), lines: Arc::new(lines) }
+    }
+}
 
 /// Returns the lines of a unified difference between two sets of objects, each given by its kind and name. It ends
 /// after `max_lines`, and with `usize::MAX` nothing is cut.

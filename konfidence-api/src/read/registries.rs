@@ -11,6 +11,7 @@ use futures::future::Shared;
 use konfidence_controllers::domains::Context;
 use konfidence_kube::store::KubeStore;
 use konfidence_sdk::application::format;
+use konfidence_sdk::application::impact::Direction;
 use konfidence_sdk::pipeline::{self, History, KITCHEN, Verifier, kitchen_keys};
 use konfidence_sdk::registry::vector::{self, Content, Difference};
 use konfidence_sdk::registry::{Access, Keyring, Location, Logins, Reference, RegistryExt, Repository};
@@ -20,6 +21,7 @@ use konfidence_sdk::types::pipeline::{Kitchen, Registry, Scheme, Serving};
 use konfidence_sdk::{BoxFuture, json};
 use tokio::time::{Instant, timeout};
 
+use super::manifests::Change;
 use super::provenance::Commit;
 use super::{manifests, provenance};
 use crate::auth::Resource;
@@ -119,6 +121,7 @@ pub(crate) struct Registries {
     commits: Arc<Memo<Option<Commit>>>,
     signatures: Arc<Memo<Vec<String>>>,
     manifests: Arc<Memo<Vec<String>>>,
+    applications: Arc<Memo<Change>>,
 }
 
 /// Credentials that are given only to the repositories of one project: an OCM vector leads to further ones.
@@ -146,8 +149,8 @@ fn admit(context: &Context, repository: &Repository, project: &str) -> Result<()
 
 impl Registries {
     pub(crate) fn new(context: Context, pipeline_namespace: String) -> Self {
-        let (vectors, histories, commits, signatures, manifests) = Default::default();
-        Self { context, pipeline_namespace, vectors, histories, commits, signatures, manifests }
+        let (vectors, histories, commits, signatures, manifests, applications) = Default::default();
+        Self { context, pipeline_namespace, vectors, histories, commits, signatures, manifests, applications }
     }
 
     fn logins(&self, project: &str) -> impl FnOnce() -> Result<ProjectLogins, String> + use<> {
@@ -223,9 +226,14 @@ impl Registries {
         self.manifests.get(call, (format!("{from} {to}"), Resource::of::<Serving>(), VECTOR_LIFETIME), read).known
     }
 
-    /// Returns the lines that differ between the objects that two pushed vectors have for `stage`; `None` while they are read.
-    /// `from` may be empty.
-    pub(crate) fn applications(&self, call: &Call, from: &str, to: &str, stage: &str) -> Option<Outcome<Vec<String>>> {
+    /// Returns what changes from one pushed vector to another in `stage`; `None` while they are read. `from` may be empty.
+    pub(crate) fn applications(
+        &self,
+        call: &Call,
+        [from, to]: [&str; 2],
+        stage: &str,
+        direction: Direction,
+    ) -> Option<Outcome<Change>> {
         let mut sides = Vec::new();
         for vector in [from, to] {
             let content = if vector.is_empty() { None } else { Some(self.vector(call, vector).known?) };
@@ -238,20 +246,17 @@ impl Registries {
         }
         let (registry, logins, name) = (self.context.registry(), self.logins(&call.project), stage.to_owned());
         let read = async move {
-            let (logins, mut objects) = (logins()?, [(None, BTreeMap::new()), (None, BTreeMap::new())]);
+            let (logins, mut objects) = (logins()?, [(None, Vec::new()), (None, Vec::new())]);
             for (objects, reference) in objects.iter_mut().zip(sides) {
                 let Some(reference) = reference.transpose()? else { continue };
                 let read = format::read_objects(&*registry, &logins, &reference, &name).await;
-                let (plan, read) = read.map_err(|it| it.with_flag_remedy())?;
-                *objects = (plan, format::texts(&read));
+                *objects = read.map_err(|it| it.with_flag_remedy())?;
             }
             let [before, after] = objects;
-            let remarks = manifests::remarks(before.0.as_ref(), after.0.as_ref());
-            Ok([remarks, manifests::difference(&before.1, &after.1, manifests::MAX_LINES)].concat())
+            Ok(Change::between(before, after, direction))
         };
-        self.manifests
-            .get(call, (format!("{from} {to} {stage}"), Resource::of::<VectorPromotion>(), VECTOR_LIFETIME), read)
-            .known
+        let subject = format!("{from} {to} {stage} {direction:?}");
+        self.applications.get(call, (subject, Resource::of::<VectorPromotion>(), VECTOR_LIFETIME), read).known
     }
 
     /// Returns the hosts that a Registry of the project or of the Kitchen reaches without TLS, where that is allowed.
