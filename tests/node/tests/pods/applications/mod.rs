@@ -1,5 +1,6 @@
 //! Teams' own applications: `docs/application/guide.md`, and the sample in `examples/own-application`.
 
+mod detach;
 mod figures;
 mod sample;
 mod side_by_side;
