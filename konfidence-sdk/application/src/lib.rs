@@ -14,7 +14,8 @@
 //!
 //! | modules | say |
 //! |---|---|
-//! | `deploy` `preflight` `setup` `vector` `chart` | how a vector is deployed; what it needs first; how it is stored; how Helm's output is read |
+//! | `deploy` `detach` | how a vector is deployed; how a stage is handed back |
+//! | `impact` `preflight` `setup` `vector` `chart` | what a release does to what runs; what it needs first; how it is stored; how Helm's output is read |
 //! | `render` | which objects are refused, and which are changed so that they can be released |
 //! | `split` | which objects exist once for each vector, and in which phase each is applied |
 //! | `stage` | what is known about one rendered stage |
@@ -24,8 +25,10 @@
 pub mod chart;
 pub mod config;
 mod deploy;
+pub mod detach;
 mod error;
 pub mod format;
+pub mod impact;
 mod object;
 pub mod preflight;
 mod render;
@@ -35,7 +38,7 @@ mod stage;
 mod vector;
 
 pub use config::Config;
-pub use deploy::{ApplicationStore, Applications, preview_target};
+pub use deploy::{ApplicationStore, Applications, LiveError, LiveObjects, LiveRequest, LiveVerb, preview_target};
 pub use error::ApplicationError;
 pub use konfidence_sdk_core::internal::deployers::{Settings, source::VectorSource};
 pub use object::Object;

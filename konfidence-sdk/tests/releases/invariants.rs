@@ -132,8 +132,12 @@ impl Invariants {
 
 impl<D: Domain> Observer<D> for Invariants {
     fn step(&self, _: &D::Key, report: &Report<D>) {
-        if matches!(report.step.task, Task::Write(_)) && report.result.as_ref().is_ok_and(|it| !it.is_nothing()) {
-            self.check();
+        let is_stored = matches!(report.step.task, Task::Write(_));
+        let is_write = is_stored || format!("{:?}", report.step.action) == "ChangeLiveObject";
+        if is_write && report.result.as_ref().is_ok_and(|it| !it.is_nothing()) {
+            if is_stored {
+                self.check();
+            }
             let left = self.fuse.lock().unwrap().take();
             match left {
                 Some(0) => std::panic::resume_unwind(Box::new(Killed)),

@@ -13,6 +13,7 @@ pub(super) use konfidence_types::{Stage, VectorPromotion, VectorPromotionConfig}
 pub(super) use serde_json::{Value, json};
 
 use super::invariants::{Invariants, Killed, share};
+use konfidence_sdk::application::LiveObjects;
 use konfidence_sdk::clock::ManualClock;
 use konfidence_sdk::delivery::remote::{Contacts, Keeper, Tethered};
 use konfidence_sdk::delivery::{Delivery, Settings};
@@ -72,6 +73,8 @@ pub(super) struct World {
     pub(super) paths: Vec<&'static str>,
     /// Where the domain `application` reads vectors. `None`: it does not run.
     pub(super) vectors: Option<VectorSource>,
+    /// The objects that run, as that domain reaches them.
+    pub(super) live: Option<Arc<dyn LiveObjects>>,
     /// Whether the cluster `eu` has an agent, whose domains are down as `agent`.
     pub(super) has_agent: bool,
     outside: Arc<Mutex<(Answer, Vec<Request>)>>,
@@ -146,6 +149,7 @@ impl World {
             ingress: json!({"Enabled": true}),
             paths: vec!["shop"],
             vectors: None,
+            live: None,
             has_agent: false,
             outside: Arc::new(Mutex::new((Box::new(|_| Ok(Response::new(200, ""))), Vec::new()))),
             processes: Vec::new(),
@@ -184,7 +188,8 @@ impl World {
             self.process(Policies::new(Checks::new(outgoing.clone(), "bakery"))),
             self.process(Notifications::new(outgoing.clone(), Some("https://console.example"))),
         ];
-        self.processes.extend(self.vectors.clone().map(|it| self.process(InPlace::default().with_vectors(it))));
+        let applications = self.live.clone().into_iter().fold(InPlace::default(), InPlace::with_live_objects);
+        self.processes.extend(self.vectors.clone().map(|it| self.process(applications.with_vectors(it))));
         if self.has_agent {
             let tethered = Tethered::new(self.store.clone(), "eu");
             self.processes.extend([

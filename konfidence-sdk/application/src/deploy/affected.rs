@@ -17,6 +17,7 @@ use konfidence_types::{Conditions, label};
 use kube::core::{Expression, ObjectMeta, ResourceExt};
 
 use super::Applications;
+use super::copy::RESTARTED_AT;
 use super::load::Read;
 use super::record::Record;
 
@@ -37,15 +38,22 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Applications>) {
     kinds.kind(workloads::<OciRepository>().verbs([Delete]));
     kinds.kind(workloads::<Kustomization>().verbs([Delete]));
     kinds.kind(workloads::<HelmRelease>());
-    kinds.kind(of_copies::<Service>());
-    kinds.kind(of_copies::<Deployment>());
+    kinds.kind(of_copies::<Service>().trimmed(|service| keep_ours(&mut service.metadata)));
+    kinds.kind(of_copies::<Deployment>().trimmed(keep_restart));
 }
 
 fn of_copies<K: Object>() -> Row<K> {
     Row::<K>::watched(by_neighbour)
         .scoped(|_| CacheScope::Labels(Expression::Exists(COPY_LABEL.into()).into()))
-        .trimmed(|object| keep_ours(object.meta_mut()))
         .skipping_noise()
+}
+
+fn keep_restart(deployment: &mut Deployment) {
+    keep_ours(&mut deployment.metadata);
+    if let Some(template) = &mut deployment.spec.template {
+        template.metadata.labels = None;
+        template.metadata.annotations.iter_mut().for_each(|all| all.retain(|name, _| name == RESTARTED_AT));
+    }
 }
 
 fn keep_ours(metadata: &mut ObjectMeta) {

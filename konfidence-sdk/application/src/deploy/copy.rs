@@ -9,11 +9,17 @@ use konfidence_types::deployer::APPLICATION_OBJECT;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::contents::Contents;
+use super::precautions::removal;
 use super::record::Release;
 use crate::format::layout::{Autoscaler, CopyLayout};
 
 /// Deployment: the count that Flux has applied. If `spec.replicas` differs from it, somebody has scaled the Deployment.
 pub(super) const APPLIED_REPLICAS: &str = "konfidence.cloud/replicas";
+
+/// Pod: when `kubectl rollout restart` ran, and how often the secret values of its config have changed.
+pub(super) const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+const ROTATIONS: &str = "konfidence.cloud/rotations";
 
 /// The API version and the kind of each object that is patched.
 const AUTOSCALER: (&str, &str) = ("autoscaling/v2", "HorizontalPodAutoscaler");
@@ -45,6 +51,31 @@ pub(super) struct RunningCopy {
     pub(super) floors_end: Option<Timestamp>,
     /// Since when nothing has needed it, if it has never been active.
     pub(super) idle_since: Option<Timestamp>,
+    /// The time of the last `kubectl rollout restart`, by the name of the Deployment.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) restarts: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Rotation::is_empty")]
+    pub(super) rotation: Rotation,
+    /// The Deployments whose autoscalers are left out for now, and which the deployer scales itself.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) unscaled: BTreeSet<String>,
+}
+
+/// What is known of the config with secret values that the pods of a copy use.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct Rotation {
+    /// Tells the upgrade of Helm after which it was read from every other.
+    pub(super) upgrade: String,
+    /// Its hash, and how often that has changed, by the name of the Deployment.
+    pub(super) hashes: BTreeMap<String, String>,
+    pub(super) counts: BTreeMap<String, u32>,
+}
+
+impl Rotation {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// Returns the name of the `Kustomization` of the copy with this id.
@@ -64,6 +95,7 @@ impl RunningCopy {
         release.plan.chart = None;
         release.plan.images.clear();
         release.plan.kept.clear();
+        release.contents = Contents { checksummed: release.contents.checksummed, ..Contents::default() };
         let vector = vector.to_owned();
         if let Some(running) = running {
             return Self { release, vector, attempt, ..running };
@@ -80,6 +112,9 @@ impl RunningCopy {
             floors: BTreeMap::new(),
             floors_end: None,
             idle_since: None,
+            restarts: BTreeMap::new(),
+            rotation: Rotation::default(),
+            unscaled: BTreeSet::new(),
         }
     }
 
@@ -116,7 +151,15 @@ impl RunningCopy {
         for name in self.copy().deployments.keys() {
             let replicas = self.replicas(name);
             let mut fields = json!({"spec": {"template": {"spec": {"hostAliases": aliases}}}});
-            if let Some(autoscaler) = self.autoscaler(name) {
+            let rotations = self.rotation.counts.get(name).map(|count| (ROTATIONS, count.to_string()));
+            for (annotation, value) in
+                self.restarts.get(name).map(|time| (RESTARTED_AT, time.clone())).into_iter().chain(rotations)
+            {
+                fields["spec"]["template"]["metadata"]["annotations"][annotation] = value.into();
+            }
+            if let Some(autoscaler) = self.autoscaler(name).filter(|_| self.unscaled.contains(name)) {
+                patches.push(removal(&format!("{} {}", AUTOSCALER.1, self.copy().name_of(&autoscaler.name))));
+            } else if let Some(autoscaler) = self.autoscaler(name) {
                 let raised = json!({"spec": {"minReplicas": replicas}});
                 patches.push(self.patch(AUTOSCALER, &autoscaler.name, raised, ""));
             } else {

@@ -1,5 +1,6 @@
 //! The domain as the kernel drives it, and what a process remembers between passes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -8,16 +9,18 @@ use konfidence_sdk_core::event::Event;
 use konfidence_sdk_core::internal::deployers::write_id;
 use konfidence_sdk_core::internal::retried::RetriedJob;
 use konfidence_sdk_core::kernel::{
-    Background, CheckResult, Decision, Domain, Facts, Failure, KindVisitor, NoCheck, Reader, RefusedWrites, Report,
-    Task, WriteId, domain_store,
+    Background, CheckResult, Decision, Domain, Facts, Failure, KindVisitor, Reader, RefusedWrites, Report, Task,
+    WriteId, domain_store,
 };
-use konfidence_sdk_core::store::{Key, Namespace, StoreError};
+use konfidence_sdk_core::store::{Key, Namespace, ObjectRef, StoreError};
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, Service, VectorActivation, VectorDeployment};
 use konfidence_types::deployer::{Application, Deployment, HelmRelease, Kustomization, OciRepository};
 
+use super::inspection::Inspection;
+use super::live::{Access, LiveError, Look};
 use super::load::{self, Snapshot, Subject};
-use super::read::{Found, ReadApplication};
-use super::steps::Action;
+use super::read::Found;
+use super::steps::{Action, Effect};
 use super::{Applications, affected, decide};
 
 domain_store! {
@@ -32,9 +35,16 @@ pub struct Memory {
     pub(super) refused: RefusedWrites<WriteId>,
     /// The vector that is being read, and that job.
     pub(super) reading: Option<(String, RetriedJob<Arc<Found>, String>)>,
+    /// The attempt that is being inspected, and that job.
+    pub(super) inspecting: Option<(String, RetriedJob<Arc<Inspection>, String>)>,
+    pub(super) refused_changes: RefusedWrites<String>,
 }
 
 impl Memory {
+    pub(super) fn inspection_of(&self, attempt: &str) -> Option<&RetriedJob<Arc<Inspection>, String>> {
+        self.inspecting.as_ref().filter(|(inspected, _)| inspected == attempt).map(|(_, job)| job)
+    }
+
     pub(super) fn read_of(&self, vector: &str) -> Option<&RetriedJob<Arc<Found>, String>> {
         self.reading.as_ref().filter(|(read, _)| read == vector).map(|(_, job)| job)
     }
@@ -47,8 +57,8 @@ impl Domain for Applications {
     type Key = Key<DeliveredStage>;
     type Snapshot = Snapshot;
     type Action = Action;
-    type Check = NoCheck;
-    type Effect = ReadApplication;
+    type Check = BTreeSet<Look>;
+    type Effect = Effect;
     type Memory = Memory;
 
     async fn load(
@@ -57,51 +67,97 @@ impl Domain for Applications {
         key: &Self::Key,
         memory: &Memory,
     ) -> Result<Snapshot, StoreError> {
-        load::load(read, &self.settings, key, memory).await
+        let mut snapshot = load::load(read, &self.settings, key, memory).await?;
+        if let (Subject::Stage(view), None) = (&mut snapshot.0, &self.live) {
+            view.survey.access = Access::NotOffered;
+        }
+        Ok(snapshot)
     }
 
     fn decide(facts: &Facts<'_, Self>) -> Decision<Self> {
-        Ok(decide::decide(facts))
+        decide::decide(facts)
     }
 
     async fn verify(
         &self,
         _: &Reader<'_, Self::Store>,
-        _: &Self::Key,
-        _: &mut Snapshot,
-        check: &NoCheck,
+        key: &Self::Key,
+        snapshot: &mut Snapshot,
+        looks: &BTreeSet<Look>,
     ) -> Result<CheckResult, StoreError> {
-        match *check {}
+        if let (Subject::Stage(view), Some(live)) = (&mut snapshot.0, &self.live) {
+            view.survey.take(&**live, key.namespace(), looks).await.map_err(|error| store_error(key, error))?;
+        }
+        Ok(CheckResult::Agrees)
     }
 
     fn background(&self) -> Option<&Background<Self::Key>> {
         Some(&self.background)
     }
 
-    async fn perform(&self, read: &ReadApplication, memory: &mut Memory) -> Result<(), Failure> {
-        let work = read.clone().run(self.vectors.clone());
-        let job = RetriedJob::start(&self.background, read.stage.clone(), memory.read_of(&read.vector), work);
-        memory.reading = Some((read.vector.clone(), job));
+    async fn perform(&self, effect: &Effect, memory: &mut Memory) -> Result<(), Failure> {
+        match effect {
+            Effect::Read(read) => {
+                let work = read.clone().run(self.vectors.clone());
+                let job = RetriedJob::start(&self.background, read.stage.clone(), memory.read_of(&read.vector), work);
+                memory.reading = Some((read.vector.clone(), job));
+            }
+            Effect::Inspect(inspect) => {
+                let work = inspect.clone().run(self.vectors.clone(), self.live.clone());
+                let before = memory.inspection_of(&inspect.attempt);
+                let job = RetriedJob::start(&self.background, inspect.stage.clone(), before, work);
+                memory.inspecting = Some((inspect.attempt.clone(), job));
+            }
+            Effect::Change(stage, change) => {
+                if let Some(live) = &self.live {
+                    live.send(&change.request(stage.namespace())).await.map_err(|error| failure(stage, error))?;
+                }
+            }
+        }
         Ok(())
     }
 
     fn decided(memory: &mut Memory, snapshot: &Snapshot, now: Timestamp) {
-        let seen = if let Subject::Stage(view) = &snapshot.0 { view.reading.as_ref() } else { None };
-        match (&mut memory.reading, seen) {
+        let view = if let Subject::Stage(view) = &snapshot.0 { Some(view) } else { None };
+        match (&mut memory.reading, view.and_then(|view| view.reading.as_ref())) {
             (Some((_, job)), Some(seen)) => job.decided(seen, now),
             (reading, _) => *reading = None,
+        }
+        match (&mut memory.inspecting, view.and_then(|view| view.inspection.as_ref())) {
+            (Some((_, job)), Some(seen)) => job.decided(seen, now),
+            (inspecting, _) => *inspecting = None,
         }
     }
 
     fn note(memory: &mut Memory, _: &Snapshot, report: &Report<Self>) -> Vec<Event> {
-        if let Task::Write(write) = &report.step.task {
-            // A refusal is reported by the condition of the vector.
-            memory.refused.note(write_id(write), report);
+        // A refusal is reported by the condition of the vector.
+        match &report.step.task {
+            Task::Write(write) => _ = memory.refused.note(write_id(write), report),
+            Task::Effect(Effect::Change(_, change)) => _ = memory.refused_changes.note(change.id(), report),
+            _ => {}
         }
         Vec::new()
     }
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
         affected::kinds(kinds);
+    }
+}
+
+fn store_error(stage: &Key<DeliveredStage>, error: LiveError) -> StoreError {
+    StoreError::Unavailable { object: ObjectRef::named(stage), message: error.message, outage: false, source: None }
+}
+
+/// Classifies the failure of a write to a live object.
+fn failure(stage: &Key<DeliveredStage>, error: LiveError) -> Failure {
+    match error.code {
+        404 | 409 => StoreError::Conflict { object: ObjectRef::named(stage) }.into(),
+        _ if error.is_transient() => store_error(stage, error).into(),
+        // The text about an invalid object quotes its values.
+        code => {
+            let message =
+                if code == 403 { error.message } else { format!("the server answers with the status {code}") };
+            Failure::Refused { server_message: message.clone(), message }
+        }
     }
 }

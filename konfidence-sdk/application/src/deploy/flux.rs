@@ -14,13 +14,14 @@ use konfidence_types::deployer::{APPLICATION_ACCOUNT, APPLICATION_OBJECT, Worklo
 use serde_json::{Value, json};
 
 use super::copy::{self, RunningCopy};
+use super::precautions::{StuckPods, removal};
 use super::record::{Installed, Phase, Record, Release, Way};
 use crate::format::{Chart, Part, Patch, Pin, split_image};
-use crate::object::{Property, kinds_with};
+use crate::object::{HOOK_ACCOUNT, Property, kinds_with};
 
 /// The annotations that keep Flux and Helm from deleting an object, each with its value.
-const KEEP_IN_FLUX: (&str, &str) = ("kustomize.toolkit.fluxcd.io/prune", "disabled");
-const KEEP_IN_HELM: (&str, &str) = ("helm.sh/resource-policy", "keep");
+pub(super) const KEEP_IN_FLUX: (&str, &str) = ("kustomize.toolkit.fluxcd.io/prune", "disabled");
+pub(super) const KEEP_IN_HELM: (&str, &str) = ("helm.sh/resource-policy", "keep");
 /// Marks the objects that got one of those from us, and not from their author.
 const KEPT_BY_US: &str = "konfidence.cloud/kept";
 
@@ -151,11 +152,16 @@ impl FluxObjects<'_> {
         let release = self.record.releases.get(&attempt.id)?;
         let (name, spec) = match attempt.phase {
             Phase::Stores => {
-                let mut spec = self.applying(release, Part::Stores, &self.record.adopted);
+                let part = if attempt.has_first_stores { Part::FirstStores } else { Part::Stores };
+                let mut spec = self.applying(release, part, &self.record.adopted);
                 let only_creates = json!({"annotations": {"kustomize.toolkit.fluxcd.io/ssa": "IfNotPresent"}});
                 let patch = format!("{}\n# attempt {}", merging(&only_creates), self.record.attempts);
                 spec["prune"] = false.into();
-                spec["patches"] = json!([{"target": {"kind": ".*"}, "patch": patch}]);
+                let existing =
+                    json!({"target": {"annotationSelector": format!("{HOOK_ACCOUNT}!=true")}, "patch": patch});
+                spec["patches"] =
+                    [existing].into_iter().chain(attempt.successors.iter().map(|store| removal(store))).collect();
+                spec["healthCheckExprs"] = claims_are_ready();
                 ("stores", spec)
             }
             Phase::Migration(index) => {
@@ -171,13 +177,14 @@ impl FluxObjects<'_> {
     }
 
     fn kustomization(&self, release: &Release, installed: &Installed) -> Wanted {
-        let mut spec = self.applying(release, Part::All, &self.record.adopted);
+        let mut spec = self.applying(release, Part::All, &self.unpinned(release, installed));
         // The pod template of a Job cannot change.
         let replaced = merging(&json!({"annotations": {"kustomize.toolkit.fluxcd.io/force": "enabled"}}));
         let replaced = json!({"target": {"group": "batch", "kind": "Job"}, "patch": replaced});
         let adjustments = installed.adjustments.patches(&release.plan.layout);
-        spec["patches"] =
-            [replaced].into_iter().chain(adjustments).chain(common_patches(installed, KEEP_IN_FLUX)).collect();
+        let own = [replaced].into_iter().chain(adjustments).chain(installed.precautions.patches());
+        spec["patches"] = own.chain(common_patches(installed, KEEP_IN_FLUX)).collect();
+        spec["healthCheckExprs"] = release.contents.has_idle_claim.then(claims_are_ready).into();
         self.wanted(Kustomization, Role::Application, APPLICATION_OBJECT.into(), release.digest, spec)
     }
 
@@ -185,6 +192,11 @@ impl FluxObjects<'_> {
         let mut patches: Vec<_> = chart.patches.iter().map(Patch::for_kustomize).collect();
         patches.extend(release.plan.migrations.iter().map(|job| migration_in_chart(job, installed)));
         patches.extend(installed.adjustments.patches(&release.plan.layout));
+        patches.extend(installed.precautions.patches());
+        let goes_back = matches!(installed.way, Way::Again | Way::Return);
+        let config_hooks = installed.precautions.config_hooks_alone(&release.contents).filter(|_| goes_back);
+        let has_hooks = config_hooks.is_some() || matches!(installed.way, Way::First | Way::Forward);
+        patches.extend(config_hooks.into_iter().flatten());
         patches.extend(common_patches(installed, KEEP_IN_HELM));
         let secrets = chart.secrets.iter().map(|(path, secret)| {
             json!({"kind": "Secret", "name": secret.name, "valuesKey": secret.key, "targetPath": path, "literal": true})
@@ -195,7 +207,8 @@ impl FluxObjects<'_> {
             "chartRef": {"kind": "OCIRepository", "name": source_name(chart.digest)},
             "releaseName": chart.release,
             "install": {"crds": "Skip"},
-            "upgrade": upgrade(chart, installed),
+            "upgrade": upgrade(chart, installed, has_hooks),
+            "healthCheckExprs": release.contents.has_idle_claim.then(claims_are_ready),
             "rollback": {"disableHooks": true, "disableWait": true},
             // Flux repairs objects as it does for manifests, but runs no Job again, and undoes no scaling and no new password.
             "driftDetection": {"mode": "enabled", "ignore": [
@@ -205,27 +218,40 @@ impl FluxObjects<'_> {
             "values": chart.values,
             "valuesFrom": secrets.collect::<Value>(),
             "postRenderStrategy": "combined",
-            "postRenderers": [{"kustomize": {"patches": patches, "images": images(release, &self.record.adopted)}}],
+            "postRenderers": [{"kustomize": {"patches": patches, "images": images(release, &self.unpinned(release, installed))}}],
         });
         self.wanted(HelmRelease, Role::Application, APPLICATION_OBJECT.into(), chart.digest, spec)
     }
+
+    /// Returns the pins that an installation leaves out, because a store runs their image by its tag alone (D24, D77).
+    fn unpinned(&self, release: &Release, installed: &Installed) -> Vec<Pin> {
+        let is_kept = |pin: &&Pin| installed.precautions.images.iter().any(|kept| kept.image == pin.from);
+        release.plan.images.iter().filter(is_kept).chain(&self.record.adopted).cloned().collect()
+    }
+}
+
+/// Returns the rule by which Flux waits for no claim. Most storage classes bind one only to its first pod, which is waited for.
+fn claims_are_ready() -> Value {
+    json!([{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "current": "true"}])
 }
 
 /// Returns how Helm upgrades the release to the installed vector.
-fn upgrade(chart: &Chart, installed: &Installed) -> Value {
+fn upgrade(chart: &Chart, installed: &Installed, has_hooks: bool) -> Value {
+    // Only an apply on the server takes back the fields of an upgrade that has failed, and was not rolled back.
+    let is_delicate = installed.precautions.is_delicate;
     let mut upgrade = json!({
         "crds": "Skip",
         "chartNameChangeStrategy": "InPlaceUpdate",
-        "disableHooks": matches!(installed.way, Way::Again | Way::Return | Way::Adjust),
-        "serverSideApply": if chart.applies_on_server { "enabled" } else { "auto" },
+        "disableHooks": !has_hooks,
+        "serverSideApply": if chart.applies_on_server || is_delicate { "enabled" } else { "auto" },
     });
     match installed.way {
         Way::Return | Way::Adjust => {
             upgrade["strategy"] = json!({"name": "RetryOnFailure", "retryInterval": "30s"});
         }
-        // Only Helm's rollback removes the objects that a failed upgrade has added.
-        Way::Forward | Way::Again => upgrade["remediation"] = json!({"remediateLastFailure": true}),
-        Way::First => {}
+        // Helm's own rollback is quick, but would shrink a claim, and start a store beside its successor (D90).
+        Way::Forward | Way::Again if !is_delicate => upgrade["remediation"] = json!({"remediateLastFailure": true}),
+        Way::First | Way::Forward | Way::Again => {}
     }
     upgrade
 }
@@ -273,16 +299,17 @@ fn common_patches(installed: &Installed, (keep, value): (&str, &str)) -> Vec<Val
     let marked = merging(&json!({"annotations": {keep: value, KEPT_BY_US: "true"}}));
     let mut patches = vec![json!({"target": {"annotationSelector": format!("{keep}!={value}")}, "patch": marked})];
     // In a merging patch, Kustomize would turn null into the text "null".
-    let removal =
+    let without =
         |name: &str| json!({"op": "remove", "path": format!("/metadata/annotations/{}", name.replace('/', "~1"))});
-    let unmarked = json!([removal(keep), removal(KEPT_BY_US)]).to_string();
+    let unmarked = json!([without(keep), without(KEPT_BY_US)]).to_string();
     for (group, kinds) in kinds_with(Property::Stateless) {
         let target = json!({"group": format!("({group})"), "kind": kinds.join("|"), "annotationSelector": KEPT_BY_US});
         patches.push(json!({"target": target, "patch": unmarked}));
     }
     // Flux makes another attempt only if the spec has changed, which the comment sees to.
     let labelled = merging(&json!({"labels": {DEPLOYMENT_NAME: installed.id}}));
-    let labelled = format!("{labelled}\n# attempt {}", installed.attempt);
+    let again = if installed.precautions.stuck_pods == StuckPods::Retried { ", again" } else { "" };
+    let labelled = format!("{labelled}\n# attempt {}{again}", installed.attempt);
     patches.push(json!({"target": {"group": "()", "kind": "Service"}, "patch": labelled}));
     patches
 }

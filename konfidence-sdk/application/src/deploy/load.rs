@@ -22,9 +22,12 @@ use kube::core::ResourceExt;
 use super::ApplicationStore;
 use super::domain::Memory;
 use super::flux::{FluxObjects, Role};
+use super::inspection::Inspection;
+use super::live::Survey;
 use super::progress::{Slot, is_ours, name_of};
 use super::read::Found;
-use super::record::Record;
+use super::record::{Phase, Record};
+use crate::object::DETACHING;
 
 pub(super) type Read<'a> = Reader<'a, dyn ApplicationStore>;
 
@@ -65,9 +68,20 @@ pub(super) struct View {
     pub(super) addresses: BTreeMap<String, String>,
     /// The read of the vector that the Stage asks for, until its attempt has begun.
     pub(super) reading: Option<JobAttempt<Arc<Found>, String>>,
+    /// The inspection of the attempt, until that makes its first change.
+    pub(super) inspection: Option<JobAttempt<Arc<Inspection>, String>>,
+    pub(super) survey: Survey,
+    /// Whether the record is that of an earlier namespace with the same name.
+    pub(super) is_record_outlived: bool,
 }
 
 impl Stored {
+    /// Returns whether `konfidence detach` has begun to hand the application back.
+    pub(super) fn is_detaching(&self) -> bool {
+        let mut annotations = self.applications().filter_map(|(_, object)| object.metadata.annotations.as_ref());
+        annotations.any(|annotations| annotations.contains_key(DETACHING))
+    }
+
     /// Returns the `HelmRelease` or the `Kustomization` of the application itself.
     pub(super) fn applications(&self) -> impl Iterator<Item = &(WorkloadKind, Workload)> {
         self.objects.iter().filter(|(_, object)| name_of(object) == APPLICATION_OBJECT)
@@ -142,7 +156,14 @@ async fn subject(
     let landscape = read.get(&Key::<Namespace>::cluster(namespace)).await?;
     let labels = landscape.present().map(|landscape| landscape.labels().clone()).unwrap_or_default();
     let authority = target.spec.registry_ca_secret.as_deref();
+    let record = &stored.record;
+    let inspected = record.attempt.as_ref().filter(|attempt| attempt.phase == Phase::Fetch);
+    let created = stored.map.as_ref().and_then(|map| map.creation_timestamp());
+    let is_newer = created.is_some() && created < landscape.present().and_then(|it| it.creation_timestamp());
     let mut view = View {
+        inspection: inspected.and_then(|it| memory.inspection_of(&record.name_of(it))).map(RetriedJob::attempt),
+        survey: Survey::default(),
+        is_record_outlived: is_newer && stored.objects.is_empty(),
         stage,
         project: labels.get(label::PROJECT).cloned().unwrap_or_default(),
         hindrance: hindrance(read, key, &labels, &stored).await?,
@@ -197,6 +218,12 @@ async fn hindrance(
     if !stored.is_readable {
         let remedy = "upgrade Konfidence, or delete it so that it is rebuilt";
         return Ok(Some(format!("the ConfigMap {} cannot be read; {remedy}", stored.key)));
+    }
+    if stored.is_detaching() {
+        return Ok(Some(format!(
+            "the stage is being detached; run `konfidence detach stage/{}` again to finish",
+            key.name()
+        )));
     }
     let holder = &stored.record.stage;
     let is_of_other = !holder.is_empty() && holder != key.name();

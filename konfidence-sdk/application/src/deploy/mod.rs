@@ -14,6 +14,9 @@
 //! The part that exists once for each vector is a *copy*. The other part gets *adjustments*, which keep its Services away
 //! from the pods of copies.
 //!
+//! While Flux fetches a vector, an *inspection* compares it with the live objects, and may stop it. Before each installation the way is
+//! *cleared*: replaced stores are stopped, and what serving pods need is marked. *Precautions* say what the installation leaves as it runs.
+//!
 //! A *record* beside the controllers says how far the attempt is, and which vector is installed. Each decision either
 //! moves the record on, or makes the objects of Flux what the stored record says. So a crash loses nothing.
 //!
@@ -22,17 +25,23 @@
 
 mod adjustments;
 mod affected;
+mod contents;
 mod copy;
 mod decide;
 mod domain;
 mod explain;
 mod flux;
+mod inspection;
+mod live;
 mod load;
+mod precautions;
 mod progress;
 mod read;
 mod record;
 mod results;
 mod steps;
+
+use std::sync::Arc;
 
 use konfidence_sdk_core::internal::deployers::{Settings, source::VectorSource};
 use konfidence_sdk_core::kernel::Background;
@@ -40,6 +49,7 @@ use konfidence_sdk_core::store::Key;
 use konfidence_types::delivery::DeliveredStage;
 
 pub use self::domain::ApplicationStore;
+pub use self::live::{LiveError, LiveObjects, LiveRequest, LiveVerb};
 pub use self::results::preview_target;
 
 /// The domain that runs the Stages of each landscape with a DeploymentTarget of the type `konfidence.cloud/application`.
@@ -66,6 +76,7 @@ pub use self::results::preview_target;
 pub struct Applications {
     settings: Settings,
     vectors: Option<VectorSource>,
+    live: Option<Arc<dyn LiveObjects>>,
     background: Background<Key<DeliveredStage>>,
 }
 
@@ -79,5 +90,11 @@ impl Applications {
     #[must_use]
     pub fn with_vectors(self, source: VectorSource) -> Self {
         Self { vectors: Some(source), ..self }
+    }
+
+    /// Sets how the objects that run are read and changed. Without that, a vector whose store replaces another is refused.
+    #[must_use]
+    pub fn with_live_objects(self, live: Arc<dyn LiveObjects>) -> Self {
+        Self { live: Some(live), ..self }
     }
 }

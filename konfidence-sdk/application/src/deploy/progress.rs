@@ -99,6 +99,23 @@ impl Slot {
         status.last_attempted_generation == metadata.generation && status.failures > Some(0)
     }
 
+    pub(super) fn is_suspended(&self) -> bool {
+        self.found().is_some_and(spec::is_suspended)
+    }
+
+    /// Returns why Flux's last attempt has failed, if that was one at the object as it is wanted.
+    pub(super) fn failure(&self) -> Option<String> {
+        let Workload { metadata, status: Some(status), .. } = self.current()? else { return None };
+        let ready = status.conditions.iter().find(|condition| condition.type_ == READY)?;
+        match self.progress() {
+            Progress::Failed(why) => Some(why),
+            Progress::Retrying(why) if ready.observed_generation == metadata.generation && self.has_tried() => {
+                Some(why)
+            }
+            _ => None,
+        }
+    }
+
     pub(super) fn progress(&self) -> Progress {
         let says = |text: &str| format!("{} {text}", self.title());
         let Some(stored) = self.current() else { return Progress::Working(says("is being written")) };

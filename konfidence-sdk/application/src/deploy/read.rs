@@ -9,6 +9,7 @@ use konfidence_sdk_core::registry::{Failure, Reference, vector};
 use konfidence_sdk_core::store::Key;
 use konfidence_types::delivery::DeliveredStage;
 
+use super::contents::Contents;
 use super::record::Release;
 use crate::format::layout::ID_LENGTH;
 use crate::format::{self, Application, MAX_PLAN_BYTES};
@@ -16,7 +17,7 @@ use crate::format::{self, Application, MAX_PLAN_BYTES};
 /// What a vector has for one Stage, or why it can never run there.
 pub(super) type Found = Result<Release, String>;
 
-/// The effect of this domain.
+/// An effect of this domain.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ReadApplication {
     pub(super) vector: String,
@@ -82,6 +83,7 @@ impl ReadApplication {
             digest: reference.digest().ok_or(NOT_PUSHED)?,
             is_http: reference.is_http(),
             plan,
+            contents: Contents::default(),
         })
     }
 }

@@ -1,6 +1,7 @@
 //! The record of a landscape's application, in a ConfigMap where tenants cannot write (D31).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Not;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -14,7 +15,10 @@ use kube::core::{ObjectMeta, ResourceExt};
 use serde::{Deserialize, Serialize};
 
 use super::adjustments::Adjustments;
+use super::contents::Contents;
 use super::copy::RunningCopy;
+use super::live::ObjectName;
+use super::precautions::Precautions;
 use crate::format::layout::CopyLayout;
 use crate::format::{Pin, StagePlan};
 
@@ -51,6 +55,62 @@ pub(super) struct Record {
     /// The ids of the copies that are to be deleted. Absence from a record, which may have been lost, deletes none.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) retired: BTreeSet<String>,
+    /// Whether live objects may need a change. Otherwise none is read.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub(super) is_tending: bool,
+    /// The stateless objects that the installed vector lacks, and that may still exist.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) dropped: BTreeSet<ObjectName>,
+    /// The objects that may have our mark against deletion. Each is entered here before it is marked.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) spared: BTreeSet<ObjectName>,
+    /// The objects that may hold data, and that an attempt has created early and then given up.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) abandoned: BTreeSet<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) comeback: Option<Comeback>,
+    /// The vector that may answer in place of the active one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) displaced_by: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) unfinished: Option<Unfinished>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) impact: Option<NotedImpact>,
+    /// Whether the last inspection was not allowed to read the live objects.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub(super) lacks_grant: bool,
+}
+
+/// A return to the active vector that has not succeeded yet.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Comeback {
+    pub(super) since: Timestamp,
+    /// When Flux first failed on it.
+    pub(super) failing_since: Option<Timestamp>,
+    /// The cause and the remedy. They stay while Flux tries again.
+    pub(super) failure: Option<String>,
+}
+
+/// A migration whose attempt has ended before it.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Unfinished {
+    pub(super) job: String,
+    pub(super) vector: String,
+    /// Among the migrations of that vector.
+    pub(super) index: usize,
+    pub(super) since: Timestamp,
+    pub(super) deadline: Timestamp,
+}
+
+/// The findings about the vector with this id, until another is inspected or it is active.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct NotedImpact {
+    pub(super) id: String,
+    pub(super) is_stopped: bool,
+    pub(super) message: String,
 }
 
 /// All that is needed to run one vector, so that a return does not depend on reading it again.
@@ -65,6 +125,8 @@ pub(super) struct Release {
     pub(super) digest: Digest,
     pub(super) is_http: bool,
     pub(super) plan: StagePlan,
+    #[serde(default, skip_serializing_if = "Contents::is_empty")]
+    pub(super) contents: Contents,
 }
 
 /// What the `HelmRelease` or the `Kustomization` is to have.
@@ -78,6 +140,8 @@ pub(super) struct Installed {
     pub(super) ready_at: Option<String>,
     #[serde(default)]
     pub(super) adjustments: Adjustments,
+    #[serde(default, skip_serializing_if = "Precautions::is_empty")]
+    pub(super) precautions: Precautions,
 }
 
 /// How a vector comes to be installed.
@@ -96,8 +160,9 @@ pub(super) enum Way {
 }
 
 /// The way of the vector that the Stage asks for, until it is active or given up.
-#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent, and stored under these names")]
 pub(super) struct ReleaseAttempt {
     pub(super) id: String,
     pub(super) phase: Phase,
@@ -107,11 +172,27 @@ pub(super) struct ReleaseAttempt {
     /// Whether all of the application is updated in place, before any copy starts (D59).
     #[serde(default)]
     pub(super) is_in_place: bool,
+    /// Whether its phase installs the vector, and still waits for changes of live objects.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(super) is_clearing: bool,
+    /// Whether nothing of the application existed, whatever the Stage remembers.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(super) is_from_nothing: bool,
+    /// Whether it creates before its migrations what only a first release may.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(super) has_first_stores: bool,
+    /// The stores that replace others, and so are not created before the migrations, as `KIND NAME`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) successors: BTreeSet<String>,
+    /// The objects of which the command `helm` may own fields.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) of_helm: BTreeSet<ObjectName>,
 }
 
-#[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Phase {
-    /// Flux fetches the sources, and then the gates have to be open. Nothing has changed yet.
+    /// Flux fetches the sources, and then the gates and the impact have to allow the vector. Nothing has changed yet.
+    #[default]
     Fetch,
     /// What the migrations need is created, where it does not exist.
     Stores,
@@ -181,7 +262,13 @@ impl Installed {
 impl ReleaseAttempt {
     /// Returns whether the part that exists once has been given its vector.
     pub(super) fn has_installed(&self) -> bool {
-        self.phase >= if self.is_in_place { Phase::Update } else { Phase::Settle }
+        !self.is_clearing && self.phase >= if self.is_in_place { Phase::Update } else { Phase::Settle }
+    }
+}
+
+impl Comeback {
+    pub(super) fn since(since: Timestamp) -> Self {
+        Self { since, failing_since: None, failure: None }
     }
 }
 
@@ -225,10 +312,16 @@ impl Record {
         [self.active.as_ref(), installed, attempt].into_iter().flatten().cloned().collect()
     }
 
+    /// Returns what tells its `attempt` from every other, also from those of a record that was lost.
+    pub(super) fn name_of(&self, attempt: &ReleaseAttempt) -> String {
+        format!("{}/{}/{}", attempt.id, self.attempts, attempt.since)
+    }
+
     /// Forgets the releases that nothing names any more.
     pub(super) fn tidy(&mut self) {
         let named = self.named();
         self.releases.retain(|id, _| named.contains(id));
+        self.impact.take_if(|impact| Some(&impact.id) == self.active.as_ref());
     }
 
     pub(super) fn installed_release(&self) -> Option<&Release> {

@@ -4,13 +4,16 @@ use std::fmt;
 
 use konfidence_sdk_core::internal::deployers::workload::WorkloadKind;
 use konfidence_sdk_core::internal::deployers::{REPORT_REFUSAL, version_of_record};
-use konfidence_sdk_core::internal::marks::{ABORTED, ALLOWANCE, MARK};
+use konfidence_sdk_core::internal::marks::{ABORTED, ACCEPTED, ALLOWANCE, MARK};
 use konfidence_sdk_core::kernel::{self, Guard};
 use konfidence_sdk_core::store::Key;
 use konfidence_types::delivery::DeliveredStage;
 use serde_json::{Value, json};
 
+use super::inspection::Inspect;
+use super::live::Change;
 use super::load::Stored;
+use super::read::ReadApplication;
 use super::record::Record;
 use super::{ApplicationStore, Applications};
 
@@ -30,6 +33,18 @@ pub enum Action {
     SuspendPreparation,
     DeleteSource,
     DeleteCopy,
+    Inspect,
+    ChangeLiveObject,
+    ForgetNamespace,
+}
+
+/// A step that is no write to the store.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Effect {
+    Read(ReadApplication),
+    Inspect(Box<Inspect>),
+    /// In the namespace of this Stage.
+    Change(Key<DeliveredStage>, Change),
 }
 
 /// Formats as what the controller does next.
@@ -46,6 +61,9 @@ impl fmt::Display for Action {
             Self::SuspendPreparation => "suspend a Kustomization that has done its work",
             Self::DeleteSource => "delete a source that is no longer used",
             Self::DeleteCopy => "stop the pods of a vector that is no longer needed",
+            Self::Inspect => "compare the vector with the objects that run",
+            Self::ChangeLiveObject => "change an object that runs",
+            Self::ForgetNamespace => "delete the record of a namespace that was deleted",
         })
     }
 }
@@ -53,6 +71,11 @@ impl fmt::Display for Action {
 /// Returns the step of a write.
 pub(super) fn write(action: Action, write: Write) -> Step {
     Step::write(action, write).on_failure(REPORT_REFUSAL)
+}
+
+/// Returns the step of a write to a live object.
+pub(super) fn change(stage: &Key<DeliveredStage>, change: Change) -> Step {
+    Step::effect(Action::ChangeLiveObject, Effect::Change(stage.clone(), change)).on_failure(REPORT_REFUSAL)
 }
 
 pub(super) fn write_record(stored: &Stored, record: &Record) -> Step {
@@ -70,8 +93,8 @@ pub(super) fn write_record(stored: &Stored, record: &Record) -> Step {
 pub(super) fn confirm_stage(key: &Key<DeliveredStage>, read: Option<&DeliveredStage>) -> Step {
     fn decisive(stage: Option<&DeliveredStage>) -> Value {
         let Some(DeliveredStage { metadata, status, .. }) = stage else { return Value::Null };
-        let marks =
-            [MARK.name(), ALLOWANCE.name(), ABORTED.name()].map(|name| metadata.annotations.as_ref()?.get(name));
+        let marks = [MARK.name(), ALLOWANCE.name(), ABORTED.name(), ACCEPTED.name()]
+            .map(|name| metadata.annotations.as_ref()?.get(name));
         json!([metadata.uid, metadata.generation, status.as_ref().map(|it| &it.active), marks])
     }
     Step::guard(Action::Confirm, Guard::holds(key, decisive, decisive(read)))

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 #[doc(hidden)]
 pub use self::images::{pin_images, split_image, visit_containers};
 pub use self::plan::{Chart, Patch, Pin, SecretKey, StagePlan};
+pub(crate) use self::read::{Parts, read_parts};
 pub use self::read::{find, read, read_objects, texts};
 
 /// The `artifactType` of an application.

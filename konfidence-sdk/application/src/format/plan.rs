@@ -99,6 +99,11 @@ impl StagePlan {
         self.migrations.iter().chain(self.layout.copy.iter().flat_map(|copy| &copy.hooks))
     }
 
+    /// Returns whether the object of this kind and name is a Deployment that runs side by side.
+    pub(crate) fn copies(&self, kind: &str, name: &str) -> bool {
+        kind == "Deployment" && self.layout.copy.as_ref().is_some_and(|copy| copy.deployments.contains_key(name))
+    }
+
     /// Returns an object that the copy needs, that `active` lacks, and that only an upgrade of Helm can create (D59).
     pub fn needs_helm_for(&self, active: &Self) -> Option<&String> {
         let mut needs = self.layout.copy.iter().flat_map(|copy| &copy.needs);

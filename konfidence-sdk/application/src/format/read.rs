@@ -1,6 +1,6 @@
 //! Reads of a stored application.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
 use flate2::read::GzDecoder;
@@ -49,19 +49,37 @@ pub async fn read_objects(
     reference: &Reference,
     stage: &str,
 ) -> Result<(Option<StagePlan>, Vec<Value>), Failure> {
+    let (plan, parts) = read_parts(registry, logins, reference, stage).await?;
+    Ok((plan, parts.objects))
+}
+
+/// What the layer has for one stage.
+#[derive(Debug, Default)]
+pub(crate) struct Parts {
+    /// All its objects, with their images as they run.
+    pub(crate) objects: Vec<Value>,
+    /// Those of [`Part::Stores`].
+    pub(crate) early: Vec<Value>,
+    pub(crate) has_first_stores: bool,
+}
+
+pub(crate) async fn read_parts(
+    registry: &dyn Registry,
+    logins: &dyn Logins,
+    reference: &Reference,
+    stage: &str,
+) -> Result<(Option<StagePlan>, Parts), Failure> {
     let (application, layer) = read(registry, logins, reference).await?;
     let at = logins.location(reference);
-    let Some(plan) = application.stages.get(stage) else { return Ok((None, Vec::new())) };
+    let Some(plan) = application.stages.get(stage) else { return Ok((None, Parts::default())) };
     let packed = registry.read_blob_within(&at, &layer, MAX_BYTES as u64).await?;
-    let parts = (0..plan.migrations.len()).map(Part::Migration).chain([Part::All]);
-    let files: Vec<_> = parts.map(|part| part.file(stage)).collect();
-    let mut objects = unpack(&packed, &files).map_err(|why| {
+    let mut parts = unpack(&packed, stage, plan).map_err(|why| {
         RegistryError::invalid(format_args!("its layer cannot be read: {why}")).during(Action::Pull, &at, layer.digest)
     })?;
-    for object in &mut objects {
+    for object in &mut parts.objects {
         pin_images(object, &plan.images);
     }
-    Ok((Some(plan.clone()), objects))
+    Ok((Some(plan.clone()), parts))
 }
 
 /// Returns each object as YAML, by `KIND NAME`, for showing a difference.
@@ -75,19 +93,28 @@ pub fn texts(objects: &[Value]) -> BTreeMap<String, String> {
     texts
 }
 
-/// Returns the objects of `files`, each once: the folder of a migration repeats the config that its Job uses.
-fn unpack(packed: &[u8], files: &[String]) -> std::io::Result<Vec<Value>> {
-    let mut objects = Vec::new();
+/// Reads the files of a stage. Each object counts once, although the folder of a migration repeats the config that its Job uses.
+fn unpack(packed: &[u8], stage: &str, plan: &StagePlan) -> std::io::Result<Parts> {
+    let files: Vec<_> =
+        (0..plan.migrations.len()).map(Part::Migration).chain([Part::All]).map(|part| part.file(stage)).collect();
+    let mut parts = Parts::default();
+    let mut lines = BTreeSet::new();
     for entry in tar::Archive::new(GzDecoder::new(packed).take(MAX_LAYER_BYTES as u64)).entries()? {
         let entry = entry?;
-        if files.iter().any(|file| *entry.path_bytes() == *file.as_bytes()) {
-            for line in std::io::read_to_string(entry)?.lines().filter(|line| *line != "---") {
-                let object: Value = serde_json::from_str(line)?;
-                if object.is_object() && !objects.contains(&object) {
-                    objects.push(object);
-                }
+        let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        parts.has_first_stores |= path == Part::FirstStores.file(stage);
+        let is_early = path == Part::Stores.file(stage);
+        if !is_early && !files.contains(&path) {
+            continue;
+        }
+        for line in std::io::read_to_string(entry)?.lines().filter(|line| *line != "---") {
+            let object = Some(serde_json::from_str(line)?).filter(Value::is_object);
+            if is_early {
+                parts.early.extend(object);
+            } else if lines.insert(line.to_owned()) {
+                parts.objects.extend(object);
             }
         }
     }
-    Ok(objects)
+    Ok(parts)
 }

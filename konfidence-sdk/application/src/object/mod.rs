@@ -6,6 +6,7 @@
 //! | `guess` | what is guessed from names, images and ports |
 //! | `pods` | what the pods of a workload or a Job use |
 //! | `network` | what a Service selects, and where an Ingress or a route leads |
+//! | `status` | what a live pod, workload or Job reports |
 //! | `patch` | how Flux is told to change one |
 //! | `json` | how single fields are read |
 
@@ -15,6 +16,7 @@ mod kinds;
 mod network;
 mod patch;
 mod pods;
+mod status;
 #[cfg(test)]
 mod tests;
 
@@ -29,12 +31,21 @@ pub(crate) use self::kinds::{Kind, Property, RBAC, kinds_with};
 pub(crate) use self::network::{Routing, Service};
 pub(crate) use self::pods::{Container, Pods, visit_config_names};
 use crate::error::ApplicationError;
-use crate::format::visit_containers;
+use crate::format::{StagePlan, visit_containers};
 
 /// What stands in an object for a value that a chart generates.
 pub(crate) const GENERATED: &str = "<generated>";
 /// The annotation that says when Helm deletes a hook.
 pub(crate) const HOOK_DELETION: &str = "helm.sh/hook-delete-policy";
+
+/// The annotation of a store that was scaled to zero for its successor. It has what is restored when the store returns (D75).
+pub(crate) const STOPPED: &str = "konfidence.cloud/stopped";
+
+/// The annotation of an application's object of Flux while its stage is handed back to Helm or kubectl.
+pub(crate) const DETACHING: &str = "konfidence.cloud/detaching";
+
+/// The annotation of a hook's account, which no serving pod uses, and which has to have the new vector's cloud identity.
+pub(crate) const HOOK_ACCOUNT: &str = "konfidence.cloud/hook-account";
 
 /// One object of an application.
 #[derive(Clone, Debug)]
@@ -205,6 +216,28 @@ impl Object {
     /// Returns whether it is a workload that holds data: a StatefulSet, one with a claim, or one with the image of a known store.
     pub fn is_store(&self) -> bool {
         self.is_workload() && (self.is(Kind::StatefulSet) || self.pods.have_claim() || self.pods.run_known_store())
+    }
+
+    /// Returns whether it is a workload with the image of a known store.
+    pub(crate) fn is_database(&self) -> bool {
+        self.is_workload() && self.pods.run_known_store()
+    }
+
+    /// Returns whether it was read from a cluster.
+    pub(crate) fn is_live(&self) -> bool {
+        !self.json["metadata"]["uid"].is_null()
+    }
+
+    /// Returns whether it is a store that was scaled to zero for its successor.
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.annotation(STOPPED).is_some() && self.pods.replicas == Some(0)
+    }
+
+    /// Returns whether its author has Flux delete it and create it again, if a field changes that cannot.
+    pub(crate) fn is_replaced_by_force(&self, plan: &StagePlan) -> bool {
+        const FORCE: &str = "kustomize.toolkit.fluxcd.io/force";
+        let force = self.annotation(FORCE).or(self.label(FORCE));
+        plan.chart.is_none() && force.is_some_and(|value| value.eq_ignore_ascii_case("enabled"))
     }
 
     pub(crate) fn api_version(&self) -> &str {

@@ -115,7 +115,7 @@ impl Adoption {
 
 /// Returns whether the label or the annotation `mark` names an owner other than Konfidence.
 fn is_claimed_by(running: &Object, mark: &str) -> bool {
-    running.label(mark).or(running.annotation(mark)).is_some_and(|owner| owner != APPLICATION_OBJECT)
+    running.label(mark).or(running.annotation(mark)).is_some_and(|owner| !owner.starts_with(APPLICATION_OBJECT))
 }
 
 /// Names the variables of a workload and the keys of a config that `wanted` would take from `running`.

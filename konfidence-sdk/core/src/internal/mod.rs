@@ -2,6 +2,7 @@
 
 #[macro_use]
 pub mod ablation;
+pub mod active_checks;
 pub mod annotations;
 #[cfg(feature = "registry")]
 pub mod archive;
@@ -14,6 +15,7 @@ mod ids;
 pub mod lent;
 mod lists;
 pub mod marks;
+pub mod pods;
 mod private;
 #[cfg(feature = "registry")]
 pub mod respelling;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::pods::cause;
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::cluster::{ClusterReason, POD_FAILING, Pod};
 use konfidence_types::condition_type::READY;
@@ -11,7 +12,6 @@ use konfidence_types::delivery::DeliveredStage;
 use konfidence_types::delivery::label::DEPLOYMENT_NAME;
 use konfidence_types::{Conditions, StageReason};
 use kube::ResourceExt;
-use serde_json::Value;
 
 use crate::stage_of;
 
@@ -51,28 +51,4 @@ fn failure(stage: &str, pods: &[Arc<Pod>], since: Timestamp) -> Option<String> {
         .filter(is_current)
         .filter_map(|pod| Some((pod.creation_timestamp(), pod.name_any(), cause(&pod.status)?)));
     failing.max().map(|(_, name, cause)| foreign(&format!("the pod {name} {cause}")))
-}
-
-/// Returns why the pod with this `status` does not run. It quotes no log, because a log may contain secrets.
-fn cause(status: &Value) -> Option<String> {
-    let all = |field: &str| status[field].as_array().into_iter().flatten();
-    let said =
-        |it: &Value| ["reason", "message"].iter().filter_map(|field| it[field].as_str()).collect::<Vec<_>>().join(": ");
-    if let Some(it) = all("conditions").find(|it| it["type"] == "PodScheduled" && it["status"] == "False") {
-        return Some(format!("has no node ({})", said(it)));
-    }
-    all("initContainerStatuses").chain(all("containerStatuses")).filter(|it| it["ready"] != true).find_map(
-        |container| {
-            let (name, waiting) = (container["name"].as_str()?, &container["state"]["waiting"]);
-            let ended = container["state"].get("terminated").unwrap_or(&container["lastState"]["terminated"]);
-            match (ended["exitCode"].as_i64(), waiting["reason"].as_str()) {
-                (Some(code @ 1..), _) => {
-                    let reason = ended["reason"].as_str().unwrap_or("Error");
-                    Some(format!("fails: its container {name} has ended with the exit code {code} ({reason})"))
-                }
-                (_, None | Some("ContainerCreating" | "PodInitializing")) => None,
-                _ => Some(format!("cannot start its container {name} ({})", said(waiting))),
-            }
-        },
-    )
 }

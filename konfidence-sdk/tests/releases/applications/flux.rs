@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
+use konfidence_sdk::application::Object as Rendered;
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::deployer::VectorSource;
 use konfidence_sdk::registry::application::{ARTIFACT, CONFIG};
@@ -13,11 +14,13 @@ use konfidence_sdk::registry::vector::{Component, Content, Format, Vector};
 use konfidence_sdk::registry::{Artifact, Bytes, Descriptor, Digest, Manifest, MemoryRegistry, Reference};
 use konfidence_sdk::sim::internal::flux::{self, Outcome};
 use konfidence_sdk::store::{Namespace, Object};
+use konfidence_sdk_core::internal::archive;
 use konfidence_types::VectorTemplate;
 use konfidence_types::delivery::{APPLICATION_TYPE, DeploymentTarget};
 use konfidence_types::deployer::{HelmRelease, Kustomization, OciRepository};
 use konfidence_types::label::KEEP;
 
+use super::cluster::Cluster;
 use super::pods::Pods;
 use crate::releases::world::*;
 
@@ -34,6 +37,10 @@ pub(super) struct Landscape {
     pub(super) pods: Pods,
     /// Whether the controllers are killed after every write, once the Stage asks for another version than 1.
     pub(super) kills: bool,
+    /// The objects of the next push as YAML, and those of each version.
+    pub(super) files: String,
+    objects: BTreeMap<u32, Vec<Value>>,
+    pub(super) cluster: Arc<Cluster>,
 }
 
 pub(super) const MIGRATING: &str = "migrations: [first, second]";
@@ -69,6 +76,9 @@ impl Landscape {
             hanging: "",
             pods: Pods::default(),
             kills: false,
+            files: String::new(),
+            objects: BTreeMap::new(),
+            cluster: Arc::default(),
         }
     }
 
@@ -92,7 +102,14 @@ impl Landscape {
             version.to_string(),
             ["application", "vector"].map(|it| format!("registry.example/bakery/{it}").parse::<Reference>().unwrap()),
         );
-        let (config, layer) = (Bytes::from(json!({"stages": {stage: plan}}).to_string()), Bytes::from(tag.clone()));
+        let objects: Vec<_> =
+            Rendered::parse_all(&self.files, "").unwrap().iter().map(|it| it.json().clone()).collect();
+        let text = objects.iter().map(Value::to_string).collect::<Vec<_>>().join("\n---\n");
+        let files = [(format!("{stage}/all/objects.yaml"), text), ("version".into(), tag.clone())];
+        #[expect(clippy::default_trait_access, reason = "the tests do not depend on the crate of that type")]
+        let layer = Bytes::from(archive::pack(files, archive::Owner::Blank, Default::default()).unwrap());
+        let config = Bytes::from(json!({"stages": {stage: plan}}).to_string());
+        self.objects.insert(version, objects);
         let manifest =
             Manifest::new(Some(ARTIFACT), Descriptor::of(CONFIG, &config), vec![Descriptor::of("any/any", &layer)]);
         let application = Artifact::new(&manifest, vec![config, layer]);
@@ -131,6 +148,7 @@ impl Landscape {
             self.reconcile::<Kustomization>();
             self.reconcile::<HelmRelease>();
             self.pods.prune(&self.world);
+            self.cluster.run_pods();
             match next.filter(|next| *next <= end) {
                 _ if before != self.world.revision() => {}
                 Some(next) => self.world.clock.set(next),
@@ -162,7 +180,8 @@ impl Landscape {
             if entry.as_deref() == Some(self.hanging) {
                 continue;
             }
-            let has_failed = entry.as_deref() == Some(self.failing);
+            let is_applied = entry.is_none() || self.cluster.apply(&object, &self.objects[&self.version_of(&object)]);
+            let has_failed = entry.as_deref() == Some(self.failing) || !is_applied;
             let outcome = if has_failed { Outcome::Fails("as told") } else { Outcome::Succeeds };
             if let Some(patch) = flux::reconcile(&object, &sources, outcome, self.world.clock.now()) {
                 self.world.write::<K>(object["metadata"]["name"].as_str().unwrap(), patch);

@@ -1,6 +1,9 @@
 //! Applications that are updated in place, under all domains that take part.
 
+mod cluster;
+mod data;
 mod flux;
+mod operations;
 mod pods;
 mod side_by_side;
 

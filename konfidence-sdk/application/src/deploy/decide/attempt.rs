@@ -2,23 +2,19 @@
 
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::event::Severity;
 use konfidence_sdk_core::internal::deployers::source::RETRIES;
-use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::retried::JobAttempt;
-use konfidence_types::deployer::DeployerEvent::MigrationSucceeded;
 use konfidence_types::deployer::DeployerReason::{Deploying, InvalidVector, VectorUnreadable};
-use konfidence_types::extension::ADOPTED;
 
 use super::Rules;
 use super::phases::FETCHING;
 use crate::deploy::progress::Progress;
 use crate::deploy::read::ReadApplication;
 use crate::deploy::record::{Phase, Release, ReleaseAttempt, Way};
-use crate::deploy::steps::{Action, Step};
+use crate::deploy::steps::{Action, Effect, Step};
 
 /// How much longer than Flux a phase waits, so that Flux's own message with the cause usually arrives first.
-const GRACE: SignedDuration = SignedDuration::from_secs(30);
+pub(super) const GRACE: SignedDuration = SignedDuration::from_secs(30);
 
 impl Rules<'_> {
     pub(super) fn advance(&mut self) {
@@ -28,6 +24,8 @@ impl Rules<'_> {
         }
         self.follow_stage();
         self.note_readiness();
+        self.replace_stuck_pods();
+        self.follow_unfinished();
         let is_imminent = match (self.next.attempt.clone(), self.wanted_vector()) {
             (Some(attempt), wanted) => self.follow(&attempt, wanted.as_ref() == Some(&attempt.id)),
             (None, Some(id)) => self.begin(id),
@@ -38,6 +36,9 @@ impl Rules<'_> {
         }
         self.tend_copies();
         self.adjust();
+        self.tend();
+        self.judge_return();
+        self.note_displacement();
         self.next.tidy();
     }
 
@@ -65,7 +66,7 @@ impl Rules<'_> {
             Ok(release) => {
                 self.next.stage = self.draft.facts.key.name().into();
                 self.next.attempts += 1;
-                self.enter(&id, Phase::Fetch, &release, false);
+                self.enter(&ReleaseAttempt { id: id.clone(), ..ReleaseAttempt::default() }, Phase::Fetch, &release);
                 self.next.releases.insert(id, release);
                 true
             }
@@ -83,7 +84,7 @@ impl Rules<'_> {
         if due.is_some_and(|due| self.has_come(due)) {
             let stage = self.draft.facts.key.clone();
             let read = ReadApplication { vector: view.stage.spec.vector.clone(), stage, project: view.project.clone() };
-            self.draft.plan.push(Step::effect(Action::ReadVector, read));
+            self.draft.plan.push(Step::effect(Action::ReadVector, Effect::Read(read)));
         }
     }
 
@@ -108,20 +109,18 @@ impl Rules<'_> {
         let Some(release) = self.next.releases.get(&attempt.id).cloned() else { return false };
         let attempt = &self.with_limit_on_shortage(attempt, &release);
         self.next.attempt = Some(attempt.clone());
+        if is_wanted && attempt.is_clearing && self.install_when_clear(attempt, &release) {
+            return true;
+        }
         let progress = self.progress_of(attempt, &release);
         if let (Phase::Migration(index), Progress::Ready) = (attempt.phase, &progress) {
-            self.next.remember(&release.vector, |done| done.migrations = index + 1);
-            let note = format!("the migration {} of {} has succeeded", release.migration(index), release.vector);
-            self.events.push(self.event(Severity::Normal, MigrationSucceeded, note));
+            self.note_success(&release.vector, index, release.migration(index));
         }
         if !is_wanted {
-            // A migration that runs is neither cut off nor joined by another one, and its success is recorded.
-            let is_running = matches!(progress, Progress::Working(_) | Progress::Retrying(_));
-            if matches!(attempt.phase, Phase::Migration(_)) && is_running {
-                return false;
-            }
-            self.next.attempt = None;
-            return self.wanted_vector().is_some();
+            return self.give_up(attempt, &release, &progress);
+        }
+        if attempt.phase == Phase::Fetch {
+            self.inspect(attempt, &release, false);
         }
         match progress {
             Progress::Ready => self.leave(attempt, &release),
@@ -133,34 +132,91 @@ impl Rules<'_> {
             _ => {}
         }
         let unhindered = self.next.attempt.as_ref().filter(|_| self.holdup.is_none());
-        unhindered.is_some_and(|attempt| attempt.phase == Phase::Fetch || attempt.has_installed())
+        unhindered
+            .is_some_and(|attempt| attempt.phase == Phase::Fetch || attempt.is_clearing || attempt.has_installed())
+    }
+
+    /// Ends an attempt that the Stage no longer asks for. Returns whether another vector is about to be installed.
+    fn give_up(&mut self, attempt: &ReleaseAttempt, release: &Release, progress: &Progress) -> bool {
+        if let Phase::Migration(index) = attempt.phase
+            && *progress != Progress::Ready
+        {
+            let is_running = matches!(progress, Progress::Working(_) | Progress::Retrying(_));
+            let goes_back = self.wanted_vector().is_some() && self.has_run(&self.view.stage.spec.vector);
+            if self.has_access() {
+                self.leave_running(attempt, release, index);
+            } else if is_running && !goes_back {
+                // Only Flux's report on this attempt can then tell when it has ended.
+                return false;
+            }
+        }
+        if attempt.phase > Phase::Fetch && !attempt.has_installed() {
+            self.note_abandoned(release);
+        }
+        self.next.attempt = None;
+        self.wanted_vector().is_some()
     }
 
     /// Goes on from a phase that has succeeded.
     fn leave(&mut self, attempt: &ReleaseAttempt, release: &Release) {
-        let id = &attempt.id;
-        let mut is_in_place = attempt.is_in_place;
-        if attempt.phase == Phase::Fetch {
-            is_in_place = self.goes_in_place(id, release);
-            if !self.pass_gates(attempt, release, is_in_place) {
-                return;
-            }
-            self.spare_adopted_stores(release);
-            self.ask_for_copy(id, release);
-        }
-        let Some(phase) = self.phase_after(attempt, release, is_in_place) else { return };
-        self.enter(id, phase, release, is_in_place);
+        let admitted = if attempt.phase == Phase::Fetch {
+            self.admit(attempt, release)
+        } else {
+            Some((attempt.clone(), release.clone()))
+        };
+        let Some((attempt, release)) = &admitted else { return };
+        let Some(phase) = self.phase_after(attempt, release) else { return };
+        let entered = self.enter(attempt, phase, release);
         match phase {
-            Phase::Update => self.install(id, release, self.way_of(release), false),
-            Phase::Settle if is_in_place => self.install(id, release, Way::Adjust, true),
-            Phase::Settle => self.install(id, release, self.way_of(release), true),
-            Phase::Done => self.next.remember(&release.vector, |done| done.has_run = true),
+            Phase::Settle if attempt.is_in_place => self.split_installation(release),
+            Phase::Update | Phase::Settle => _ = self.install_when_clear(&entered, release),
+            Phase::Done => {
+                self.next.remember(&release.vector, |done| done.has_run = true);
+                self.next.abandoned.clear();
+            }
             _ => {}
         }
     }
 
+    /// Returns the attempt and its release with all that their later phases need, if the vector may make its first change.
+    fn admit(&mut self, attempt: &ReleaseAttempt, release: &Release) -> Option<(ReleaseAttempt, Release)> {
+        if !self.pass_gates(attempt, release, self.goes_in_place(attempt, release))
+            || !self.await_migrations(attempt, release)
+        {
+            return None;
+        }
+        let inspection = self.inspect(attempt, release, true)?;
+        if !self.pass_impact(attempt, release, &inspection) {
+            return None;
+        }
+        let (mut attempt, release) = self.take_over(attempt, release, &inspection);
+        attempt.is_in_place = self.goes_in_place(&attempt, &release);
+        self.ask_for_copy(&attempt, &release);
+        Some((attempt, release))
+    }
+
+    /// Gives Flux the vector of an attempt, unless live objects have to change first. Returns whether it has.
+    fn install_when_clear(&mut self, attempt: &ReleaseAttempt, release: &Release) -> bool {
+        let way = self.way_of(release);
+        let cleared = self.clear_way(release, way);
+        let is_clearing = cleared.is_err();
+        match cleared {
+            Ok(precautions) => {
+                // The time that the pods of a store took to end is not Flux's.
+                self.enter(&ReleaseAttempt { is_clearing, ..attempt.clone() }, attempt.phase, release);
+                self.install(&attempt.id, release, way, precautions);
+            }
+            Err(awaited) => {
+                self.next.attempt = Some(ReleaseAttempt { is_clearing, ..attempt.clone() });
+                self.awaited_by_attempt = Some(awaited);
+            }
+        }
+        !is_clearing
+    }
+
     /// Returns the phase that follows the present one of `attempt` (D23, D55 to D58).
-    fn phase_after(&self, attempt: &ReleaseAttempt, release: &Release, is_in_place: bool) -> Option<Phase> {
+    fn phase_after(&self, attempt: &ReleaseAttempt, release: &Release) -> Option<Phase> {
+        let is_in_place = attempt.is_in_place;
         let migration = self.next_migration(release, is_in_place);
         let is_new_copy = !is_in_place && self.view.active() != Some(&attempt.id);
         Some(match attempt.phase {
@@ -193,11 +249,16 @@ impl Rules<'_> {
         (runs_migrations && succeeded < jobs).then_some(succeeded)
     }
 
+    fn has_run(&self, vector: &String) -> bool {
+        let is_in_history = self.view.stage.status.iter().any(|status| status.vector_history.contains(vector));
+        is_in_history || self.next.done(vector).is_some_and(|done| done.has_run)
+    }
+
     /// Returns how the vector of an attempt comes to be installed.
-    fn way_of(&self, release: &Release) -> Way {
-        let is_remembered = self.next.done(&release.vector).is_some_and(|done| done.has_run);
-        let is_in_history = self.view.stage.status.iter().any(|status| status.vector_history.contains(&release.vector));
-        if is_remembered || is_in_history {
+    pub(super) fn way_of(&self, release: &Release) -> Way {
+        if self.next.attempt.as_ref().is_some_and(|attempt| attempt.is_from_nothing) {
+            Way::First
+        } else if self.has_run(&release.vector) {
             Way::Again
         } else if self.next.active.is_some() {
             Way::Forward
@@ -206,26 +267,19 @@ impl Rules<'_> {
         }
     }
 
-    /// Leaves out the pins that would only restart the stores of an installation that is taken over (D24).
-    fn spare_adopted_stores(&mut self, release: &Release) {
-        if self.next.installed.is_none() && self.view.stage.value(&ADOPTED) == Some(true) {
-            self.next.adopted = release.plan.images.iter().filter(|pin| pin.only_pins_store).cloned().collect();
-        }
-    }
-
     /// Returns whether all of a vector is updated in place first: if it has no copy, is the first, or needs Helm (D59).
-    fn goes_in_place(&self, id: &str, release: &Release) -> bool {
-        if release.copy().is_none() {
+    fn goes_in_place(&self, attempt: &ReleaseAttempt, release: &Release) -> bool {
+        if release.copy().is_none() || attempt.is_from_nothing {
             return true;
         }
         // The active vector of a record that was lost runs side by side already.
-        if self.view.active() == Some(id) {
+        if self.view.active() == Some(&attempt.id) {
             return false;
         }
         self.next.active_release().is_none_or(|active| release.plan.needs_helm_for(&active.plan).is_some())
     }
 
-    fn enter(&mut self, id: &str, phase: Phase, release: &Release, is_in_place: bool) {
+    fn enter(&mut self, attempt: &ReleaseAttempt, phase: Phase, release: &Release) -> ReleaseAttempt {
         let since = self.draft.facts.now;
         let mut time = release.plan.timeout.as_signed_duration();
         // Flux may first finish its wait for the vector that it is still working on.
@@ -237,6 +291,6 @@ impl Rules<'_> {
         }
         let has_deadline = !matches!(phase, Phase::Verify | Phase::Drain | Phase::Done);
         let deadline = has_deadline.then(|| after(after(since, time), GRACE));
-        self.next.attempt = Some(ReleaseAttempt { id: id.into(), phase, since, deadline, is_in_place });
+        self.next.attempt.insert(ReleaseAttempt { phase, since, deadline, ..attempt.clone() }).clone()
     }
 }

@@ -19,9 +19,11 @@ const FLOORS_LAST: SignedDuration = SignedDuration::from_mins(5);
 const KEPT_AFTER_ABORT: SignedDuration = SignedDuration::from_mins(3);
 
 impl Rules<'_> {
-    pub(super) fn ask_for_copy(&mut self, vector: &str, release: &Release) {
+    pub(super) fn ask_for_copy(&mut self, attempt: &ReleaseAttempt, release: &Release) {
         let Some(copy) = release.copy() else { return };
-        let running = RunningCopy::for_attempt(self.next.copies.remove(&copy.id), release, vector, self.next.attempts);
+        let mut running =
+            RunningCopy::for_attempt(self.next.copies.remove(&copy.id), release, &attempt.id, self.next.attempts);
+        self.defer_autoscalers(&mut running, release, attempt.is_in_place);
         self.next.copies.insert(copy.id.clone(), running);
     }
 
@@ -36,6 +38,9 @@ impl Rules<'_> {
             running.is_started |= phase >= Some(Phase::Start);
             running.was_selected |= phase >= Some(Phase::Switch);
             self.scale(&mut running, phase);
+            self.stand_in_for_autoscalers(&mut running);
+            self.note_restarts(&mut running);
+            self.note_rotation(&mut running);
             if phase.is_some() || !running.served.is_empty() {
                 running.idle_since = None;
             } else if self.has_ended(&mut running, has_served) {

@@ -1,4 +1,4 @@
-//! Which vector the part that exists once has, and with which adjustments (D30, D35, D58).
+//! Which vector the part that exists once has, and with which adjustments (D30, D58).
 
 use konfidence_sdk_core::event::Severity;
 use konfidence_sdk_core::internal::list;
@@ -7,8 +7,9 @@ use konfidence_types::deployer::DeployerEvent::ObjectsKept;
 use super::Rules;
 use crate::deploy::adjustments::{Change, services};
 use crate::deploy::flux::Role;
+use crate::deploy::precautions::Precautions;
 use crate::deploy::progress::Progress;
-use crate::deploy::record::{Installed, Release, Way};
+use crate::deploy::record::{Installed, Phase, Release, Way};
 
 /// Maximum number of objects that are remembered as left behind.
 const MAX_LEFT_BEHIND: usize = 100;
@@ -22,21 +23,53 @@ impl Rules<'_> {
         }
     }
 
-    /// Installs the active vector again, unless it is installed. Without one, what is installed stays.
-    pub(super) fn return_to_active(&mut self) {
-        let installed = self.next.installed.as_ref().map(|installed| &installed.id);
-        let Some(id) = self.next.active.clone().filter(|active| installed != Some(active)) else { return };
-        if let Some(release) = self.next.releases.get(&id).cloned() {
-            self.install(&id, &release, Way::Return, release.copy().is_some());
+    /// Has Flux give the part that exists once this vector. The objects of its copy are left out, unless it goes in place first.
+    pub(super) fn install(&mut self, id: &str, release: &Release, way: Way, precautions: Precautions) {
+        self.note_left_behind(release);
+        self.note_dropped(release);
+        let goes_in_place =
+            way != Way::Return && self.next.attempt.as_ref().is_some_and(|it| it.phase == Phase::Update);
+        let is_split = release.copy().is_some() && !goes_in_place;
+        let adjustments = Change { view: self.view, record: &self.next, release, is_split, is_same: false }.next();
+        let attempt = self.next.attempts;
+        self.next.installed = Some(Installed { id: id.into(), attempt, way, ready_at: None, adjustments, precautions });
+    }
+
+    /// Takes the objects of its copy out of a vector that was installed in place.
+    pub(super) fn split_installation(&mut self, release: &Release) {
+        let adjustments =
+            Change { view: self.view, record: &self.next, release, is_split: true, is_same: false }.next();
+        if let Some(installed) = &mut self.next.installed {
+            installed.adjust(adjustments);
         }
     }
 
-    /// Has Flux give the part that exists once this vector. With `is_split`, the objects of its copy are left out there.
-    pub(super) fn install(&mut self, id: &str, release: &Release, way: Way, is_split: bool) {
-        self.note_left_behind(release);
-        let adjustments = Change { view: self.view, record: &self.next, release, is_split, is_same: false }.next();
-        self.next.installed =
-            Some(Installed { id: id.into(), attempt: self.next.attempts, way, ready_at: None, adjustments });
+    /// Notes the stateless objects that `release` lacks. Flux leaves those that are spared, and Helm those of a failed upgrade.
+    fn note_dropped(&mut self, release: &Release) {
+        if self.next.is_tending && !release.contents.is_empty() {
+            let had = self.next.installed_release().map(|installed| installed.contents.stateless.clone());
+            self.next.dropped.extend(had.into_iter().flatten().chain(self.next.spared.clone()));
+        }
+        self.next.dropped.retain(|name| !release.contents.has(name.title()));
+    }
+
+    /// Notes what an attempt that is given up has created before its migrations. Only the stateless objects are deleted.
+    pub(super) fn note_abandoned(&mut self, release: &Release) {
+        let Some(installed) = self.next.installed_release().filter(|it| !it.contents.is_empty()).cloned() else {
+            return;
+        };
+        let is_new =
+            |title: &str| !installed.contents.has(title) && !installed.plan.kept.iter().any(|kept| kept == title);
+        for name in release.contents.early.iter().filter(|name| is_new(name.title())) {
+            if release.contents.stateless.contains(name) && release.contents.store(name.title()).is_none() {
+                self.next.dropped.insert(name.clone());
+                self.next.is_tending = true;
+            } else if self.next.abandoned.len() < MAX_LEFT_BEHIND
+                && !release.contents.other_hooks.contains(name.title())
+            {
+                self.next.abandoned.insert(name.title().into());
+            }
+        }
     }
 
     /// Reports the objects that may hold data, and that `release` no longer has.

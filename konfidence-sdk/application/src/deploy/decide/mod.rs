@@ -2,52 +2,74 @@
 //!
 //! | file | decides |
 //! |---|---|
-//! | `attempt` | the next record: the phases of an attempt, its abort, and the return to the active vector |
+//! | `attempt` | the next record: the phases of an attempt, and its abort |
 //! | `gates` | whether an attempt may make its first change, and whether it may settle |
+//! | `impact` | whether what it does to the running objects stops it |
+//! | `migrations` | what follows from a migration that outlives its attempt |
 //! | `phases` | how far the present phase is, and what its failure means for a user |
 //! | `installation` | which vector is installed, and with which adjustments |
-//! | `copies` | the addresses, the replicas and the end of each copy |
+//! | `keeping` | what that leaves as it runs |
+//! | `clearing`, `chores` | the changes of live objects before an installation, and after it |
+//! | `looking` | how the rules read and change live objects |
+//! | `comeback` | the return to the active vector, and whether it has succeeded |
+//! | `copies`, `restarts` | the addresses, the replicas and the end of each copy; what else changes one that runs |
 //! | `objects` | the writes that make the objects of Flux what the stored record says |
-//! | `reports` | the conditions of each VectorDeployment |
+//! | `reports`, `remarks` | the conditions of each VectorDeployment |
 //!
 //! A report that a vector is not ready comes before the write that takes it away, and one that it is ready comes after the
 //! record has the evidence. So delivery never activates a vector that does not run.
 
 mod attempt;
+mod chores;
+mod clearing;
+mod comeback;
 mod copies;
 mod gates;
+mod impact;
 mod installation;
+mod keeping;
+mod looking;
+mod migrations;
 mod objects;
 mod phases;
+mod remarks;
 mod reports;
+mod restarts;
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 
 use konfidence_sdk_core::event::{Event, Severity};
 use konfidence_sdk_core::internal::deployers::Verdict;
 use konfidence_sdk_core::internal::deployers::{STYLE, write_id};
 use konfidence_sdk_core::internal::marks::{ABORTED, Abort, Marked};
-use konfidence_sdk_core::kernel::{Facts, Plan, Task};
-use konfidence_sdk_core::store::ObjectRef;
+use konfidence_sdk_core::kernel::{Decision, Facts, LiveChecks, Plan, Task};
+use konfidence_sdk_core::store::{ObjectRef, Version};
 use konfidence_types::deployer::DeployerEvent;
 use konfidence_types::deployer::DeployerReason::{InvalidLandscape, WriteRefused};
 
 use super::Applications;
+use super::live::{Look, ObjectName};
 use super::load::{Subject, View};
 use super::record::Record;
 use super::steps::{self, Action, Step, Write};
 
-pub(super) fn decide(facts: &Facts<'_, Applications>) -> Plan<Applications> {
+pub(super) fn decide(facts: &Facts<'_, Applications>) -> Decision<Applications> {
     let mut draft = Draft { facts, plan: Plan::default(), refusal: None };
     match &facts.snapshot.0 {
         Subject::Nothing => draft.plan.gone = true,
         Subject::Left(stored) => objects::leave(&mut draft, stored),
         Subject::Stage(view) => {
-            let next = view.stored.record.clone();
-            let mut rules = Rules { draft, view, next, events: Vec::new(), failure: None, holdup: None };
+            let mut rules = Rules::new(draft, view);
             rules.apply();
+            let missing = rules.missing.take();
+            if !missing.is_empty() {
+                return Err(LiveChecks(vec![missing]));
+            }
             draft = rules.draft;
         }
     }
-    draft.plan
+    Ok(draft.plan)
 }
 
 /// A plan in the making.
@@ -93,9 +115,33 @@ struct Rules<'a> {
     failure: Option<String>,
     /// What keeps the vector that the Stage asks for from going on.
     holdup: Option<Verdict>,
+    /// What the attempt, or a return, waits for before Flux is given its vector.
+    awaited_by_attempt: Option<String>,
+    awaited_by_return: Option<String>,
+    /// The reads of live objects that the snapshot lacks.
+    missing: RefCell<BTreeSet<Look>>,
+    /// The writes of live objects, and those objects.
+    changes: Vec<Step>,
+    changed: BTreeSet<ObjectName>,
 }
 
-impl Rules<'_> {
+impl<'a> Rules<'a> {
+    fn new(draft: Draft<'a>, view: &'a View) -> Self {
+        Self {
+            draft,
+            view,
+            next: view.stored.record.clone(),
+            events: Vec::new(),
+            failure: None,
+            holdup: None,
+            awaited_by_attempt: None,
+            awaited_by_return: None,
+            missing: RefCell::default(),
+            changes: Vec::new(),
+            changed: BTreeSet::new(),
+        }
+    }
+
     fn apply(&mut self) {
         let view = self.view;
         if let Some(hindrance) = &view.hindrance {
@@ -103,12 +149,18 @@ impl Rules<'_> {
             let (withdrawals, _) = self.reports();
             return self.draft.push([], withdrawals);
         }
+        // Its migrations have run on data that went with the namespace (D82).
+        if let Some(map) = view.stored.map.as_ref().filter(|_| view.is_record_outlived) {
+            let deletion = steps::write(Action::ForgetNamespace, Write::delete(&view.stored.key, Version::of(&**map)));
+            let deletion = self.draft.permitted([deletion]);
+            return self.draft.push([], deletion);
+        }
         self.advance();
         let moves_record = self.next != view.stored.record;
         let wanted = match self.failure.take() {
             _ if moves_record => vec![steps::write_record(&view.stored, &self.next).with_events(self.events.drain(..))],
             Some(reason) => vec![self.abort(reason)],
-            None => self.write_objects(),
+            None => self.write_objects().into_iter().chain(self.changes.drain(..)).collect(),
         };
         let writes = self.draft.permitted(wanted);
         if let Some(refusal) = self.draft.refusal.take() {

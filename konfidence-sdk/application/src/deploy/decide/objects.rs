@@ -13,8 +13,7 @@ use konfidence_types::Stage;
 use konfidence_types::delivery::DeliveredStage;
 use konfidence_types::deployer::DeployerEvent::ApplicationLeftRunning;
 use konfidence_types::deployer::DeployerReason::{FluxMissing, NameOccupied};
-use konfidence_types::deployer::{APPLICATION_MANAGER, APPLICATION_OBJECT, Kustomization, OciRepository, Workload};
-use konfidence_types::label::MANAGED_BY;
+use konfidence_types::deployer::{APPLICATION_OBJECT, Kustomization, OciRepository, Workload};
 
 use super::{Draft, Rules};
 use crate::deploy::copy;
@@ -114,10 +113,10 @@ pub(super) fn leave(draft: &mut Draft<'_>, stored: &Stored) {
         (None, Some(map)) => {
             writes.push(steps::write(Action::DeleteRecord, Write::delete(&stored.key, Version::of(&**map))));
         }
-        (Some((kind, object)), _) if !stored.record.is_left => {
+        (Some((kind, object)), _) if !stored.record.is_left && !stored.is_detaching() => {
             let mut record = Record { is_left: true, ..stored.record.clone() };
             writes.extend(restore_own_routes(&mut record, *kind, object, key.namespace()));
-            writes.push(steps::write_record(stored, &record).event(left_running(key, *kind)));
+            writes.push(steps::write_record(stored, &record).event(left_running(key)));
         }
         _ => {}
     }
@@ -140,16 +139,11 @@ fn restore_own_routes(record: &mut Record, kind: WorkloadKind, object: &Workload
     Some(steps::write(Action::Write(kind), workload::edit(kind, object, |object| slot.apply_to(object))))
 }
 
-/// Returns the warning that an application has outlived its Stage, with the commands that remove it (D30).
-fn left_running(key: &Key<DeliveredStage>, kind: WorkloadKind) -> Event {
-    let kubectl = format!("kubectl -n {} delete", key.namespace());
-    let flux = format!("`{kubectl} helmreleases,kustomizations,ocirepositories -l {MANAGED_BY}={APPLICATION_MANAGER}`");
-    let workloads = match kind {
-        WorkloadKind::HelmRelease => String::new(),
-        _ => format!(" and `{kubectl} all -l kustomize.toolkit.fluxcd.io/name={APPLICATION_OBJECT}`"),
-    };
+/// Returns the warning that an application has outlived its Stage, with the command that hands it back (D30).
+fn left_running(key: &Key<DeliveredStage>) -> Event {
+    let command = format!("konfidence detach stage/{} -n {}", key.name(), key.namespace());
     let note = format!(
-        "the Stage is gone, and its application keeps running; to remove that but not its data, run {flux}{workloads}"
+        "the Stage is gone, and its application keeps running; `{command}` hands it to plain Helm or kubectl, which can then remove it"
     );
     let stage = ObjectRef::named(&Key::<Stage>::new(key.namespace(), key.name()));
     STYLE.event(stage, Severity::Warning, ApplicationLeftRunning.as_str(), note)

@@ -4,6 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::internal::pods::cause;
 use konfidence_types::GoDuration;
 use konfidence_types::deployer::COPY_LABEL;
 use konfidence_types::extension::DRAIN_PERIOD;
@@ -11,13 +12,18 @@ use konfidence_types::extension::DRAIN_PERIOD;
 use super::Rules;
 use crate::deploy::copy::{RunningCopy, object_name};
 use crate::deploy::flux::{Role, suffix};
+use crate::deploy::live::PODS;
+use crate::deploy::precautions::StuckPods;
 use crate::deploy::progress::{Progress, Slot};
 use crate::deploy::record::{Phase, Release, ReleaseAttempt};
+use crate::object::Object;
 
 /// How long Flux may fail to apply the objects. A webhook may be down, but a missing right stays missing.
-const PATIENCE: SignedDuration = SignedDuration::from_secs(30);
+pub(super) const PATIENCE: SignedDuration = SignedDuration::from_secs(30);
 /// How long a Deployment may fail to create pods. The previous vector may still hold a part of the quota.
 const PATIENCE_WITH_PODS: SignedDuration = SignedDuration::from_secs(75);
+/// How long pods may take before the deployer looks for a cause, and the time between two such looks.
+const PATIENCE_BEFORE_LOOK: SignedDuration = SignedDuration::from_secs(10);
 /// How long pods that have lost their users go on running, unless the Stage names a time.
 const DRAIN: SignedDuration = SignedDuration::from_secs(30);
 
@@ -80,6 +86,7 @@ impl Rules<'_> {
                 unready(with_role(Role::Source).filter(|it| release.artifacts().contains(&it.wanted.digest)))
             }
             Phase::Stores | Phase::Migration(_) => unready(with_role(Role::Preparation)),
+            _ if attempt.is_clearing => Some(working(self.awaited_by_attempt.as_deref().unwrap_or_default())),
             Phase::Update | Phase::Switch | Phase::Settle => self.awaited_of_installation(),
             Phase::Prepare if running.is_none_or(|it| it.addresses.len() < it.copy().services.len()) => {
                 of_copy.or(Some(working("the Services of the vector have no addresses yet")))
@@ -102,7 +109,14 @@ impl Rules<'_> {
     fn awaited_of_installation(&self) -> Option<Awaited> {
         let adjusting =
             || (!self.has_last_adjustments()).then(|| working("the Services have yet to move to their pods"));
-        unready(self.view.slot(Role::Application)).or_else(adjusting)
+        let unready = unready(self.view.slot(Role::Application));
+        // Flux's verdict is about pods that are replaced, or about an object that is to be written again.
+        let [stored, next] =
+            [&self.view.stored.record, &self.next].map(|it| it.installed.as_ref().map(|it| it.precautions.stuck_pods));
+        if unready.is_some() && [stored, next].contains(&Some(StuckPods::Found)) {
+            return Some(working("pods of an earlier revision that cannot start are being replaced"));
+        }
+        unready.or_else(adjusting).or_else(|| self.leftover().map(|leftover| working(&leftover)))
     }
 
     /// Returns what the first Deployment of a copy waits for. One that cannot create its pods comes before the others.
@@ -127,7 +141,24 @@ impl Rules<'_> {
         Some((Progress::Retrying(why), Some(PATIENCE_WITH_PODS)))
     }
 
-    pub(super) fn describe_failure(&self, attempt: &ReleaseAttempt, release: &Release, why: &str) -> String {
+    /// Returns why a pod that the present phase has started does not run, once that phase has lasted for a while.
+    pub(super) fn failing_pod(&mut self, attempt: &ReleaseAttempt) -> Option<String> {
+        let starts_pods =
+            matches!(attempt.phase, Phase::Stores | Phase::Migration(_) | Phase::Update | Phase::Start | Phase::Settle);
+        if !starts_pods || !self.has_come(after(attempt.since, PATIENCE_BEFORE_LOOK)) || !self.has_access() {
+            return None;
+        }
+        self.draft.plan.wake_at(after(self.draft.facts.now, PATIENCE_BEFORE_LOOK));
+        // Times of objects have no fraction of a second.
+        let began = attempt.since.as_second();
+        let is_new =
+            |pod: &&Object| pod.created().is_some_and(|time| time.as_second() >= began) && !pod.is_being_deleted();
+        let mut failing = self.live(PODS).iter().filter(is_new).filter_map(|pod| Some((pod, cause(pod.status())?)));
+        failing.next().map(|(pod, cause)| foreign(&format!("the pod {} {cause}", pod.name())))
+    }
+
+    pub(super) fn describe_failure(&mut self, attempt: &ReleaseAttempt, release: &Release, why: &str) -> String {
+        let why = self.failing_pod(attempt).map_or(why.to_owned(), |pod| format!("{pod}; {why}"));
         let kubectl = format!("kubectl -n {}", self.draft.facts.key.namespace());
         let hook = if release.plan.chart.is_some() {
             format!(", and for a hook `{kubectl} logs job/NAME`")

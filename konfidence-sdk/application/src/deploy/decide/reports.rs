@@ -9,7 +9,8 @@ use konfidence_types::delivery::{ReleaseStep, VectorDeployment};
 use konfidence_types::deployer::DeployerEvent;
 use konfidence_types::deployer::DeployerReason::{
     self, Deploying, DeploymentStalled, FluxMissing, InvalidLandscape, InvalidVector, Migrating, NameOccupied,
-    Preparing, Replaced, Returning, Starting, Superseded, UpdateFailed, Updating, VectorDeployed, WriteRefused,
+    Preparing, Replaced, ReturnFailed, Returning, Starting, Superseded, UpdateFailed, Updating, VectorDeployed,
+    WriteRefused,
 };
 use kube::core::ResourceExt;
 
@@ -18,7 +19,7 @@ use super::phases::FETCHING;
 use crate::deploy::copy::{RunningCopy, object_name};
 use crate::deploy::flux::Role;
 use crate::deploy::progress::{Progress, Slot};
-use crate::deploy::record::{Installed, Phase, ReleaseAttempt, Way};
+use crate::deploy::record::{Comeback, Installed, Phase, ReleaseAttempt, Way};
 use crate::deploy::results;
 use crate::deploy::steps::{self, Action, Step, Write};
 
@@ -51,10 +52,12 @@ impl Rules<'_> {
         }
         notes.stall(READY, needs_user(reason));
         self.note_step(&mut notes, &id);
+        self.note_remarks(&mut notes, &id);
 
         let mut status = deployment.status.clone().unwrap_or_default();
         status.conditions = notes.conditions;
         status.capacity = self.capacity(&id);
+        status.displaced_by = self.next.displaced_by.clone().filter(|_| self.next.active.as_ref() == Some(&id));
         if let Some(release) =
             self.next.releases.get(&id).filter(|_| is_deployed && status.deployment_results.is_none())
         {
@@ -101,6 +104,14 @@ impl Rules<'_> {
     /// Returns the reason and the message of `VectorDeployed` for the vector with this id.
     fn verdict(&mut self, id: &str) -> Verdict {
         let is_current = self.view.current().as_deref() == Some(id);
+        if let Some(comeback) = self
+            .next
+            .comeback
+            .as_ref()
+            .filter(|_| self.next.active.as_deref() == Some(id) && self.view.hindrance.is_none())
+        {
+            return self.verdict_on_return(comeback);
+        }
         if let Some(holdup) = self.holdup.as_ref().filter(|_| is_current || self.view.hindrance.is_some()) {
             return holdup.clone();
         }
@@ -128,6 +139,15 @@ impl Rules<'_> {
         }
     }
 
+    fn verdict_on_return(&self, comeback: &Comeback) -> Verdict {
+        if let Some(failure) = &comeback.failure {
+            return (ReturnFailed, failure.clone());
+        }
+        let awaited = self.awaited_by_return.clone().or_else(|| self.leftover());
+        let awaited = awaited.unwrap_or_else(|| "Flux applies it once it has ended its wait for the other".into());
+        (Returning, format!("the application returns to this vector: {awaited}"))
+    }
+
     fn verdict_on_attempt(&mut self, attempt: &ReleaseAttempt) -> Verdict {
         let Some(release) = self.next.releases.get(&attempt.id).cloned() else { return (Deploying, String::new()) };
         if let Some(running) = self.next.copy_of(&release).filter(|_| attempt.phase >= Phase::Verify) {
@@ -138,6 +158,7 @@ impl Rules<'_> {
         }
         let (reason, doing) = match attempt.phase {
             Phase::Fetch => (Deploying, FETCHING.to_owned()),
+            Phase::Update if let Some(awaited) = self.awaited_by_attempt.clone() => (Updating, awaited),
             Phase::Stores if !attempt.is_in_place => (Preparing, "new stores and accounts are being created".into()),
             Phase::Stores => (Migrating, "what the migrations need is being created".into()),
             Phase::Migration(index) => (Migrating, format!("the migration {} runs", release.migration(index))),
@@ -157,6 +178,9 @@ impl Rules<'_> {
         let is_stored = self.view.stored.record.attempt.as_ref() == Some(attempt);
         match is_stored.then(|| self.progress_of(attempt, &release)) {
             Some(Progress::Retrying(why) | Progress::Failed(why)) => (reason, format!("{doing}: {why}")),
+            Some(Progress::Working(_)) if let Some(pod) = self.failing_pod(attempt) => {
+                (reason, format!("{doing}: {pod}"))
+            }
             _ => (reason, doing),
         }
     }
@@ -180,16 +204,11 @@ impl Rules<'_> {
         let is_stored = self.view.stored.record.installed.as_ref().is_some_and(|stored| stored.id == installed.id);
         let slot = self.view.slot(Role::Application).filter(|_| is_stored);
         let was_ready = installed.is_ready() && installed.ready_at == slot.and_then(Slot::stamp);
-        let is_returning = installed.way == Way::Return && !installed.is_ready();
         match slot.map_or(Progress::Working("it is being installed again".into()), Slot::progress) {
             Progress::Ready | Progress::Working(_) if was_ready || installed.way == Way::Adjust => {
                 (VectorDeployed, "the application runs this vector".into())
             }
             Progress::Failed(why) => (DeploymentStalled, format!("{why}; remove the cause, or push another vector")),
-            Progress::Ready | Progress::Working(_) if is_returning => {
-                (Returning, "the application returns to this vector, once Flux has ended its wait for the other".into())
-            }
-            Progress::Retrying(why) if is_returning => (Returning, why),
             Progress::Working(why) | Progress::Retrying(why) => (Deploying, why),
             Progress::Ready => (Deploying, "Flux has just reported on it".into()),
         }
@@ -199,6 +218,13 @@ impl Rules<'_> {
 fn needs_user(reason: DeployerReason) -> bool {
     matches!(
         reason,
-        DeploymentStalled | FluxMissing | InvalidLandscape | InvalidVector | NameOccupied | UpdateFailed | WriteRefused
+        DeploymentStalled
+            | FluxMissing
+            | InvalidLandscape
+            | InvalidVector
+            | NameOccupied
+            | ReturnFailed
+            | UpdateFailed
+            | WriteRefused
     )
 }

@@ -1,9 +1,14 @@
 //! The domain `application`: the deployer's built-in way. It is an entry of its own, so that an installation with templates
 //! alone gets none of its watches and rights.
 
+mod impersonation;
+
+use std::sync::Arc;
+
 use konfidence_kube::process::Controller;
 use konfidence_sdk::application::{Applications, Settings};
 
+use self::impersonation::Impersonation;
 use super::deployer::vectors;
 use super::{Assemble, Context, Entry, Parts};
 use crate::arguments::namespace_name;
@@ -24,7 +29,10 @@ impl Assemble for Flags {
             settings.namespace.clone_from(namespace);
         }
         let applications = vectors(context).into_iter().fold(Applications::new(settings), Applications::with_vectors);
-        parts.run(context.tethered(Controller::new(applications.clone())));
+        let own = Arc::new(Impersonation::default());
+        let controller = Controller::new(applications.clone().with_live_objects(own.clone()));
+        let controller = controller.beside(async move |store, _| _ = own.client.set(store.client().clone()));
+        parts.run(context.tethered(controller));
         parts.explain_keys(applications);
     }
 }

@@ -1,0 +1,75 @@
+//! The comparison of a first release with the installation that runs, in the stage's own cluster (D24).
+
+use std::collections::BTreeSet;
+
+use k8s_openapi::api::core::v1::Secret;
+use serde::Deserialize;
+
+use crate::config::{Config, Stage};
+use crate::deploy::live::{LiveError, LiveObjects, Look, ObjectName, SECRETS, Survey, is_ours};
+use crate::impact::{Effect, Finding, StoredStage, has_unknown};
+use crate::object::{Content, Object};
+use crate::preflight::{Adoption, compared_objects};
+use crate::stage::RenderedStage;
+
+const REMEDY: &str = "put into the files what should stay";
+
+/// Returns what the first release of the Stage `name` would lose. `workloads` has the live ones.
+pub(super) async fn losses(
+    port: &dyn LiveObjects,
+    name: &str,
+    wanted: &StoredStage,
+    workloads: &[&Object],
+) -> Result<Vec<Finding>, LiveError> {
+    let Some(stage) = as_rendered(name, wanted) else { return Ok(Vec::new()) };
+    let config = compared_objects(&stage).filter(|object| !object.is_workload());
+    let mut looks: BTreeSet<_> = config.map(|object| Look::Get(ObjectName::of(object))).collect();
+    looks.extend(stage.is_chart().then_some(Look::List(SECRETS)));
+    let mut survey = Survey::default();
+    survey.take(port, stage.namespace(), &looks).await?;
+
+    let mut losses = Vec::new();
+    for object in compared_objects(&stage) {
+        let title = object.title();
+        // An earlier attempt may have created it for its migrations.
+        let running = survey.all().chain(workloads.iter().copied()).find(|it| it.title() == title && !is_ours(it));
+        let mut adoption = Adoption::default();
+        if let Some(running) = running {
+            adoption.compare_object(&stage, object, running);
+        }
+        losses.extend(adoption.losses.iter().map(|loss| finding(&title, loss)));
+    }
+    let listed = survey.seen.get(&Look::List(SECRETS)).into_iter().flatten();
+    let is_release = |secret: &&Object| secret.label("owner") == Some("helm");
+    let sources: Vec<_> = listed.clone().filter(|secret| !is_release(secret)).filter_map(typed).collect();
+    for release in listed.filter(is_release).filter(|secret| secret.label("status") == Some("deployed")) {
+        let mut adoption = Adoption::default();
+        if typed(release).is_some_and(|stored| adoption.compare_release(&stage, &stored, &sources).is_ok()) {
+            let title = format!("Helm release {}", release.label("name").unwrap_or_default());
+            losses.extend(adoption.losses.iter().map(|loss| finding(&title, &format!("is taken over, and {loss}"))));
+        }
+    }
+    Ok(losses)
+}
+
+fn typed(secret: &Object) -> Option<Secret> {
+    Secret::deserialize(secret.json()).ok()
+}
+
+fn finding(object: &str, loss: &str) -> Finding {
+    Finding::new(Effect::EndangersData, object, "", loss.strip_prefix(object).unwrap_or(loss).trim_start(), REMEDY)
+}
+
+/// Returns the stage as `push` had it, as far as its stored form shows that.
+fn as_rendered(name: &str, stored: &StoredStage) -> Option<RenderedStage> {
+    let config = Config { stages: vec![(name.into(), Stage::default())], ..Config::default() };
+    let mut stage = RenderedStage::empty(&config, name).ok()?;
+    stage.plan = stored.plan.clone();
+    stage.objects.clone_from(&stored.objects);
+    for object in &mut stage.objects {
+        if has_unknown(object.json()) || stored.plan.layout.generated.contains(&object.title()) {
+            object.content = Content::FromCluster;
+        }
+    }
+    Some(stage)
+}

@@ -1,0 +1,185 @@
+//! The look at a stage before the first change of a vector: its objects, the live ones, and a dry run (D72).
+//!
+//! It runs in the background while Flux fetches the vector. What stops a release comes from the live objects, and what is only
+//! shown from the stored vectors, since those have no defaults. Without the live objects, all comes from the stored vectors.
+
+mod adoption;
+mod trial;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures::future::join_all;
+use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::deployers::source::{VectorSource, open};
+use konfidence_sdk_core::registry::Reference;
+use konfidence_sdk_core::store::Key;
+use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::deployer::COPY_LABEL;
+
+use super::contents::Contents;
+use super::live::{
+    Access, CLAIMS, DAEMON_SETS, DEPLOYMENTS, LiveError, LiveObjects, Look, ObjectName, SERVICES, STATEFUL_SETS,
+    Survey, is_ours,
+};
+use super::record::Release;
+use crate::format::{self, Pin, StagePlan};
+use crate::impact::{Direction, Finding, Impact, Store, StoredStage};
+use crate::object::{Kind, Object};
+
+/// An effect of this domain.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Inspect {
+    /// Tells the attempt from every other.
+    pub(super) attempt: String,
+    pub(super) stage: Key<DeliveredStage>,
+    pub(super) project: String,
+    pub(super) wanted: Release,
+    /// The installed vector, and then the active one if the record lacks its contents, each with its id.
+    pub(super) earlier: Vec<(String, Release)>,
+    pub(super) direction: Direction,
+    /// Whether Flux has installed nothing in the namespace.
+    pub(super) is_first: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Inspection {
+    pub(super) access: Access,
+    pub(super) contents: Contents,
+    /// Those of the earlier vectors that could be read, by their id.
+    pub(super) earlier: BTreeMap<String, Contents>,
+    pub(super) impact: Impact,
+    /// What a first release takes from the installation that runs.
+    pub(super) losses: Vec<Finding>,
+    /// The new stores that take the place of others, as `KIND NAME`.
+    pub(super) successors: BTreeSet<String>,
+    /// The objects of a chart that change, and of which the command `helm` may own fields.
+    pub(super) of_helm: BTreeSet<ObjectName>,
+    /// The pins that would only restart the stores that a first release takes over (D24).
+    pub(super) adopted: Vec<Pin>,
+    /// Whether the namespace is known to have no workload and no claim of the application.
+    pub(super) is_empty: bool,
+}
+
+impl Inspect {
+    /// Fails if another attempt may succeed.
+    pub(super) async fn run(
+        self,
+        source: Option<VectorSource>,
+        port: Option<Arc<dyn LiveObjects>>,
+    ) -> Result<Arc<Inspection>, String> {
+        let unreadable = |error: LiveError| format!("the objects that run cannot be read: {}", foreign(&error.message));
+        let earlier = join_all(self.earlier.iter().map(|(_, release)| self.read(source.as_ref(), release)));
+        let (wanted, earlier, survey) =
+            futures::join!(self.read(source.as_ref(), &self.wanted), earlier, self.survey(port.as_deref()));
+        let (wanted, contents) = wanted?;
+        let survey = survey.map_err(unreadable)?;
+
+        // A registry may have dropped an old vector, which must not keep a new one out.
+        let running = earlier.first().and_then(|read| read.as_ref().ok()).map(|(stage, _)| stage);
+        let mut inspection = Inspection { access: survey.access, contents, ..Inspection::default() };
+        for ((id, _), read) in self.earlier.iter().zip(&earlier) {
+            inspection.earlier.extend(read.as_ref().ok().map(|(_, contents)| (id.clone(), contents.clone())));
+        }
+        inspection.impact = Impact::between(running, &wanted, self.direction);
+        if let Some(port) = port.as_deref().filter(|_| survey.access == Access::Granted) {
+            self.compare_live(port, &survey, running, &wanted, &mut inspection).await.map_err(unreadable)?;
+        } else if let Some(running) = running {
+            let before = Store::all(&running.installed().collect::<Vec<_>>(), Some(&running.plan));
+            inspection.successors = successors(&before, &inspection.contents);
+        }
+        Ok(Arc::new(inspection))
+    }
+
+    async fn read(&self, source: Option<&VectorSource>, release: &Release) -> Result<(StoredStage, Contents), String> {
+        let scheme = if release.is_http { "http" } else { "https" };
+        let reference = format!("{scheme}://{}/{}@{}", release.parent, release.name, release.digest);
+        let reference: Reference = reference.parse().map_err(|why| format!("{reference}: {why}"))?;
+        let (registry, keyring) = open(source, &reference, &self.project, self.stage.namespace())?;
+        let read = format::read_parts(registry, &keyring, &reference, self.stage.name()).await;
+        let (_, mut parts) = read.map_err(|failure| foreign(&failure.with_flag_remedy()))?;
+        let stage = StoredStage::new(release.plan.clone(), std::mem::take(&mut parts.objects));
+        let contents = Contents::of(&stage, &parts);
+        Ok((stage, contents))
+    }
+
+    async fn survey(&self, port: Option<&dyn LiveObjects>) -> Result<Survey, LiveError> {
+        let mut survey = Survey::default();
+        let looks = [CLAIMS, DAEMON_SETS, DEPLOYMENTS, SERVICES, STATEFUL_SETS].map(Look::List);
+        match port {
+            Some(port) => survey.take(port, self.stage.namespace(), &looks.into()).await?,
+            None => survey.access = Access::NotOffered,
+        }
+        Ok(survey)
+    }
+
+    async fn compare_live(
+        &self,
+        port: &dyn LiveObjects,
+        survey: &Survey,
+        running: Option<&StoredStage>,
+        wanted: &StoredStage,
+        inspection: &mut Inspection,
+    ) -> Result<(), LiveError> {
+        let all: Vec<_> = survey.all().collect();
+        let titles: BTreeSet<_> = wanted.objects.iter().map(Object::title).collect();
+        let belongs = |object: &&Object| {
+            titles.contains(&object.title()) || belongs_to(object, &all, &wanted.plan, &inspection.contents)
+        };
+        let live: Vec<_> = all.iter().copied().filter(belongs).collect();
+        let earlier_plan = self.earlier.first().map(|(_, release)| &release.plan);
+        let of_live = Impact::of(live.iter().copied(), earlier_plan, wanted, self.direction).findings;
+
+        let mut findings = std::mem::take(&mut inspection.impact.findings);
+        findings.retain(|finding| running.is_some() && !finding.stops());
+        findings.extend(of_live.into_iter().filter(|finding| running.is_none() || finding.stops()));
+        let tried = trial::run(port, running, wanted, &live, self.direction).await?;
+        // The server may name another field for the same mistake.
+        let is_news = |finding: &Finding| {
+            !findings.iter().any(|known| known.object == finding.object && known.effect <= finding.effect)
+        };
+        let news: Vec<_> = tried.findings.into_iter().filter(is_news).collect();
+        inspection.impact = Impact::from_findings([findings, news].concat());
+        inspection.of_helm = tried.of_helm;
+
+        let not_stopped: Vec<_> = live.iter().copied().filter(|object| !object.is_stopped()).collect();
+        inspection.successors = successors(&Store::all(&not_stopped, None), &inspection.contents);
+        if self.is_first {
+            let has_copy = all.iter().any(|object| object.label(COPY_LABEL).is_some());
+            inspection.is_empty = !has_copy && live.iter().all(|object| object.is(Kind::Service));
+            let is_run = |pin: &&Pin| live.iter().any(|store| store.is_store() && store.images.contains(&pin.from));
+            inspection.adopted =
+                wanted.plan.images.iter().filter(|pin| pin.only_pins_store).filter(is_run).cloned().collect();
+            inspection.losses = adoption::losses(port, self.stage.name(), wanted, &live).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether a live object that the vector lacks is of the application, or is a database in the way of one of its stores.
+///
+/// A copy is not, because it has other names and no data. `all` are the live objects.
+pub(super) fn belongs_to(object: &Object, all: &[&Object], plan: &StagePlan, contents: &Contents) -> bool {
+    let release = object.annotation("meta.helm.sh/release-name");
+    if object.label("kustomize.toolkit.fluxcd.io/name").is_some_and(|owner| super::copy::id_of(owner).is_some()) {
+        return false;
+    }
+    if is_ours(object) || plan.chart.as_ref().is_some_and(|chart| release == Some(&chart.release)) {
+        return true;
+    }
+    object.is_database() && {
+        let foreign = Store::of(object, all, None);
+        let mut databases = contents.stores.iter().filter(|store| store.is_database);
+        databases.any(|store| store.shared_claim(&foreign).is_some() || store.shared_service(&foreign).is_some())
+    }
+}
+
+/// Returns the stores of `contents` that do not run, and take the place of one that does.
+fn successors(running: &[Store], contents: &Contents) -> BTreeSet<String> {
+    let replaced: Vec<_> = running.iter().filter(|store| !contents.has(&store.title)).collect();
+    let added = contents.stores.iter().filter(|store| running.iter().all(|other| other.title != store.title));
+    added
+        .filter(|store| replaced.iter().any(|earlier| store.succeeds(earlier)))
+        .map(|store| store.title.clone())
+        .collect()
+}

@@ -1,0 +1,163 @@
+//! The writes of live objects. Flux makes all others; these are the ones that no manifest can express.
+
+use serde_json::{Value, json};
+
+use super::{LiveRequest, LiveVerb, ObjectName};
+use crate::deploy::flux::{KEEP_IN_FLUX, KEEP_IN_HELM};
+use crate::object::json::{items, text};
+use crate::object::{Object, STOPPED};
+
+/// Marks an object that has Flux's and Helm's annotations to keep it from us, and only for a while.
+const SPARED: &str = "konfidence.cloud/spared";
+/// With the value `disabled`, Flux does not apply the object.
+const RECONCILE: &str = "kustomize.toolkit.fluxcd.io/reconcile";
+/// The field managers of the command `helm`, of Flux's Helm, and of a replica count until an autoscaler takes it.
+const HELM: &str = "helm";
+const HELM_IN_FLUX: &str = "helm-controller";
+const HANDOVER: &str = "konfidence-handover";
+
+/// One conditional write.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Change {
+    pub(in crate::deploy) object: ObjectName,
+    /// What it does, as a verb.
+    pub(in crate::deploy) purpose: &'static str,
+    verb: LiveVerb,
+}
+
+impl Object {
+    pub(in crate::deploy) fn is_spared(&self) -> bool {
+        self.annotation(SPARED).is_some()
+    }
+
+    /// Returns whether something other than our passing mark keeps Flux or Helm from deleting it.
+    pub(in crate::deploy) fn is_kept_for_good(&self) -> bool {
+        let has = |(name, value): (&str, &str)| self.annotation(name).or(self.label(name)) == Some(value);
+        !self.is_spared() && (has(KEEP_IN_FLUX) || has(KEEP_IN_HELM))
+    }
+
+    /// Returns whether the command `helm` owns some of its fields.
+    pub(in crate::deploy) fn has_fields_of_helm(&self) -> bool {
+        has_manager(self, HELM)
+    }
+}
+
+fn has_manager(object: &Object, manager: &str) -> bool {
+    items(&object.json()["metadata"]["managedFields"]).iter().any(|entry| entry["manager"] == manager)
+}
+
+impl Change {
+    fn patch(purpose: &'static str, object: &Object, mut patch: Value) -> Self {
+        patch["metadata"]["resourceVersion"] = object.json()["metadata"]["resourceVersion"].clone();
+        Self { object: ObjectName::of(object), purpose, verb: LiveVerb::Patch(patch) }
+    }
+
+    pub(in crate::deploy) fn delete(object: &Object) -> Self {
+        let [uid, version] = ["uid", "resourceVersion"].map(|field| text(&object.json()["metadata"][field]).to_owned());
+        Self { object: ObjectName::of(object), purpose: "delete", verb: LiveVerb::Delete(uid, version) }
+    }
+
+    /// Keeps Flux and Helm from deleting an object that the next release lacks. Both read that from the live object.
+    pub(in crate::deploy) fn spare(object: &Object) -> Self {
+        let marks = json!({SPARED: "true", KEEP_IN_FLUX.0: KEEP_IN_FLUX.1, KEEP_IN_HELM.0: KEEP_IN_HELM.1});
+        Self::patch("mark", object, json!({"metadata": {"annotations": marks}}))
+    }
+
+    pub(in crate::deploy) fn unmark(object: &Object) -> Self {
+        let marks = json!({SPARED: null, KEEP_IN_FLUX.0: null, KEEP_IN_HELM.0: null});
+        Self::patch("unmark", object, json!({"metadata": {"annotations": marks}}))
+    }
+
+    /// Scales a store to zero. The same write keeps its claims, and notes on the object what it had.
+    pub(in crate::deploy) fn stop(store: &Object) -> Self {
+        let mut had = json!({"replicas": store.pods.replicas.unwrap_or(1)});
+        let mut spec = json!({"replicas": 0});
+        if store.json()["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"] == "Delete" {
+            had["persistentVolumeClaimRetentionPolicy"] = json!({"whenScaled": "Delete"});
+            spec["persistentVolumeClaimRetentionPolicy"] = json!({"whenScaled": "Retain"});
+        }
+        let had = store.annotation(STOPPED).map_or(had.to_string(), str::to_owned);
+        Self::patch(
+            "stop",
+            store,
+            json!({"metadata": {"annotations": {STOPPED: had, RECONCILE: "disabled"}}, "spec": spec}),
+        )
+    }
+
+    /// Undoes [`stop`](Self::stop). Files without `replicas` would leave the store at zero.
+    pub(in crate::deploy) fn resume(store: &Object) -> Self {
+        let had: Value = serde_json::from_str(store.annotation(STOPPED).unwrap_or_default()).unwrap_or_default();
+        let mut spec = json!({"replicas": had["replicas"].as_u64().unwrap_or(1)});
+        if had["persistentVolumeClaimRetentionPolicy"]["whenScaled"] == "Delete" {
+            spec["persistentVolumeClaimRetentionPolicy"] = json!({"whenScaled": "Delete"});
+        }
+        Self::patch(
+            "resume",
+            store,
+            json!({"metadata": {"annotations": {STOPPED: null, RECONCILE: null}}, "spec": spec}),
+        )
+    }
+
+    /// Gives a Deployment the strategy `Recreate`. An apply on the server cannot, because it keeps the defaults of the other.
+    pub(in crate::deploy) fn recreate(deployment: &Object) -> Self {
+        Self::patch(
+            "set the strategy of",
+            deployment,
+            json!({"spec": {"strategy": {"type": "Recreate", "rollingUpdate": null}}}),
+        )
+    }
+
+    pub(in crate::deploy) fn scale(deployment: &Object, replicas: i32) -> Self {
+        Self::patch("scale", deployment, json!({"spec": {"replicas": replicas}}))
+    }
+
+    /// Has another manager hold the replica count, unless one does. A field that its only manager drops is reset.
+    pub(in crate::deploy) fn hold_count(workload: &Object) -> Option<Self> {
+        let metadata =
+            json!({"name": workload.name(), "resourceVersion": workload.json()["metadata"]["resourceVersion"]});
+        let spec = json!({"replicas": workload.pods.replicas?});
+        let count = json!({"apiVersion": workload.api_version(), "kind": workload.kind_name(), "metadata": metadata, "spec": spec});
+        let verb = LiveVerb::Apply(count, HANDOVER);
+        (!has_manager(workload, HANDOVER)).then(|| Self {
+            object: ObjectName::of(workload),
+            purpose: "hold the count of",
+            verb,
+        })
+    }
+
+    /// Gives Flux the fields that the command `helm` owns. Otherwise a field that the chart drops would stay for ever.
+    pub(in crate::deploy) fn take_from_helm(object: &Object) -> Self {
+        let mut entries = Vec::<Value>::new();
+        for entry in items(&object.json()["metadata"]["managedFields"]) {
+            let mut entry = entry.clone();
+            if entry["manager"] == HELM {
+                entry["manager"] = HELM_IN_FLUX.into();
+            }
+            let is_twin =
+                |other: &&mut Value| ["manager", "operation", "subresource"].iter().all(|key| other[key] == entry[key]);
+            match entries.iter_mut().find(is_twin).filter(|twin| twin["manager"] == HELM_IN_FLUX) {
+                Some(twin) => unite(&mut twin["fieldsV1"], &entry["fieldsV1"]),
+                None => entries.push(entry),
+            }
+        }
+        Self::patch("take over", object, json!({"metadata": {"managedFields": entries}}))
+    }
+
+    pub(in crate::deploy) fn request(&self, namespace: &str) -> LiveRequest {
+        self.object.request(namespace, self.verb.clone())
+    }
+
+    /// Identifies it among the writes that the server has refused.
+    pub(in crate::deploy) fn id(&self) -> String {
+        format!("{} {}", self.purpose, self.object)
+    }
+}
+
+fn unite(fields: &mut Value, others: &Value) {
+    for (name, other) in others.as_object().into_iter().flatten() {
+        match fields.get_mut(name) {
+            Some(field) => unite(field, other),
+            None => fields[name] = other.clone(),
+        }
+    }
+}

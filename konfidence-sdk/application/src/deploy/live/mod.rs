@@ -1,0 +1,164 @@
+//! The objects that run in a stage's namespace. The deployer reads and changes them as the account that Flux applies them as (D74).
+//!
+//! No cache has them, so they are read only while a release or a return is under way. A rule asks for a [`Look`], the kernel
+//! has it taken as a live check, and the decision is made again. Every [`Change`] is conditional on the version that was read.
+
+mod change;
+mod port;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use futures::future::join_all;
+use konfidence_types::deployer::APPLICATION_OBJECT;
+use kube::core::ApiResource;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+pub(super) use self::change::Change;
+pub use self::port::{LiveError, LiveObjects, LiveRequest, LiveVerb};
+use crate::object::Object;
+use crate::object::json::items;
+
+/// The API version and the name of a kind that is listed.
+pub(super) type Listed = (&'static str, &'static str);
+
+pub(super) const CLAIMS: Listed = ("v1", "PersistentVolumeClaim");
+pub(super) const DAEMON_SETS: Listed = ("apps/v1", "DaemonSet");
+pub(super) const DEPLOYMENTS: Listed = ("apps/v1", "Deployment");
+pub(super) const JOBS: Listed = ("batch/v1", "Job");
+pub(super) const PODS: Listed = ("v1", "Pod");
+pub(super) const SECRETS: Listed = ("v1", "Secret");
+pub(super) const SERVICES: Listed = ("v1", "Service");
+pub(super) const STATEFUL_SETS: Listed = ("apps/v1", "StatefulSet");
+
+/// An object of the stage's namespace, as `API-VERSION KIND NAME`.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[serde(transparent)]
+pub struct ObjectName(String);
+
+/// One read.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Look {
+    List(Listed),
+    Get(ObjectName),
+}
+
+/// Whether the objects can be read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Access {
+    /// No request has been refused.
+    #[default]
+    Granted,
+    /// The namespace lacks the grant.
+    Denied,
+    /// The program has given the domain no [`LiveObjects`].
+    NotOffered,
+    /// The server has no workloads, as that of `konfidence dev`.
+    NothingRuns,
+}
+
+/// What has been read for one decision.
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    pub(super) access: Access,
+    pub(super) seen: BTreeMap<Look, Vec<Object>>,
+}
+
+impl ObjectName {
+    pub(super) fn new((api_version, kind): (&str, &str), name: &str) -> Self {
+        Self(format!("{api_version} {kind} {name}"))
+    }
+
+    pub(super) fn of(object: &Object) -> Self {
+        Self::new((object.api_version(), object.kind_name()), object.name())
+    }
+
+    /// Returns `KIND NAME`.
+    pub(super) fn title(&self) -> &str {
+        self.0.split_once(' ').map_or("", |(_, title)| title)
+    }
+
+    pub(super) fn kind(&self) -> &str {
+        self.title().split_once(' ').map_or("", |(kind, _)| kind)
+    }
+
+    pub(super) fn name(&self) -> &str {
+        self.title().split_once(' ').map_or("", |(_, name)| name)
+    }
+
+    fn resource(&self) -> ApiResource {
+        let api_version = self.0.split(' ').next().unwrap_or_default();
+        Object::new(json!({"apiVersion": api_version, "kind": self.kind()}), "").resource()
+    }
+
+    pub(super) fn request(&self, namespace: &str, verb: LiveVerb) -> LiveRequest {
+        LiveRequest::new(namespace, self.resource(), self.name(), verb)
+    }
+}
+
+impl fmt::Display for ObjectName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.title())
+    }
+}
+
+impl Survey {
+    /// Takes `looks` side by side.
+    ///
+    /// # Errors
+    /// If the server gives no certain answer.
+    pub(super) async fn take(
+        &mut self,
+        port: &dyn LiveObjects,
+        namespace: &str,
+        looks: &BTreeSet<Look>,
+    ) -> Result<(), LiveError> {
+        let requests: Vec<_> = looks.iter().map(|look| request(look, namespace)).collect();
+        let answers = join_all(requests.iter().map(|request| port.send(request))).await;
+        for ((look, request), answer) in looks.iter().zip(&requests).zip(answers) {
+            let found = match (look, answer) {
+                (Look::List(_), Ok(list)) => items(&list["items"]).to_vec(),
+                (Look::Get(_), Ok(object)) => vec![object],
+                (_, Err(error)) if !matches!(error.code, 403 | 404) => return Err(error),
+                (Look::List(listed), Err(error)) => {
+                    if error.code == 403 && self.access == Access::Granted {
+                        self.access = Access::Denied;
+                    } else if error.code == 404 && *listed == STATEFUL_SETS {
+                        self.access = Access::NothingRuns;
+                    }
+                    Vec::new()
+                }
+                // What the account may not read, Flux cannot have applied.
+                (Look::Get(_), Err(_)) => Vec::new(),
+            };
+            let objects = found.into_iter().map(|mut object| {
+                // The items of a list lack their type.
+                object["apiVersion"] = request.resource.api_version.as_str().into();
+                object["kind"] = request.resource.kind.as_str().into();
+                Object::new(object, "")
+            });
+            self.seen.insert(look.clone(), objects.collect());
+        }
+        Ok(())
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &Object> {
+        self.seen.values().flatten()
+    }
+}
+
+fn request(look: &Look, namespace: &str) -> LiveRequest {
+    match look {
+        Look::List(listed) => ObjectName::new(*listed, "").request(namespace, LiveVerb::List),
+        Look::Get(name) => name.request(namespace, LiveVerb::Get),
+    }
+}
+
+/// Returns whether one of our objects of Flux has applied `object`.
+pub(super) fn is_ours(object: &Object) -> bool {
+    let owners = ["helm.toolkit.fluxcd.io/name", "kustomize.toolkit.fluxcd.io/name"].map(|label| object.label(label));
+    let is_our_name =
+        |name: &str| name.strip_prefix(APPLICATION_OBJECT).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'));
+    owners.into_iter().flatten().any(is_our_name)
+}

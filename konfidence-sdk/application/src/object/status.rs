@@ -1,0 +1,67 @@
+//! What the status of a live pod, workload or Job says.
+
+use jiff::Timestamp;
+use serde_json::Value;
+
+use super::Object;
+use super::json::items;
+
+impl Object {
+    pub(crate) fn status(&self) -> &Value {
+        &self.json["status"]
+    }
+
+    pub(crate) fn created(&self) -> Option<Timestamp> {
+        self.json["metadata"]["creationTimestamp"].as_str()?.parse().ok()
+    }
+
+    pub(crate) fn is_being_deleted(&self) -> bool {
+        !self.json["metadata"]["deletionTimestamp"].is_null()
+    }
+
+    /// Returns whether its condition of this type is true.
+    pub(crate) fn holds(&self, type_: &str) -> bool {
+        items(&self.status()["conditions"]).iter().any(|it| it["type"] == type_ && it["status"] == "True")
+    }
+
+    /// Returns whether the controller of a workload has seen its present spec.
+    pub(crate) fn is_observed(&self) -> bool {
+        self.status()["observedGeneration"].as_i64() >= self.json["metadata"]["generation"].as_i64()
+    }
+
+    /// Returns whether all containers of a pod have ended for good.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.status()["phase"] == "Succeeded" || self.status()["phase"] == "Failed"
+    }
+
+    /// Returns whether any container of a pod has ever run.
+    pub(crate) fn has_run(&self) -> bool {
+        let mut containers =
+            ["initContainerStatuses", "containerStatuses"].iter().flat_map(|list| items(&self.status()[list]));
+        containers.any(|it| {
+            it["state"].get("running").or(it["state"].get("terminated")).is_some()
+                || it["restartCount"].as_i64() > Some(0)
+        })
+    }
+
+    /// Returns whether the first container of a pod runs `image`, and is ready or has not failed so far.
+    pub(crate) fn runs(&self, image: &str) -> bool {
+        let main = &self.json["spec"]["containers"][0];
+        let status = items(&self.status()["containerStatuses"]).iter().find(|status| status["name"] == main["name"]);
+        let is_well = |status: &Value| {
+            status["ready"] == true || (status["state"].get("running").is_some() && status["restartCount"] == 0)
+        };
+        main["image"] == image && status.is_some_and(is_well)
+    }
+
+    /// Returns the ConfigMaps, Secrets and the account that a pod, or the pods of a workload, use, as `KIND NAME`.
+    pub(crate) fn needs(&self) -> Vec<String> {
+        let spec = &self.json["spec"];
+        let mut pod = spec.pointer("/template/spec").unwrap_or(spec).clone();
+        let mut needs = Vec::from_iter(pod["serviceAccountName"].as_str().map(|name| format!("ServiceAccount {name}")));
+        super::visit_config_names(&mut pod, &mut |kind, name| {
+            needs.extend(name.as_str().map(|name| format!("{kind:?} {name}")));
+        });
+        needs
+    }
+}

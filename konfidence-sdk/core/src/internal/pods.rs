@@ -1,0 +1,27 @@
+//! What the status of a pod says to a user who cannot look at it.
+
+use serde_json::Value;
+
+/// Returns why the pod with this `status` does not run. It quotes no log, because a log may contain secrets.
+pub fn cause(status: &Value) -> Option<String> {
+    let all = |field: &str| status[field].as_array().into_iter().flatten();
+    let said =
+        |it: &Value| ["reason", "message"].iter().filter_map(|field| it[field].as_str()).collect::<Vec<_>>().join(": ");
+    if let Some(it) = all("conditions").find(|it| it["type"] == "PodScheduled" && it["status"] == "False") {
+        return Some(format!("has no node ({})", said(it)));
+    }
+    all("initContainerStatuses").chain(all("containerStatuses")).filter(|it| it["ready"] != true).find_map(
+        |container| {
+            let (name, waiting) = (container["name"].as_str()?, &container["state"]["waiting"]);
+            let ended = container["state"].get("terminated").unwrap_or(&container["lastState"]["terminated"]);
+            match (ended["exitCode"].as_i64(), waiting["reason"].as_str()) {
+                (Some(code @ 1..), _) => {
+                    let reason = ended["reason"].as_str().unwrap_or("Error");
+                    Some(format!("fails: its container {name} has ended with the exit code {code} ({reason})"))
+                }
+                (_, None | Some("ContainerCreating" | "PodInitializing")) => None,
+                _ => Some(format!("cannot start its container {name} ({})", said(waiting))),
+            }
+        },
+    )
+}

@@ -1,0 +1,279 @@
+//! Edits that endanger data, and the way back from them.
+
+use konfidence_types::delivery::VectorDeployment;
+use konfidence_types::deployer::{HelmRelease, Kustomization};
+
+use super::NOTHING;
+use super::flux::{Landscape, MIGRATING, chart};
+use crate::releases::world::*;
+
+const SHOP: &str = "
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {resources: {requests: {storage: 1}}}}
+---
+{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {template: {spec: {
+  containers: [{name: it, image: 'postgres:16', args: [fine]}], volumes: [{persistentVolumeClaim: {claimName: data}}]}}}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: config-a}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: front}, spec: {selector: {app: web}}}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {template: {metadata: {labels: {app: web}}, spec: {
+  containers: [{name: it, image: web}], volumes: [{configMap: {name: config-a}}]}}}}
+";
+const IMAGE: &str = "/spec/template/spec/containers/0/image";
+
+/// Returns a landscape that runs the shop as version 1 with these fields of its plan.
+fn shop(fields: &str) -> Landscape {
+    let mut landscape = Landscape::new();
+    landscape.world.live = Some(landscape.cluster.clone());
+    landscape.world.restart();
+    landscape.files = SHOP.into();
+    landscape.push(1, fields);
+    landscape
+}
+
+fn edit(landscape: &mut Landscape, edits: &[(&str, &str)]) {
+    landscape.files = edits.iter().fold(SHOP.into(), |files, (old, new)| files.replace(old, new));
+}
+
+fn accept(landscape: &mut Landscape, hash: Option<&str>) -> Vec<String> {
+    let message = landscape.ready();
+    let hash = hash.unwrap_or_else(|| &message.split_once("--accept ").unwrap().1[..8]);
+    block_on(landscape.world.policies.retry_accepting(&prod(), None, hash, "anna")).unwrap();
+    landscape.wait(60)
+}
+
+fn reported(landscape: &Landscape) -> String {
+    json!(landscape.world.all::<VectorDeployment>()).to_string()
+}
+
+/// D72, D73, D75, D78, D90, D91
+#[test]
+fn no_edit_costs_data_if_the_controllers_are_killed_after_any_write() {
+    let edits = [
+        ("name: db}", "name: pg}"),
+        ("name: web}", "name: site}"),
+        ("config-a", "config-b"),
+        ("storage: 1", "storage: 2"),
+    ];
+    for (failing, stores, front) in [("", "db=0 pg=1", "site=1"), ("2 all", "db=1 pg=0", "web=1")] {
+        for writes in 0.. {
+            let mut landscape = shop("");
+            edit(&mut landscape, &edits);
+            assert_eq!(landscape.push(2, ""), NOTHING);
+            (landscape.failing, *landscape.world.invariants.fuse.lock().unwrap()) = (failing, Some(writes));
+            accept(&mut landscape, None);
+            let cluster = landscape.cluster.clone();
+            let shown = ["StatefulSet", "Deployment"].map(|kind| cluster.show(kind, "/spec/replicas"));
+            assert_eq!(shown, [stores, front], "killed after {writes} writes");
+            assert_eq!(
+                cluster.show("ConfigMap", "/metadata/annotations/konfidence.cloud~1spared").matches("=null").count(),
+                1
+            );
+            assert_has(&landscape.world.condition::<Stage>("prod", "Serving"), "True/InPlace");
+            let requests = cluster.state().requests;
+            landscape.world.restart();
+            landscape.wait(HOUR);
+            assert_eq!(cluster.state().requests, requests, "a request at rest");
+            if landscape.world.invariants.fuse.lock().unwrap().is_some() {
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn d73_an_acceptance_counts_for_its_findings_and_a_rollback_needs_none() {
+    let mut landscape = shop("");
+    edit(&mut landscape, &[("name: db}", "name: pg}")]);
+    landscape.push(2, MIGRATING);
+    assert_has(&landscape.ready(), "StatefulSet pg replaces StatefulSet db, and shares its claim data");
+    assert_eq!(accept(&mut landscape, Some("bbbbbbbb")), NOTHING);
+    assert_eq!(accept(&mut landscape, None).len(), 4);
+    assert_has(&landscape.world.get::<Kustomization>("konfidence-stores"), r#"{"kind":"StatefulSet","name":"pg"}"#);
+    landscape.world.roll_back();
+    landscape.wait(60);
+    assert_eq!((landscape.active(), landscape.cluster.show("StatefulSet", "/spec/replicas")), (1, "db=1 pg=0".into()));
+}
+
+#[test]
+fn d72_a_dry_run_refuses_only_for_a_right_or_a_fixed_field_and_quotes_nothing() {
+    let mut landscape = shop("");
+    for (version, refusal, is_refused) in [
+        (2, (403, "cannot patch resource hunter2"), true),
+        (3, (422, "hunter2: field is immutable"), true),
+        (4, (422, "hunter2 is odd"), false),
+    ] {
+        edit(&mut landscape, &[("image: web", "image: other")]);
+        landscape.cluster.state().refusal = Some(refusal);
+        assert_eq!(landscape.push(version, "").is_empty(), is_refused);
+        assert!(!reported(&landscape).contains("hunter2") && !landscape.ready().contains("--accept"));
+    }
+}
+
+#[test]
+fn d74_without_the_grant_the_stored_vectors_decide_and_no_store_is_replaced() {
+    let mut landscape = shop("");
+    landscape.cluster.state().is_denied = true;
+    edit(&mut landscape, &[("name: db}", "name: pg}")]);
+    assert_eq!(landscape.push(2, ""), NOTHING);
+    assert_has(&landscape.ready(), "--setup-only");
+    edit(&mut landscape, &[("storage: 1", "storage: 2")]);
+    landscape.failing = "3 all";
+    assert_eq!(landscape.push(3, ""), ["3 all", "1 all"]);
+    assert_has(&landscape.world.condition::<Stage>("prod", "Serving"), "True/InPlace");
+    assert_has(&reported(&landscape), "stored vectors alone");
+}
+
+#[test]
+fn d24_the_deployer_compares_an_installation_that_it_takes_over() {
+    let mut landscape = Landscape::new();
+    landscape.world.live = Some(landscape.cluster.clone());
+    landscape.world.restart();
+    landscape.cluster.state().put(yaml(
+        "kind: Deployment, metadata: {name: web}, spec: {template: {spec: {containers: [{env: [{name: TOKEN}]}]}}}",
+    ));
+    landscape.files = SHOP.into();
+    assert_eq!(landscape.push(1, ""), NOTHING);
+    assert_has(&landscape.ready(), "Deployment web has the variable TOKEN");
+}
+
+#[test]
+fn d77_a_database_keeps_its_digest_and_other_workloads_follow_their_tags() {
+    let pins = |digest: &str| {
+        let pin =
+            |image: &str| format!("{{from: '{image}', to: '{image}@{digest}', onlyPinsStore: {}}}", image != "web");
+        format!("images: [{}, {}]", pin("postgres:16"), pin("web"))
+    };
+    for is_denied in [false, true] {
+        let mut landscape = shop(&pins("a"));
+        landscape.cluster.state().is_denied = is_denied;
+        landscape.push(2, &pins("b"));
+        landscape.push(3, &pins("c"));
+        assert_eq!(
+            ["StatefulSet", "Deployment"].map(|kind| landscape.cluster.show(kind, IMAGE)),
+            ["db=postgres:16@a", "web=web@c"]
+        );
+        assert_has(&reported(&landscape), "although its tag has moved");
+    }
+}
+
+#[test]
+fn d91_d92_a_database_returns_only_if_its_new_image_has_not_started() {
+    for (arguments, image) in [("fine", "postgres:17"), ("typo", "postgres:16")] {
+        let mut landscape = shop("");
+        edit(&mut landscape, &[("postgres:16", "postgres:17"), ("fine", arguments), ("image: web", "image: bad")]);
+        landscape.failing = "2 all";
+        landscape.push(2, "");
+        assert_eq!(landscape.cluster.show("StatefulSet", IMAGE), format!("db={image}"));
+        assert_eq!(landscape.cluster.show("Deployment", IMAGE), "web=web");
+        assert_eq!(reported(&landscape).contains("ReturnIncomplete"), arguments == "fine");
+    }
+}
+
+#[test]
+fn d92_a_pod_that_crashes_with_an_outdated_revision_is_deleted() {
+    let mut landscape = shop("");
+    edit(&mut landscape, &[("fine", "typo")]);
+    (landscape.failing, landscape.hanging) = ("2 all", "1 all");
+    landscape.push(2, "");
+    landscape.cluster.apply(
+        &landscape.world.get::<Kustomization>("konfidence"),
+        &[yaml(SHOP.split("---").nth(1).unwrap().trim().strip_prefix('{').unwrap().strip_suffix('}').unwrap())],
+    );
+    landscape.wait(10);
+    assert_has(&landscape.cluster.show("Pod", "/spec/containers/0/args/0"), "db-0=fine");
+}
+
+#[test]
+fn d90_d93_helm_does_not_roll_back_a_store_and_config_hooks_return() {
+    let hook =
+        "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: early, annotations: {helm.sh/hook: pre-upgrade}}}";
+    let mut landscape = Landscape::new();
+    let mut upgrade = |version, files: String| {
+        landscape.files = files + hook;
+        landscape.push(version, &chart(version, "shop"));
+        landscape.world.get::<HelmRelease>("konfidence")["spec"]["upgrade"].clone()
+    };
+    upgrade(1, SHOP.into());
+    assert!(upgrade(2, SHOP.replace("image: web", "image: other"))["remediation"].is_object());
+    let delicate = upgrade(3, SHOP.replace("fine", "better"));
+    assert!(delicate["remediation"].is_null() && delicate["serverSideApply"] == "enabled");
+    landscape.world.roll_back();
+    assert_eq!(landscape.wait(60), ["2 chart"]);
+    assert_has(&landscape.world.get::<HelmRelease>("konfidence"), r#""kind":"Job|Pod""#);
+}
+
+#[test]
+fn d94_a_return_that_fails_or_is_suspended_says_so_and_names_what_runs() {
+    let mut landscape = shop("");
+    landscape.hanging = "2 all";
+    landscape.push(2, "");
+    (landscape.failing, landscape.hanging) = ("1 all", "");
+    landscape.world.abort().unwrap();
+    landscape.wait(60);
+    assert!(
+        ["ReturnFailed", r#""displacedBy":"registry.example/bakery/vector:2""#]
+            .iter()
+            .all(|it| reported(&landscape).contains(it))
+    );
+    landscape.world.write::<Kustomization>("konfidence", yaml("spec: {suspend: true}"));
+    landscape.wait(1);
+    assert_has(&reported(&landscape), "resume kustomization konfidence");
+    landscape.failing = "";
+    landscape.world.write::<Kustomization>("konfidence", yaml("spec: {suspend: false}"));
+    landscape.wait(60);
+    assert!(!reported(&landscape).contains("displacedBy"));
+}
+
+#[test]
+fn d79_a_migration_that_outlives_its_timeout_is_awaited_unless_it_never_started() {
+    for has_started in [true, false] {
+        let mut landscape = shop("");
+        landscape.hanging = "2 migration-1";
+        landscape.push(2, MIGRATING);
+        let name = format!(
+            "first{}",
+            landscape.world.get::<Kustomization>("konfidence-migration")["spec"]["nameSuffix"].as_str().unwrap()
+        );
+        let mut job = json!({"kind": "Job", "metadata": {"name": name}, "status": {"failed": u8::from(has_started)}});
+        landscape.cluster.state().put(job.clone());
+        landscape.wait(HOUR);
+        assert_eq!(landscape.cluster.show("Job", "").is_empty(), !has_started);
+        landscape.hanging = "";
+        landscape.world.retry().unwrap();
+        if has_started {
+            assert_eq!(landscape.wait(HOUR), NOTHING);
+            assert_has(&reported(&landscape), &format!("delete job {name}"));
+            job["status"]["conditions"] = json!([{"type": "Complete", "status": "True"}]);
+            landscape.cluster.state().put(job);
+        }
+        assert_eq!(landscape.wait(60).contains(&"2 migration-1".into()), !has_started);
+        assert_eq!(landscape.active(), 2);
+    }
+}
+
+#[test]
+fn d76_flux_waits_for_no_claim_if_one_has_no_starting_pod() {
+    let mut landscape = shop("");
+    assert!(landscape.world.get::<Kustomization>("konfidence")["spec"]["healthCheckExprs"].is_null());
+    landscape.files += "---\n{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: backups}}";
+    landscape.push(2, "");
+    assert_has(
+        &landscape.world.get::<Kustomization>("konfidence")["spec"]["healthCheckExprs"],
+        "PersistentVolumeClaim",
+    );
+}
+
+#[test]
+fn d82_an_emptied_namespace_gets_its_migrations_again() {
+    let mut landscape = shop(MIGRATING);
+    landscape.world.down.push("application");
+    landscape.world.delete::<Kustomization>("konfidence");
+    landscape
+        .world
+        .delete::<k8s_openapi::api::core::v1::ConfigMap>(&format!("{}.application", landscape.world.namespace));
+    landscape.cluster.state().objects.clear();
+    landscape.world.down.pop();
+    assert_eq!(landscape.wait(60), ["1 stores", "1 migration-1", "1 migration-2", "1 all"]);
+}
