@@ -168,6 +168,10 @@ vocabulary! {
         HostRefused,
         /// `True`: the application's own Services lead to the pods of one vector, beside which others may run.
         SideBySide,
+        /// `False`: the application has not returned to the active vector, or does not work there (D97).
+        ReturnFailed,
+        /// `False`: the active vector has begun to fail a check while a candidate runs beside it (D98).
+        CheckFailing,
     }
 }
 

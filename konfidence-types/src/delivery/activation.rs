@@ -84,6 +84,10 @@ pub struct VectorActivationStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 262_144))]
     pub readings: Option<String>,
+    /// The same for the checks of this vector after a return to it, and while a candidate runs beside it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 262_144))]
+    pub readings_as_active: Option<String>,
 }
 
 impl VectorActivation {

@@ -10,6 +10,7 @@
 //! in [`gateway`](crate::gateway).
 
 mod activation;
+mod answering;
 mod checked;
 mod deployment;
 mod migration;
@@ -27,6 +28,8 @@ pub use activation::{
     ActivationPlan, RoutedStep, VectorActivation, VectorActivationSpec, VectorActivationStatus, WarmRoute,
 };
 #[doc(hidden)]
+pub use answering::listed_as_answering;
+#[doc(hidden)]
 pub use checked::{Checked, Unusable};
 pub use deployment::{
     ArtifactDeploymentRef, DeploymentResult, DeploymentResults, HTTP_SERVICE, Ingress, IngressPort, MAX_COMPONENTS,
@@ -35,7 +38,10 @@ pub use deployment::{
 pub use migration::{
     ArtifactDeployment, ArtifactDeploymentSpec, VectorMigration, VectorMigrationSpec, VectorMigrationStatus,
 };
-pub use reason::{ActivationPhase, ActivationReason, DeliveryEvent, DeploymentReason, ReleaseStep, TargetReason};
+pub use reason::{
+    ActivationPhase, ActivationReason, AnsweringReason, CheckingReason, DeliveryEvent, DeploymentReason, ReleaseStep,
+    ReturnReason, TargetReason,
+};
 pub use record::{
     ActiveVector, DeliveredStage, DeliveredStageSpec, DeliveredStageStatus, GatewayRef, KeptVector, MAX_RULES,
 };
@@ -90,6 +96,11 @@ pub mod condition_type {
     pub const REMARKS: &str = "Remarks";
     /// Stage: whether the application has returned to its active vector, after another one had replaced that (D95).
     pub const RETURNED: &str = "Returned";
+    /// Stage: the active vector of its application does not answer alone. The message is no sentence, but the vectors that may
+    /// answer as a JSON array, which [`Stage::answering`](crate::Stage::answering) reads (D96).
+    pub const ANSWERING: &str = "Answering";
+    /// Stage: the `http` checks of its policy are to run against the active vector of its application (D95, D98).
+    pub const CHECKING: &str = "Checking";
     /// Stage: the active vector cannot take requests while another one is on its way (R97).
     pub const ACTIVE_VECTOR_DOWN: &str = "ActiveVectorDown";
     /// Stage: the deployer reports a failure with this reason, and has not given up (R99).

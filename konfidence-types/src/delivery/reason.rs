@@ -128,6 +128,38 @@ vocabulary! {
 }
 
 vocabulary! {
+    /// Reasons of `Returned` on a Stage (D95).
+    ReturnReason {
+        /// `False`: the application goes back to an earlier vector, or that is being verified.
+        Returning,
+        /// `False`: it has not gone back, or does not work there. The message has the cause and the remedy.
+        ReturnFailed,
+        /// `True`: the vector is ready, and has passed the `http` checks of the policy.
+        Verified,
+    }
+}
+
+vocabulary! {
+    /// Reasons of `Answering` on a Stage (D96).
+    AnsweringReason {
+        /// One vector answers, and it is not the active one.
+        AnotherVector,
+        /// A request may reach any of several vectors.
+        SeveralVectors,
+    }
+}
+
+vocabulary! {
+    /// Reasons of `Checking` on a Stage.
+    CheckingReason {
+        /// The application has returned to the active vector (D95).
+        Return,
+        /// A candidate runs beside the active vector (D98).
+        SideBySide,
+    }
+}
+
+vocabulary! {
     /// Reasons of `Ready` that Konfidence writes on a VectorDeployment in assisted mode.
     DeploymentReason {
         /// `Ready=True`: the vector is deployed, and its Services are the results.
@@ -178,5 +210,7 @@ vocabulary! {
         IngressAnnotationIgnored,
         /// Any object, warning: the API server refuses a write for good (R76).
         WriteRefused,
+        /// Stage, warning: the return of its application has failed (D97).
+        ReturnFailed,
     }
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::load::{Read, policies_of, stages_of};
 use super::snapshot::Policy;
-use super::{Policies, StageName, Unit};
+use super::{Policies, StageName, Unit, active};
 use crate::indexes::{
     CONFIGS_BY_SOURCE_STAGE, CONFIGS_BY_SOURCE_TEMPLATE, LANDSCAPES_BY_NAMESPACE, PROMOTIONS_BY_TARGET,
     RECORDS_BY_STAGE,
@@ -154,7 +154,10 @@ async fn names_of(read: &Read<'_>, namespace: &str, stage: &str) -> Result<Vec<S
 
 async fn by_activation(read: &Read<'_>, changed: &Changed<VectorActivation>) -> Found {
     let Some(activation) = changed.readable() else { return Ok(Keys::new()) };
-    Ok(names_of(read, changed.key.namespace(), &activation.spec.stage).await?.into_iter().map(Unit::Stage).collect())
+    let stages = names_of(read, changed.key.namespace(), &activation.spec.stage).await?;
+    let has_readings = activation.status.as_ref().is_some_and(|status| status.readings_as_active.is_some());
+    let of_active = stages.iter().filter(|_| has_readings).cloned().map(Unit::ActiveVector);
+    Ok(stages.iter().cloned().map(Unit::Stage).chain(of_active).collect())
 }
 
 async fn by_stage(read: &Read<'_>, changed: &Changed<Stage>) -> Found {
@@ -169,6 +172,9 @@ async fn by_stage(read: &Read<'_>, changed: &Changed<Stage>) -> Found {
             units.insert(Unit::Policy(Key::of(&*policy)));
         }
         units.extend(targets_of(read, Query::within(project).by(CONFIGS_BY_SOURCE_STAGE, stage.to_string())).await?);
+        if changed.readable().is_some_and(|it| active::concerns(it)) {
+            units.insert(Unit::ActiveVector(stage.clone()));
+        }
         units.insert(Unit::Stage(stage));
     }
     Ok(units)

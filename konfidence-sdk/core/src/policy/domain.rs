@@ -33,6 +33,8 @@ pub enum Unit {
     Policy(Key<StagePolicy>),
     /// The list of policies on the Namespace of a project.
     Project(String),
+    /// The checks of the active vector of a Stage with a pushed application.
+    ActiveVector(StageName),
 }
 
 impl fmt::Display for Unit {
@@ -41,6 +43,7 @@ impl fmt::Display for Unit {
             Self::Stage(stage) => write!(f, "Stage {stage} of {}", stage.project),
             Self::Policy(key) => write!(f, "StagePolicy {key}"),
             Self::Project(project) => write!(f, "policies of {project}"),
+            Self::ActiveVector(stage) => write!(f, "active vector of Stage {stage} of {}", stage.project),
         }
     }
 }
@@ -48,7 +51,7 @@ impl fmt::Display for Unit {
 impl DomainKey for Unit {
     fn tenant(&self) -> &str {
         match self {
-            Self::Stage(stage) => &stage.project,
+            Self::Stage(stage) | Self::ActiveVector(stage) => &stage.project,
             Self::Policy(key) => key.namespace(),
             Self::Project(project) => project,
         }
@@ -67,10 +70,12 @@ impl Domain for Policies {
 
     async fn load(&self, read: &Reader<'_, Self::Store>, unit: &Unit, memory: &Memory) -> Result<Snapshot, StoreError> {
         let mut snapshot = load::load(read, unit).await?.examined(&self.checks);
-        if let Subject::Stage(view) = &mut snapshot.0
-            && !read.is_dry_run()
-            && let Some(run) = view.run()
-        {
+        let running = match &mut snapshot.0 {
+            Subject::Stage(view) => view.run().map(|run| (run, view)),
+            Subject::ActiveVector(view) => view.active_run().map(|run| (run, view)),
+            _ => None,
+        };
+        if let Some((run, view)) = running.filter(|_| !read.is_dry_run()) {
             view.evidence = if view.is_remote() {
                 Evidence::from_agent(&run, view.readings.as_deref())
             } else {
@@ -108,7 +113,7 @@ impl Domain for Policies {
     }
 
     fn decided(memory: &mut Memory, snapshot: &Snapshot, _: Timestamp) {
-        if let Subject::Stage(view) = &snapshot.0 {
+        if let Subject::Stage(view) | Subject::ActiveVector(view) = &snapshot.0 {
             memory.retain(&view.evidence);
         }
     }

@@ -14,7 +14,7 @@ use super::affected::{POLICIES_BY_LANDSCAPE, POLICIES_BY_UPSTREAM};
 use super::progress::PROGRESS;
 use super::records::Records;
 use super::snapshot::{LIFTED_BY, Policy, StageView};
-use super::{PolicyStore, StageName, Unit, mistakes};
+use super::{PolicyStore, StageName, Unit, active, mistakes};
 use crate::indexes::PROMOTIONS_BY_TARGET;
 use crate::internal::marks::{GUARDED, MARK, Marked};
 use crate::internal::stages::namespace_of;
@@ -38,10 +38,12 @@ impl Snapshot {
         let is_remote = |stage: &Arc<Stage>| stage.has(&CLUSTER);
         match &mut self.0 {
             // An agent has servers of its own.
-            Subject::Stage(view) if view.is_remote() => {}
+            Subject::Stage(view) | Subject::ActiveVector(view) if view.is_remote() => {}
             Subject::Policy(view)
                 if view.stages.as_ref().is_some_and(|it| !it.is_empty() && it.iter().all(is_remote)) => {}
-            Subject::Stage(view) => view.policies.iter_mut().for_each(|policy| checks.examine(policy)),
+            Subject::Stage(view) | Subject::ActiveVector(view) => {
+                view.policies.iter_mut().for_each(|policy| checks.examine(policy));
+            }
             Subject::Policy(view) => checks.examine(&mut view.policy),
             _ => {}
         }
@@ -53,6 +55,8 @@ impl Snapshot {
 pub(super) enum Subject {
     Nothing,
     Stage(Box<StageView>),
+    /// A Stage, for the checks of its active vector.
+    ActiveVector(Box<StageView>),
     /// The records of a Stage that does not exist, or of an Order.
     Records(Records),
     Policy(Box<PolicyView>),
@@ -76,6 +80,9 @@ pub(super) async fn load(read: &Read<'_>, unit: &Unit) -> Result<Snapshot, Store
             Some(view) => Subject::Stage(Box::new(view)),
             None => Subject::Records(Records::load(read, &name.project, name.to_string()).await?),
         },
+        Unit::ActiveVector(name) => {
+            active::load(read, name).await?.map_or(Subject::Nothing, |view| Subject::ActiveVector(Box::new(view)))
+        }
         Unit::Policy(key) => {
             let policy = match read.get(key).await? {
                 Seen::Found(policy) => Policy::of(&policy),

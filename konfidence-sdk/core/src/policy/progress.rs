@@ -181,6 +181,7 @@ impl StageView {
             destinations: vec!["[0-9]+".into()],
             owner: (namespace.clone(), controller_reference(&*self.stage)),
             namespace,
+            slows_down: false,
         }
     }
 

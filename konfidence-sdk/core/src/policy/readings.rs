@@ -1,12 +1,13 @@
 //! The checks of rollouts in an agent's cluster: a third domain of the kernel, which takes their readings and judges nothing
 //! (L20). The policies on the hub act on them.
 
+use std::fmt;
 use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_types::Stage;
-use konfidence_types::delivery::VectorActivation;
+use konfidence_types::delivery::{VectorActivation, VectorActivationStatus};
 use konfidence_types::policy::{Job, Outcome};
 
 use super::checks::remote::{REFRESH, Stored};
@@ -15,10 +16,12 @@ use super::records::Records;
 use super::snapshot::StageView;
 use super::{Action, Checks, Memory, Probe, Reading, StageName};
 use crate::clock::after;
+use crate::internal::active_checks::ACTIVE_CHECKS;
+use crate::internal::marks::Marked;
 use crate::kernel::ApiVerb::{Create, Get};
 use crate::kernel::{
-    Background, CheckResult, Decision, Domain, Facts, Failure, KindUse, KindVisitor, NoCheck, Plan, Reader, Step,
-    Write, controller_reference, domain_store, keys,
+    Background, CheckResult, Decision, Domain, DomainKey, Facts, Failure, KindUse, KindVisitor, NoCheck, Plan, Reader,
+    Step, Write, controller_reference, domain_store, keys,
 };
 use crate::store::{Key, StoreError};
 
@@ -31,7 +34,7 @@ domain_store! {
 #[derive(Clone, Debug, Default)]
 pub struct Readings {
     checks: Checks,
-    background: Background<Key<Stage>>,
+    background: Background<ReadingKey>,
 }
 
 impl Readings {
@@ -41,7 +44,34 @@ impl Readings {
     }
 }
 
-/// A Stage in a step or in its watch.
+/// One of the two runs that a Stage can have at the same time.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ReadingKey {
+    stage: Key<Stage>,
+    /// Whether it is that of the active vector (D95, D98), and not that of a step or a watch.
+    is_of_active: bool,
+}
+
+impl ReadingKey {
+    /// Returns the field in which the readings of the run are stored.
+    fn field<'a>(&self, status: &'a mut VectorActivationStatus) -> &'a mut Option<String> {
+        if self.is_of_active { &mut status.readings_as_active } else { &mut status.readings }
+    }
+}
+
+impl fmt::Display for ReadingKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", if self.is_of_active { "active vector of " } else { "" }, self.stage)
+    }
+}
+
+impl DomainKey for ReadingKey {
+    fn tenant(&self) -> &str {
+        self.stage.tenant()
+    }
+}
+
+/// A Stage in a step or in its watch, or one whose active vector is checked.
 #[derive(Debug)]
 pub struct ReadingSnapshot {
     activation: Arc<VectorActivation>,
@@ -54,7 +84,7 @@ pub struct ReadingSnapshot {
 impl Domain for Readings {
     const NAME: &'static str = "agent-checks";
     type Store = dyn ReadingStore;
-    type Key = Key<Stage>;
+    type Key = ReadingKey;
     type Snapshot = Option<ReadingSnapshot>;
     type Action = Action;
     type Check = NoCheck;
@@ -67,13 +97,20 @@ impl Domain for Readings {
         key: &Self::Key,
         memory: &Memory,
     ) -> Result<Self::Snapshot, StoreError> {
-        let Some(stage) = read.get(key).await?.present().cloned() else { return Ok(None) };
+        let Some(stage) = read.get(&key.stage).await?.present().cloned() else { return Ok(None) };
         // The Stage has a copy of its steps, so the agent needs no policy.
-        let mut view = StageView::alone(StageName::new("", "", key.name()), stage);
-        let activation = read.get(&Key::<VectorActivation>::new(key.namespace(), view.id())).await?;
+        let mut view = StageView::alone(StageName::new("", "", key.stage.name()), stage);
+        let of_active = view.key_of_active_activation().filter(|_| key.is_of_active);
+        let activation = read.get(&of_active.unwrap_or_else(|| Key::new(key.stage.namespace(), view.id()))).await?;
         let Some(activation) = activation.present().cloned() else { return Ok(None) };
-        view.set_activation(Some(activation.clone()));
-        let Some(mut run) = view.run() else { return Ok(None) };
+        let run = if key.is_of_active {
+            view.set_active_activation(Some(&activation));
+            view.active_run_in_agent()
+        } else {
+            view.set_activation(Some(activation.clone()));
+            view.run()
+        };
+        let Some(mut run) = run else { return Ok(None) };
         run.checks.retain(|check| check.reported.is_none());
         // In this cluster, only the Stage has an anchor that can own a Job.
         run.owner.1 = controller_reference(&*view.stage);
@@ -100,15 +137,16 @@ impl Domain for Readings {
             let state = |it: &Reading| (it.outcome, it.measured.is_some(), it.points.is_empty(), it.lacks_evidence);
             all.iter().map(state).collect::<Vec<_>>()
         };
-        let stored = Stored::of(run, activation.status.as_ref().and_then(|status| status.readings.as_deref()));
+        let mut written = activation.status.clone().unwrap_or_default();
+        let field = facts.key.field(&mut written);
+        let stored = Stored::of(run, field.as_deref());
         let current = stored.filter(|it| states(&it.readings) == states(&readings));
         if let Some(due) = current.map(|it| after(it.at, REFRESH)).filter(|due| now < *due) {
             plan.wake_at(due);
         } else {
             let stored = Stored { attempt: run.attempt.clone(), since: run.since, at: now, readings };
-            let write = Write::edit_status(&**activation, |it| {
-                it.status.get_or_insert_default().readings = serde_json::to_string(&stored).ok();
-            });
+            *field = serde_json::to_string(&stored).ok();
+            let write = Write::edit_status(&**activation, |it| it.status = Some(written));
             plan.push(Step::write(Action::Report, write));
         }
         Ok(plan)
@@ -141,9 +179,17 @@ impl Domain for Readings {
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
         type Row<K> = KindUse<K, Readings>;
-        kinds.kind(Row::<Stage>::watched(|_, it| keys([it.key.clone()])).reading(&["/spec/vector"]).verbs([Get]));
+        fn runs(stage: &Key<Stage>, has_both: bool) -> Vec<ReadingKey> {
+            let kinds = [false].into_iter().chain(has_both.then_some(true));
+            kinds.map(|is_of_active| ReadingKey { stage: stage.clone(), is_of_active }).collect()
+        }
+        let stage = Row::<Stage>::watched(|_, changed| {
+            keys(runs(&changed.key, changed.readable().is_some_and(|it| it.has(&ACTIVE_CHECKS))))
+        });
+        kinds.kind(stage.reading(&["/spec/vector"]).verbs([Get]));
         let activation = Row::<VectorActivation>::watched(|_, changed| {
-            keys(changed.readable().map(|it| Key::new(changed.key.namespace(), &it.spec.stage)))
+            let stage = changed.readable().map(|it| Key::new(changed.key.namespace(), &it.spec.stage));
+            keys(stage.map(|stage| runs(&stage, true)).unwrap_or_default())
         });
         kinds.kind(activation.verbs([Get]).writing_status());
         kinds.kind(Row::<Job>::live().optional().verbs([Create]));

@@ -33,8 +33,10 @@ pub enum Action {
     CreateJob,
     /// Writes the result of the checks of a pipeline's deployment (G49).
     Verify(Outcome),
-    /// Writes the status of a policy, or the readings of an agent (L20).
+    /// Writes the status of a policy, the readings of an agent (L20), or the results of an active vector's checks (D95).
     Report,
     /// Deletes a lifted policy or an old record (G11, G29).
     Delete,
+    /// Copies an acceptance into the journal of its Stage (D101).
+    RecordAcceptance,
 }

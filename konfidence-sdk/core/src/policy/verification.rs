@@ -98,6 +98,7 @@ pub(super) async fn load(
         host: None,
         destinations: Vec::new(),
         owner: (namespace.into(), controller_reference(&*serving)),
+        slows_down: false,
     };
     let records = Records::load(&read, namespace, stage_of(key.name())).await?;
     Ok(Some(VerificationSnapshot { serving, entry, wanted, run, records, evidence: Evidence::default() }))

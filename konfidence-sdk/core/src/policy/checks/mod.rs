@@ -151,6 +151,8 @@ pub(super) struct Run {
     pub(super) destinations: Vec<String>,
     /// The namespace and the owner of its Jobs.
     pub(super) owner: (String, OwnerReference),
+    /// Whether its requests become rarer with time, because it may last until a user acts.
+    pub(super) slows_down: bool,
 }
 
 /// A domain that runs checks.

@@ -17,6 +17,8 @@ use crate::store::{ObjectStore, StoreError};
 pub(super) const UNANSWERED: &str = "there is no answer yet";
 /// Time between two series of requests of a check `http`.
 const HTTP_INTERVAL: SignedDuration = SignedDuration::from_secs(5);
+/// Maximum of that time in a run that slows down.
+const SLOWEST_INTERVAL: SignedDuration = SignedDuration::from_mins(1);
 /// How long a Gateway may take to apply a route that it has reported, if no marker shows which vector has answered (G62).
 const ROUTE_LAG: SignedDuration = SignedDuration::from_secs(15);
 /// How long a pass counts after the next probe was due.
@@ -125,7 +127,13 @@ impl Run {
         plan: &mut Plan<D>,
     ) -> Reading {
         let (now, last) = (facts.now, evidence.probes.get(&check.name));
-        let interval = check.prometheus.as_ref().map_or(HTTP_INTERVAL, |query| prometheus::interval(self, query));
+        let interval = match (&check.prometheus, last) {
+            (Some(query), _) => prometheus::interval(self, query),
+            (None, Some((at, _))) if self.slows_down => {
+                (at.duration_since(self.since) / 4).clamp(HTTP_INTERVAL, SLOWEST_INTERVAL)
+            }
+            (None, _) => HTTP_INTERVAL,
+        };
         // Probes are spread over the second. If all rollouts probed at once, an abort would wait for the others' writes.
         let phase = SignedDuration::from_nanos(self.since.subsec_nanosecond().into());
         let first = match &check.prometheus {

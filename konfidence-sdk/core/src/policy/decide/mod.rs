@@ -2,7 +2,7 @@
 //!
 //! | file | decides |
 //! |---|---|
-//! | `marks` | the mark (G2), and the record of what the Stage has served (G26) |
+//! | `marks` | the mark (G2), and the records of what the Stage has served (G26) and of an acceptance (D101) |
 //! | `rollout`, `step` | the allowance, the steps and the abort (G24, G40 to G46) |
 //! | `watch` | the checks after the commit, and the recall (G53, G54) |
 //! | `clearance` | which promotion may start (G5) |
@@ -45,7 +45,7 @@ pub(super) fn decide(facts: &Facts<'_, Policies>) -> Decision<Policies> {
     match &facts.snapshot.0 {
         Subject::Stage(view) => {
             let mut rules = Rules { facts: *facts, view, gates: Gates::new(view, now), now, plan };
-            for family in [Rules::mark, Rules::record_served, Rules::roll_out, Rules::clear] {
+            for family in [Rules::mark, Rules::record_served, Rules::roll_out, Rules::record_acceptance, Rules::clear] {
                 family(&mut rules)?;
                 if !rules.plan.steps.is_empty() {
                     return Ok(rules.plan);
@@ -58,6 +58,7 @@ pub(super) fn decide(facts: &Facts<'_, Policies>) -> Decision<Policies> {
                 plan.wake_at(crate::clock::after(now, jiff::SignedDuration::from_secs(10)));
             }
         }
+        Subject::ActiveVector(view) => super::active::decide(facts, view, &mut plan),
         Subject::Records(records) => records.clean_up(now, &mut plan),
         Subject::Policy(view) => plan.steps.extend(status::report(facts, view)?),
         Subject::Project(namespace, policies) => plan.steps.extend(marks::guard(facts, namespace, policies)?),

@@ -1,0 +1,33 @@
+//! The vectors that answer the requests of a Stage, which for a pushed application need not be the active one (D96).
+
+use super::condition_type::{ANSWERING, IN_PLACE};
+use crate::condition_type::SERVING;
+use crate::{Condition, ServingReason, Stage, condition};
+
+/// Returns the vectors of the condition `Answering`, if there is one. References to a registry need no escapes in JSON.
+#[doc(hidden)]
+pub fn listed_as_answering(conditions: &[Condition]) -> Option<Vec<&str>> {
+    serde_json::from_str(&condition(conditions, ANSWERING)?.message).ok()
+}
+
+impl Stage {
+    /// Returns the vectors that may answer the requests of its pushed application, the one that arrived last first.
+    ///
+    /// At rest, that is the active vector alone. It is empty for a Stage without such an application, and before its first vector runs.
+    pub fn answering(&self) -> Vec<&str> {
+        let Some(status) = self.status.as_ref().filter(|it| condition(&it.conditions, IN_PLACE).is_some()) else {
+            return Vec::new();
+        };
+        if let Some(listed) = listed_as_answering(&status.conditions) {
+            return listed;
+        }
+        let mut vectors = Vec::from_iter(status.active.as_ref().map(|active| active.vector.as_str()));
+        // An older agent lists nothing, and reports only that two vectors serve.
+        let serving = condition(&status.conditions, SERVING);
+        let is_updating = serving.is_some_and(|it| it.reason == ServingReason::Updating.as_str());
+        if is_updating && !vectors.contains(&self.spec.vector.as_str()) {
+            vectors.insert(0, &self.spec.vector);
+        }
+        vectors
+    }
+}
