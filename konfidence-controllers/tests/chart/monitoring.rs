@@ -67,7 +67,7 @@ fn assert_exported(queries: &[String], exported: &str) {
 }
 
 /// Each alert, and a series (one value a minute) that makes it fire beside a leader.
-const CAUSES: [(&str, &str, &str, &str); 22] = [
+const CAUSES: [(&str, &str, &str, &str); 23] = [
     ("AgentSilent", "cluster_last_contact_timestamp_seconds", r#"cluster="eu""#, "60x20"),
     ("Down", "leader", r#"domain="promotion""#, "_"),
     ("NoLeader", "leader", r#"domain="upgrade""#, "1x5"),
@@ -80,6 +80,7 @@ const CAUSES: [(&str, &str, &str, &str); 22] = [
     ("PromotionStalled", "promotions", r#"state="InProgress""#, "1x20"),
     ("PromotionFailed", "promotion_transitions_total", r#"reason="PromotionTimedOut""#, "0x10 1x10"),
     ("StageNotServing", "stages", r#"serving_reason="RouteRejected""#, "1x20"),
+    ("ReturnFailed", "stage_returns", r#"reason="ReturnFailed""#, "1x20"),
     ("ActivationFailed", "activations_total", r#"result="failed""#, "0x10 1x10"),
     ("DeploymentBlocked", "vector_deployments", r#"reason="InvalidTemplate""#, "1x20"),
     ("TemplateNotReady", "templates", r#"reason="TagNotFound""#, "1x20"),

@@ -10,7 +10,7 @@ use kube::core::ResourceExt;
 
 use super::decide::{Kept, Rules, judge_target};
 use super::snapshot::{Subject, reported};
-use super::{Delivery, release_steps, remote, route, vector_id};
+use super::{Delivery, release_steps, remote, route, stage_reports, vector_id};
 
 /// The reasons that rest on the controller's memory, so that no other process arrives at them.
 const REMEMBERED: [ServingReason; 3] =
@@ -23,7 +23,10 @@ impl Explain for Delivery {
             Subject::Stage(view) => {
                 let Ok(rules) = Rules::apply(facts, view) else { return root(Note) };
                 let wait = wait(&rules);
-                let state = wait.as_ref().map_or(if plan.steps.is_empty() { Done } else { Active }, |wait| wait.state);
+                let reports = stage_reports(view.stage.conditions());
+                let states = reports.iter().chain(&wait).map(|fact| fact.state).filter(|state| *state != Note);
+                let state = states.min_by_key(|state| *state != Failed);
+                let state = state.unwrap_or(if plan.steps.is_empty() { Done } else { Active });
                 let stored = view.stage.conditions().iter().filter(|it| it.type_ != STALLED);
                 let remembered = stored.filter(|it| it.reason.parse().is_ok_and(|it| REMEMBERED.contains(&it)));
                 // Why a version stays follows from the record, which a halted Stage cannot be trusted to have.
@@ -31,6 +34,7 @@ impl Explain for Delivery {
                 root(state)
                     .object(ObjectRef::of(&*view.stage))
                     .with([wanted(&view.stage).detail("route", planned_route(&rules))])
+                    .with(reports)
                     .with(rules.halted.is_none().then(|| serving(&rules)))
                     .with(
                         rules
@@ -48,6 +52,7 @@ impl Explain for Delivery {
                 root(Note)
                     .object(ObjectRef::of(&**stage))
                     .with([wanted(stage)])
+                    .with(stage_reports(stage.conditions()))
                     .with(stored.map(Fact::reported))
                     .with(release_steps(stage.conditions()))
                     .with([Fact::withheld(refusal)])
@@ -87,7 +92,10 @@ fn serving(rules: &Rules<'_>) -> Fact {
         ServingReason::RouteProgrammed | ServingReason::InPlace | ServingReason::SideBySide => (Done, message),
         ServingReason::RouteUpdating | ServingReason::Updating => (Active, message),
         ServingReason::NeverActivated | ServingReason::NoExposedResults => (Note, format!("not serving: {message}")),
-        // The fact about the wait has the message.
+        // Another fact has the message.
+        ServingReason::ReturnFailed | ServingReason::CheckFailing if !rules.is_rolling_back() => {
+            (Blocked, format!("not serving: {reason}"))
+        }
         _ if rules.wait.as_ref().is_some_and(|wait| wait.message == message) => {
             (Blocked, format!("not serving: {reason}"))
         }

@@ -41,6 +41,7 @@ mod memory;
 mod release;
 #[doc(hidden)]
 pub mod remote;
+mod reports;
 mod route;
 #[cfg(test)]
 mod sim;
@@ -56,6 +57,8 @@ pub use load::Check;
 pub use memory::Memory;
 #[doc(hidden)]
 pub use release::release_steps;
+#[doc(hidden)]
+pub use reports::stage_reports;
 pub use route::{route_name, trial_rules};
 #[doc(hidden)]
 pub use snapshot::Snapshot;

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use konfidence_sdk_core::internal::marks::wanted_generation;
 use konfidence_sdk_core::kernel::{Seen, controller_of, is_controlled_by};
 use konfidence_sdk_core::store::{Listed, Namespace, Object, ObjectRef};
+use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
 use konfidence_types::delivery::{
     ActiveVector, ArtifactDeployment, DeliveredStage, DeliveredStageStatus, DeploymentTarget, EndpointSlice,
     GatewayRef, Service, StageVersion, StageVersionSpec, VectorActivation, VectorActivationSpec, VectorDeployment,
     VectorDeploymentSpec, VectorMigration,
 };
+use konfidence_types::deployer::DeployerReason;
 use konfidence_types::gateway::{Gateway, HttpRoute};
 use konfidence_types::{Condition, Conditions, condition_type, label};
 use kube::core::ResourceExt;
@@ -154,6 +156,12 @@ impl<'a> Generation<'a> {
     /// Returns the VectorDeployment if it is the Stage's own and Ready (R6).
     pub(super) fn ready_deployment(&self) -> Option<&'a VectorDeployment> {
         self.deployment.own().filter(|it| reported(it, condition_type::READY).is_some_and(|it| it.status == "True"))
+    }
+
+    /// Returns the reason and the message of `VectorDeployed`, if one of our deployers has reported it.
+    pub(super) fn verdict(&self) -> Option<(DeployerReason, &'a str)> {
+        let report = reported(self.deployment.own()?, VECTOR_DEPLOYED)?;
+        Some((report.reason.parse().ok()?, &report.message))
     }
 }
 

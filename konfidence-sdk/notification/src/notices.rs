@@ -5,13 +5,17 @@ use std::sync::Arc;
 use konfidence_sdk_core::condition::cut;
 use konfidence_sdk_core::internal::first_of;
 use konfidence_sdk_core::internal::marks::journal::{Decision, JOURNAL};
-use konfidence_sdk_core::internal::marks::{ALLOWANCE, Abort, GATED, Marked, REASON, REQUESTED_BY, ROLLBACK};
+use konfidence_sdk_core::internal::marks::{
+    ALLOWANCE, Abort, GATED, Marked, REASON, REQUESTED_BY, ROLLBACK, has_application,
+};
 use konfidence_sdk_core::internal::stages::namespace_of;
 use konfidence_sdk_core::naming::fnv;
 use konfidence_sdk_core::store::{Index, Key, Object, ObjectStore, Query, StoreError};
 use konfidence_sdk_core::text::OneLine;
 use konfidence_types::cluster::{CONNECTED, HELD};
 use konfidence_types::condition_type::{APPROVED, READY, STALLED, SUCCEEDED};
+use konfidence_types::delivery::ReturnReason;
+use konfidence_types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, RETURNED};
 use konfidence_types::history::{Lift, StageHistory};
 use konfidence_types::notification::Occasion::{Aborted, Failed, NeedsApproval, Overridden, RolledBack, Serves};
 use konfidence_types::notification::{Notice, Notifier, Occasion};
@@ -56,6 +60,10 @@ fn version(vector: &str) -> &str {
     cut(vector.rsplit('/').next().unwrap_or(vector), 200)
 }
 
+fn failed_return(conditions: &[Condition]) -> Option<&Condition> {
+    condition(conditions, RETURNED).filter(|returned| returned.reason == ReturnReason::ReturnFailed.as_str())
+}
+
 async fn all<K: Object>(read: &Read<'_>, namespace: &str) -> Result<Vec<Arc<K>>, StoreError>
 where
     dyn NotificationStore: ObjectStore<K>,
@@ -78,6 +86,7 @@ pub(super) async fn of_project(read: &Read<'_>, notifier: &Notifier) -> Result<V
     let stages = named_stages(read, project).await?;
     for (name, stage) in &stages {
         notices.of_journal(name, stage);
+        notices.of_application(name, stage);
         notices.of_stage(name, stage);
     }
     for template in notices.templates.clone() {
@@ -286,6 +295,24 @@ impl Notices {
         }
     }
 
+    /// Announces a return that has failed, and an active vector that fails beside a candidate (D97, D98).
+    fn of_application(&mut self, name: &str, stage: &Stage) {
+        let Some(status) = stage.status.as_ref().filter(|_| has_application(stage)) else { return };
+        let active = status.active.as_ref().map_or("", |active| &active.vector);
+        let down = format!("{} fails in {name} during a rollout", version(active));
+        let failures = [
+            (failed_return(&status.conditions), format!("The return has failed in {name}")),
+            (condition(&status.conditions, ACTIVE_VECTOR_DOWN), down),
+        ];
+        for (failure, title) in failures {
+            let Some(failure) = failure else { continue };
+            let mut subject = self.in_stage(stage, name, active);
+            // Another failure of the Stage may have the same time.
+            subject.identity += &failure.type_;
+            self.add(&subject, Failed, Some(&failure.last_transition_time), &title, &failure.message);
+        }
+    }
+
     fn of_stage(&mut self, name: &str, stage: &Stage) {
         let (conditions, version) =
             (stage.status.as_ref().map_or(&[][..], |it| &it.conditions), version(&stage.spec.vector));
@@ -302,6 +329,8 @@ impl Notices {
         let is_announced =
             self.found.iter().any(|(_, it)| (it.event, &*it.stage, &*it.vector) == (Aborted, name, subject.vector));
         let failure = match ready.reason.parse() {
+            // That has a notice of its own.
+            Ok(StageReason::Active | StageReason::ActiveVectorNotReady) if failed_return(conditions).is_some() => None,
             Ok(StageReason::ActiveVectorNotReady) => Some(ready),
             Ok(StageReason::ActivationFailed) if is_announced => None,
             _ => condition(conditions, STALLED),

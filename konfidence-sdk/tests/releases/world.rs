@@ -189,7 +189,14 @@ impl World {
             self.process(Notifications::new(outgoing.clone(), Some("https://console.example"))),
         ];
         let applications = self.live.clone().into_iter().fold(InPlace::default(), InPlace::with_live_objects);
-        self.processes.extend(self.vectors.clone().map(|it| self.process(applications.with_vectors(it))));
+        let applications = self.vectors.clone().map(|it| applications.with_vectors(it));
+        self.processes.extend(applications.map(|domain| {
+            if self.has_agent {
+                ("agent", self.process_over(domain, Tethered::new(self.store.clone(), "eu")))
+            } else {
+                self.process(domain)
+            }
+        }));
         if self.has_agent {
             let tethered = Tethered::new(self.store.clone(), "eu");
             self.processes.extend([

@@ -1,14 +1,20 @@
 # Every replica reports the gauges, hence `max`; only the leader counts, hence `sum`.
 alerts:
-  # A stage that has had no vector yet, or exposes nothing on purpose, has no fault.
+  # A stage that has had no vector yet, or exposes nothing on purpose, has no fault. A failed return has an alert of its own.
   KonfidenceStageNotServing:
     query: >-
       max by (serving_reason)
-      (konfidence_stages{$scope,serving_reason!~"RouteProgrammed|InPlace|SideBySide|Updating|NeverActivated|NoExposedResults"}) > 0
+      (konfidence_stages{$scope,serving_reason!~"RouteProgrammed|InPlace|SideBySide|Updating|NeverActivated|NoExposedResults|ReturnFailed"}) > 0
     for: 5m
     severity: critical
     summary: A stage has no programmed route, with the reason {{ $labels.serving_reason }}.
     remedy: "`kubectl get stages -A` finds the stage, and `konfidence explain` shows the cause."
+  KonfidenceReturnFailed:
+    query: max(konfidence_stage_returns{$scope,reason="ReturnFailed"}) > 0
+    for: 1m
+    severity: critical
+    summary: An application has not returned to its earlier vector, so users may get the one that has failed.
+    remedy: "The first line of `konfidence status` has the cause and the remedy."
   KonfidenceActivationFailed:
     query: sum(increase(konfidence_activations_total{$scope,result="failed"}[1h])) > 0
     for: 1m

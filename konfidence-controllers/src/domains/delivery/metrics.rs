@@ -3,7 +3,10 @@
 use konfidence_kube::store::Change;
 use konfidence_sdk::delivery::{Action, Delivery, RouteWrite, Unit};
 use konfidence_sdk::kernel::{Failure, Observer, Report};
-use konfidence_sdk::types::delivery::{ActivationPhase, ActivationReason, DeliveredStage, VectorActivation};
+use konfidence_sdk::types::delivery::condition_type::RETURNED;
+use konfidence_sdk::types::delivery::{
+    ActivationPhase, ActivationReason, DeliveredStage, ReturnReason, VectorActivation,
+};
 use konfidence_sdk::types::{ServingReason, condition, condition_type};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
@@ -26,6 +29,7 @@ pub(super) struct DeliveryMetrics {
     route_writes: By<Counter>,
     route_conflicts: Counter,
     stages: By<Gauge>,
+    returns: By<Gauge>,
     retired: Counter,
 }
 
@@ -47,6 +51,8 @@ impl DeliveryMetrics {
             route_conflicts: metric(registry, "route_conflicts", "Writes of routes that met a newer version"),
             stages: By::new(registry, "stages", "serving_reason", "Stages, by the reason of Serving")
                 .with(ServingReason::ALL),
+            returns: By::new(registry, "stage_returns", "reason", "Stages, by the reason of Returned")
+                .with(ReturnReason::ALL),
             retired: metric(registry, "stage_versions_retired", "StageVersions that this process deleted"),
         }
     }
@@ -54,6 +60,9 @@ impl DeliveryMetrics {
     pub(super) fn count_stages(&self, change: &Change<DeliveredStage>) {
         self.stages.follow(change, |stage| {
             condition(&stage.status.as_ref()?.conditions, condition_type::SERVING)?.reason.parse::<ServingReason>().ok()
+        });
+        self.returns.follow(change, |stage| {
+            condition(&stage.status.as_ref()?.conditions, RETURNED)?.reason.parse::<ReturnReason>().ok()
         });
     }
 
@@ -131,5 +140,14 @@ mod tests {
         ] {
             assert!(text.contains(series), "{series} is not in {text}");
         }
+    }
+
+    #[test]
+    fn d97_a_failed_return_is_counted() {
+        let metrics = DeliveryMetrics::register(&mut Registry::default());
+        let failed = json!({"type": "Returned", "status": "False", "reason": "ReturnFailed", "message": "", "lastTransitionTime": "2026-09-01T06:00:00Z"});
+        let stage = serde_json::from_value(json!({"metadata": {}, "spec": {}, "status": {"conditions": [failed]}}));
+        metrics.count_stages(&Change { before: None, after: Some(Ok(Arc::new(stage.unwrap()))) });
+        assert_eq!(metrics.returns.of(ReturnReason::ReturnFailed).get(), 1);
     }
 }

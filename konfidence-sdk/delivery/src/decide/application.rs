@@ -3,9 +3,13 @@
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::stages::application_target;
 use konfidence_sdk_core::kernel::Notes;
-use konfidence_types::ServingReason::{self, BackendNotReady, InPlace, NeverActivated, SideBySide, Updating};
-use konfidence_types::delivery::ActiveVector;
-use konfidence_types::delivery::condition_type::{IN_PLACE, SIDE_BY_SIDE, VECTOR_DEPLOYED};
+use konfidence_types::ServingReason::{
+    self, BackendNotReady, CheckFailing, InPlace, NeverActivated, ReturnFailed, SideBySide, Updating,
+};
+use konfidence_types::delivery::condition_type::{
+    IMPACT, IN_PLACE, REMARKS, RETURN_INCOMPLETE, SIDE_BY_SIDE, VECTOR_DEPLOYED,
+};
+use konfidence_types::delivery::{ActiveVector, ReturnReason};
 use konfidence_types::deployer::DeployerReason;
 
 use super::Rules;
@@ -42,12 +46,34 @@ impl Rules<'_> {
         }
     }
 
+    /// Repeats the deployer's findings on the Stage, where a user finds them without a right in its cluster (D99).
+    pub(super) fn note_findings(&self, notes: &mut Notes, record: Option<&ActiveVector>) {
+        let current = self.current.as_ref().and_then(|current| current.deployment.own());
+        let active = record.and_then(|it| self.view.children(it.stage_generation, &it.vector).deployment.own());
+        // The impact of the active vector is past once another one is on its way.
+        for (type_, of_active) in [(IMPACT, None), (RETURN_INCOMPLETE, active), (REMARKS, active)] {
+            let deployments = current.into_iter().chain(of_active).filter(|_| self.has_application());
+            match deployments.filter_map(|deployment| reported(deployment, type_)).find(|it| it.status == "True") {
+                Some(finding) => _ = notes.set(type_, true, finding.reason.as_str(), &finding.message),
+                None => notes.remove(type_),
+            }
+        }
+    }
+
+    /// Returns the reason and the message of `Serving` if the active vector has not come back, or fails a check (D97, D98).
+    pub(super) fn fault_of_application(&self, record: Option<&ActiveVector>) -> Option<(ServingReason, String)> {
+        // After a rollback that has failed, the active vector may well serve.
+        let is_of_active = !self.is_rolling_back();
+        let failed = self.state_of_return(record).filter(|it| it.reason == ReturnReason::ReturnFailed && is_of_active);
+        let failing = || self.failing_check(record?).map(|message| (CheckFailing, message));
+        failed.map(|failed| (ReturnFailed, failed.message)).or_else(failing)
+    }
+
     /// Returns the end of the message of `Serving` while the route has gone back to the active vector, and the rest has not.
     pub(super) fn remark_on_return(&self, record: Option<&ActiveVector>) -> &'static str {
         let is_returning = record.filter(|it| !it.rules.is_empty()).is_some_and(|record| {
-            let active = self.view.children(record.stage_generation, &record.vector);
-            let report = active.deployment.own().and_then(|it| reported(it, VECTOR_DEPLOYED));
-            report.is_some_and(|it| it.reason == DeployerReason::Returning.as_str())
+            let verdict = self.view.children(record.stage_generation, &record.vector).verdict();
+            matches!(verdict, Some((DeployerReason::Returning | DeployerReason::ReturnFailed, _)))
         });
         if is_returning { "; the application's own Services and workers have yet to return to it" } else { "" }
     }
@@ -71,7 +97,13 @@ impl Rules<'_> {
                 (Updating, format!("both versions serve while vector {id} is being replaced"))
             }
             Some(DeployerReason::Returning) => {
-                (Updating, format!("both versions serve while the application returns to vector {id}"))
+                (Updating, format!("both versions may serve while the application returns to vector {id}"))
+            }
+            Some(DeployerReason::ReturnFailed) => {
+                (ReturnFailed, report.map(|it| foreign(&it.message)).unwrap_or_default())
+            }
+            _ if let Some(other) = self.displacer(record) => {
+                (Updating, format!("both versions may serve: vector {id}, and {other}"))
             }
             _ if let Some(outage) = self.outage.as_ref().filter(|_| self.is_recorded(id)) => {
                 (BackendNotReady, outage.message.clone())

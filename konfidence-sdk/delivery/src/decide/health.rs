@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::marks::{ALLOWANCE, Marked};
 use konfidence_types::RouteRule;
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::{ActiveVector, EndpointSlice, label};
@@ -62,14 +63,54 @@ impl Rules<'_> {
         let record =
             record.filter(|it| self.current.as_ref().is_some_and(|current| current.id != it.vector_deployment))?;
         let active = self.view.children(record.stage_generation, &record.vector);
-        // In place, the next vector replaces the workloads of the active one. So does one that settles.
-        if self.has_application() && (step_of(&active).is_none() || self.is_settling() || self.abort().is_some()) {
+        if self.has_application() && !self.runs_beside(record) {
             return None;
         }
         let ready = active.deployment.own().and_then(|it| reported(it, READY)).filter(|it| it.status == "False");
         let reported =
             ready.map(|it| format!("the active vector {} is not ready: {}", active.id, foreign(&it.message)));
-        self.outage.as_ref().map(|outage| outage.message.clone()).or(reported)
+        let downtime = self.outage.as_ref().map(|outage| outage.message.clone()).or(reported);
+        if !self.has_application() {
+            return downtime;
+        }
+        downtime.or_else(|| self.failing_check(record)).map(|cause| format!("{cause}; {}", self.ways_out()))
+    }
+
+    /// Returns whether the active vector of an application is meant to keep serving while a candidate is on its way (D98).
+    ///
+    /// In place, the next vector replaces its workloads. So does one that settles.
+    pub(super) fn runs_beside(&self, record: &ActiveVector) -> bool {
+        let Some(current) = self.current.as_ref().filter(|current| current.id != record.vector_deployment) else {
+            return false;
+        };
+        let active = self.view.children(record.stage_generation, &record.vector);
+        let has_copy = step_of(&active).or_else(|| step_of(current)).is_some();
+        self.has_application() && has_copy && self.abort().is_none() && self.displacer(record).is_none()
+    }
+
+    /// Describes a check that the active vector has begun to fail beside a candidate.
+    pub(super) fn failing_check(&self, record: &ActiveVector) -> Option<String> {
+        let checks = self.active_checks(record).filter(|it| !it.request.is_return && self.runs_beside(record))?;
+        let (check, cause) = checks.failure()?;
+        Some(format!("the active vector {} has begun to fail the check {check}: {cause}", record.vector))
+    }
+
+    /// Names what a user can do about an active vector that fails beside a candidate. Neither is safe for every cause, so
+    /// nothing happens by itself.
+    fn ways_out(&self) -> String {
+        let stage = self.view.name();
+        let awaits_approval = self.view.stage.value(&ALLOWANCE).is_some_and(|it| it.approval_since.is_some());
+        let go_on = if awaits_approval {
+            format!("go on with `konfidence continue stage/{stage}`")
+        } else if self.has_rollout() {
+            format!("go on at once with `konfidence override stage/{stage} --gate steps -m REASON`")
+        } else {
+            "let the rollout go on".into()
+        };
+        format!(
+            "if the new vector has changed their database, {go_on}; `konfidence abort stage/{stage}` stops the new vector \
+             instead, and does not undo that change"
+        )
     }
 
     /// Returns the first Service of `rules` that a live read finds down.

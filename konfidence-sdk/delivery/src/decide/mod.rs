@@ -15,12 +15,14 @@
 //! | `activation` | the commit or the refusal (R47, R49) |
 //! | `retire` | the deletion of StageVersions (R56 to R58) |
 //! | `activation`, `report`, `application`, `versions` | conditions |
+//! | `answering`, `returns` | those of a pushed application: which vectors answer, and whether it has returned (D95 to D97) |
 //!
 //! Conditions come last, so they never hold up a repair, and states that last for one write are not reported at all.
 //! `results` and `targets` decide for the other two units.
 
 mod activation;
 mod allowance;
+mod answering;
 mod application;
 mod children;
 mod course;
@@ -35,6 +37,7 @@ mod record;
 mod report;
 mod results;
 mod retire;
+mod returns;
 mod route;
 mod side_by_side;
 mod split;

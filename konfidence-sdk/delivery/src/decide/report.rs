@@ -42,7 +42,8 @@ impl Rules<'_> {
         if matches!(reason, StageReason::Deploying | StageReason::MigrationRequired | StageReason::NameOccupied) {
             message = self.draft.mark_overdue(&mut notes, stored, reason.as_str(), &message);
         }
-        if let Some(downtime) = self.downtime_beside(self.record) {
+        // For an application, `status` shows the condition `ActiveVectorDown` itself.
+        if let Some(downtime) = self.downtime_beside(self.record).filter(|_| !self.has_application()) {
             message = format!("{message}; meanwhile {downtime}");
         }
         if self.migration.is_some() {
@@ -60,6 +61,9 @@ impl Rules<'_> {
             latest = self.latest_deployment();
             self.note_serving(&mut notes, self.record);
             self.watch_obstacles();
+            if let Some(end) = self.end_of_verification() {
+                self.draft.has_come(end);
+            }
         }
         self.note_stall(&mut notes);
         let generation = self.view.stage.metadata.generation;
@@ -209,6 +213,9 @@ impl Rules<'_> {
         );
         notes.set(SERVING, (reason != ServingReason::RouteUpdating).then_some(serves), reason, message);
         self.note_application(notes, record);
+        self.note_answering(notes, record);
+        self.note_return(notes, record);
+        self.note_findings(notes, record);
         self.note_failures(notes, record);
         match self.gateway_pending() {
             Some((reason, message)) => _ = notes.set(GATEWAY_PENDING, true, reason, message),
@@ -232,6 +239,9 @@ impl Rules<'_> {
 
     /// R64
     pub(crate) fn serving(&self, record: Option<&ActiveVector>) -> Serving {
+        if let Some(fault) = self.fault_of_application(record) {
+            return fault;
+        }
         if self.has_application() && record.is_none_or(|record| record.rules.is_empty()) {
             return self.serving_without_route(record);
         }

@@ -8,7 +8,7 @@ use konfidence_types::condition_type::{READY, SERVING, STALLED};
 use konfidence_types::delivery::DeliveredStage;
 use konfidence_types::{Conditions, StageReason};
 
-use crate::release_steps;
+use crate::{release_steps, stage_reports};
 
 /// Returns a hint that the objects which a message names are in `cluster`. Delivery's messages do not name a cluster themselves.
 pub fn where_to_look(cluster: &str) -> String {
@@ -54,5 +54,6 @@ pub(crate) fn reported(stage: &DeliveredStage) -> Vec<Fact> {
         stage.condition(POD_FAILING).map(|it| Fact::new("reported", Note, &it.message).detail("reason", &*it.reason));
     let place = wait.as_ref().map(|_| Fact::new("reported", Note, where_to_look(&cluster)));
     let steps = release_steps(stage.conditions());
-    [contact].into_iter().chain(serving).chain(steps).chain(wait).chain(pod).chain(place).collect()
+    let reports = stage_reports(stage.conditions());
+    [contact].into_iter().chain(reports).chain(serving).chain(steps).chain(wait).chain(pod).chain(place).collect()
 }

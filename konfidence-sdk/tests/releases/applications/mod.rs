@@ -5,6 +5,7 @@ mod data;
 mod flux;
 mod operations;
 mod pods;
+mod returns;
 mod side_by_side;
 
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -41,7 +42,9 @@ fn a_release_ends_the_same_way_if_the_controllers_are_killed_after_any_write() {
                 "killed after {writes} writes"
             );
             assert_eq!((landscape.active(), landscape.world.all::<OciRepository>().len()), (active, 1));
-            assert_has(&landscape.world.condition::<Stage>("prod", "Serving"), "True/InPlace");
+            // The version that returns gets the same status, and so fails its check too.
+            let serving = if status == 200 { "True/InPlace" } else { "False/ReturnFailed" };
+            assert_has(&landscape.world.condition::<Stage>("prod", "Serving"), serving);
             if landscape.world.invariants.fuse.lock().unwrap().is_some() {
                 break;
             }

@@ -11,7 +11,7 @@ use crate::releases::invariants::weights;
 use crate::releases::world::*;
 
 const SERVICES: &str = "services: {web: {selector: {app: web}, workloads: [Deployment web], ports: [80]}}";
-const CHECKED: &str =
+pub(super) const CHECKED: &str =
     "rollout: {steps: [{traffic: 0, checks: [it]}], checks: [{name: it, http: {service: web, path: /}}]}";
 const ROUTED: &str = "paths: {/: [web, 80]}, replacedRoutes: [own]";
 
@@ -24,11 +24,11 @@ fn beside(version: u32, layout: &str, copy: &str) -> String {
     )
 }
 
-fn plain(version: u32) -> String {
+pub(super) fn plain(version: u32) -> String {
     beside(version, "", "")
 }
 
-fn serving(fields: &str) -> Landscape {
+pub(super) fn serving(fields: &str) -> Landscape {
     let mut landscape = Landscape::new();
     landscape.world.write::<Stage>("prod", yaml("metadata: {annotations: {konfidence.cloud/drain-period: 10s}}"));
     landscape.push(1, fields);
@@ -76,7 +76,8 @@ fn d56_d59_hooks_run_first_and_checks_call_the_candidate_before_helm_upgrades() 
     landscape.world.policy("main", &CHECKED.replace("[it]", "[it], approval: true"));
     assert_eq!(landscape.push(2, &fields(2)), ["2 copy-services", "2 stores", "2 migration-1", "2 copy"]);
     let own = format!("web-copy0002.{}.svc:80", landscape.world.namespace);
-    assert!(matches!(&landscape.world.sent()[0].destination, Destination::Service(host, _) if *host == own));
+    // The first series is that for the active vector (D98).
+    assert!(matches!(&landscape.world.sent()[3].destination, Destination::Service(host, _) if *host == own));
     assert_has(&landscape.world.condition::<Stage>("prod", "SideBySide"), "True/Verifying: side by side: web");
 
     landscape.hanging = "2 chart";

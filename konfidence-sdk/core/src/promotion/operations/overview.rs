@@ -72,8 +72,11 @@ pub struct ServingOverview {
     /// The active vector, if there is one and `Ready` does not report its record as unreadable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vector: Option<String>,
+    /// For a pushed application, the vectors that may answer its requests. During an update or a return, that is not `vector` alone.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub answering: Vec<String>,
     /// Those of the conditions `Ready`, `Serving`, `Stalled`, `GatewayPending`, `SideBySide`, `Connected` and `PodFailing` that
-    /// the Stage has.
+    /// the Stage has. For a pushed application, also `Returned`, `ActiveVectorDown`, `Impact`, `ReturnIncomplete` and `Remarks`.
     pub conditions: Vec<Condition>,
     /// The cluster whose agent acts for it. `None`: it is in this one.
     #[serde(skip_serializing_if = "Option::is_none")]

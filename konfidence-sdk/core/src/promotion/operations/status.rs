@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::try_join_all;
+use konfidence_types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, IMPACT, REMARKS, RETURN_INCOMPLETE, RETURNED};
 use konfidence_types::{SourceRef, Stage, StageReason, VectorPromotionConfig, condition, condition_type};
 use kube::core::ResourceExt;
 use serde_json::Value;
@@ -12,6 +13,7 @@ use super::overview::{
 };
 use super::project::Project;
 use super::version::latest_vector;
+use crate::internal::marks::has_application;
 use crate::kernel::{Fact, FactState, Reconciler};
 use crate::promotion::{Promotions, requires_approval};
 use crate::store::{Key, StoreError};
@@ -145,7 +147,10 @@ fn serving(stage: &Stage) -> Option<ServingOverview> {
         konfidence_types::cluster::CONNECTED,
         konfidence_types::cluster::POD_FAILING,
     ];
-    let conditions: Vec<_> = types.iter().filter_map(|type_| condition(&status.conditions, type_)).cloned().collect();
+    let of_application = [RETURNED, ACTIVE_VECTOR_DOWN, IMPACT, RETURN_INCOMPLETE, REMARKS];
+    let types = types.into_iter().chain(of_application.into_iter().filter(|_| has_application(stage)));
+    let conditions: Vec<_> = types.filter_map(|type_| condition(&status.conditions, type_)).cloned().collect();
     let cluster = konfidence_types::cluster::CLUSTER.read(&stage.metadata).and_then(Result::ok);
-    (vector.is_some() || !conditions.is_empty()).then_some(ServingOverview { vector, conditions, cluster })
+    let answering = stage.answering().into_iter().filter(|_| is_trusted).map(str::to_owned).collect();
+    (vector.is_some() || !conditions.is_empty()).then_some(ServingOverview { vector, answering, conditions, cluster })
 }
