@@ -1,15 +1,16 @@
 //! `konfidence status`: the overview of a project, as a table of its stages and a line for each thing that waits.
 
 use clap::Args;
-use konfidence_sdk::delivery::release_steps;
 use konfidence_sdk::delivery::remote::where_to_look;
-use konfidence_sdk::kernel::FactState;
+use konfidence_sdk::delivery::{release_steps, stage_reports};
+use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::policy::StageGates;
 use konfidence_sdk::promotion::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, WaitOverview, split_vector,
 };
 use konfidence_sdk::store::{ObjectStore, Query, StoreError};
 use konfidence_types::cluster::{CONNECTED, POD_FAILING};
+use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::GATEWAY_PENDING;
 use konfidence_types::policy::{PolicyReason, StagePolicy};
 use konfidence_types::{Condition, Conditions, ServingReason, SourceRef, StageReason, condition, condition_type};
@@ -80,6 +81,8 @@ impl Status {
         if let Some(format) = self.output {
             return format.print(&Printed { overview, policies });
         }
+        // The steps need `Ready` to show an abort, and that condition may be dropped below.
+        let releases: Vec<_> = overview.chains.iter().flat_map(|chain| &chain.stages).filter_map(release).collect();
         for stage in overview.chains.iter_mut().flat_map(|chain| &mut chain.stages) {
             stage.serving.take_if(|serving| is_unused(serving));
             // The facts of an aborted rollout say what `Ready` says, and more.
@@ -98,26 +101,45 @@ impl Status {
             ));
             return Ok(());
         }
+        let failed_returns = failed_returns(&overview);
+        failed_returns.iter().try_for_each(say)?;
+        if !failed_returns.is_empty() {
+            say("")?;
+        }
         say_lines(&table(&overview))?;
         let notes: Vec<_> = overview.chains.iter().flat_map(notes).collect();
         if !notes.is_empty() {
             say("")?;
         }
         notes.iter().try_for_each(say)?;
-        for stage in overview.chains.iter().flat_map(|chain| &chain.stages) {
-            let Some(mut release) = stage.serving.as_ref().and_then(|it| release_steps(&it.conditions)) else {
-                continue;
-            };
-            if release.state == FactState::Done {
-                release.facts.clear();
-            }
-            say_lines(&format!("\n{}: {release}", stage_name(stage)))?;
-        }
+        releases.iter().try_for_each(|release| say_lines(&format!("\n{release}")))?;
         for gates in &policies {
             gates.facts().iter().try_for_each(|fact| say_lines(&format!("\n{}: {fact}", gates.stage)))?;
         }
         Ok(())
     }
+}
+
+/// Returns the workloads of a stage that run side by side, and the steps of a release that has not succeeded.
+fn release(stage: &StageOverview) -> Option<String> {
+    let mut release = release_steps(&stage.serving.as_ref()?.conditions)?;
+    if release.state == FactState::Done {
+        release.facts.clear();
+    }
+    Some(format!("{}: {release}", stage_name(stage)))
+}
+
+fn is_failed_return(report: &Fact) -> bool {
+    report.reason == ReturnReason::ReturnFailed.as_str()
+}
+
+/// Returns a line for each return that has failed. Users may get a bad vector there, so these stand above all else (D97).
+fn failed_returns(overview: &Overview) -> Vec<String> {
+    let lines = overview.chains.iter().flat_map(|chain| &chain.stages).filter_map(|stage| {
+        let failure = stage_reports(&stage.serving.as_ref()?.conditions).into_iter().find(is_failed_return)?;
+        Some(format!("{}: {}", stage_name(stage), failure.text))
+    });
+    lines.collect()
 }
 
 /// Returns whether delivery runs for a stage without a Gateway API and without a deployed vector. That is the state of
@@ -163,8 +185,10 @@ fn rows_of(chain: &Chain) -> Vec<Vec<String>> {
             {
                 return format!("<unknown> ({})", ready.reason);
             }
-            let fault = unmet(serving, condition_type::SERVING).map(|unmet| format!(" ({})", unmet.reason));
-            content(true, serving.vector.as_deref()) + &fault.unwrap_or_default()
+            let answering: Vec<_> = serving.answering.iter().map(|vector| version(vector, usual)).collect();
+            let versions =
+                if answering.is_empty() { content(true, serving.vector.as_deref()) } else { answering.join(" or ") };
+            versions + &fault(serving).map(|reason| format!(" ({reason})")).unwrap_or_default()
         });
         let own = vec![stage_name(stage), content(stage.found, stage.vector.as_deref()), serving];
         let flows = stage.flows.iter().map(|flow| vec![name(&flow.source), flow.config.clone(), waiting(flow, usual)]);
@@ -175,6 +199,12 @@ fn rows_of(chain: &Chain) -> Vec<Vec<String>> {
         row.resize(HEADERS.len(), String::new());
     }
     rows
+}
+
+/// Returns the reason for which a stage does not serve as it should.
+fn fault(serving: &ServingOverview) -> Option<&str> {
+    let failure = stage_reports(&serving.conditions).into_iter().find(|report| report.state == FactState::Failed);
+    unmet(serving, condition_type::SERVING).map(|unmet| unmet.reason.as_str()).or(failure.map(|failure| failure.reason))
 }
 
 /// Lists the versions on their way into a stage, newest first.
@@ -227,13 +257,15 @@ fn notes(chain: &Chain) -> Vec<String> {
 /// Returns what keeps a stage from serving the vector that it asks for, or will keep it from serving the next.
 fn serving_notes(overview: &ServingOverview) -> Vec<String> {
     let line = |it: &Condition| format!("{} is {} ({}): {}", it.type_, it.status, it.reason, it.message);
+    let reports = stage_reports(&overview.conditions);
     // The table shows that a stage has no vector, and that it has never had an active one.
     let ready = unmet(overview, condition_type::READY).filter(|it| it.reason != StageReason::VectorEmpty.as_str());
     let serving = condition(&overview.conditions, condition_type::SERVING).and_then(|serving| {
         if serving.status == "True" {
             return condition(&overview.conditions, GATEWAY_PENDING).map(|pending| pending.message.clone());
         }
-        let is_repeated = ready.is_some_and(|ready| ready.message.contains(&serving.message));
+        let is_repeated = ready.is_some_and(|ready| ready.message.contains(&serving.message))
+            || reports.iter().any(|report| report.text.contains(&serving.message));
         (!is_repeated && serving.reason != ServingReason::NeverActivated.as_str()).then(|| line(serving))
     });
     // Without contact, `Ready` has that message.
@@ -242,7 +274,8 @@ fn serving_notes(overview: &ServingOverview) -> Vec<String> {
     // What a silent agent has last said about a pod may no longer be true.
     let pod = condition(&overview.conditions, POD_FAILING).filter(|_| contact.is_some()).map(|it| it.message.clone());
     let place = overview.cluster.as_deref().filter(|_| ready.is_some_and(|it| it.status == "False")).map(where_to_look);
-    contact.into_iter().chain(ready.map(line)).chain(serving).chain(pod).chain(place).collect()
+    let reports = reports.into_iter().filter(|report| !is_failed_return(report)).map(|report| report.text);
+    contact.into_iter().chain(ready.map(line)).chain(serving).chain(reports).chain(pod).chain(place).collect()
 }
 
 /// Returns the condition of `type_` unless it is true.
@@ -333,6 +366,22 @@ mod tests {
         let steps = release_steps(&chain.stages[0].serving.as_ref().expect("conditions").conditions).expect("steps");
         assert!(steps.to_string().contains("2 start: done\n  3 verify: now"), "{steps}");
         assert_eq!(notes(&chain), ["eu/dev: eu was in contact"]);
+    }
+
+    /// D96, D97, D99
+    #[tokio::test]
+    async fn a_failed_return_stands_above_the_table_which_names_what_answers() {
+        let overview = overview(&[
+            ("InPlace", "True InPlace a"),
+            ("Answering", r#"True SeveralVectors ["menu:2","menu:1"]"#),
+            ("Serving", "False ReturnFailed the return has failed; resume Flux"),
+            ("Returned", "False ReturnFailed the return has failed; resume Flux"),
+            ("ReturnIncomplete", "True Kept db stays"),
+        ])
+        .await;
+        assert_eq!(failed_returns(&overview), ["eu/dev: the return has failed; resume Flux"]);
+        assert_eq!(rows_of(&overview.chains[0])[0][SERVING], "menu:2 or menu:1 (ReturnFailed)");
+        assert_eq!(notes(&overview.chains[0]), ["eu/dev: the return is incomplete: db stays"]);
     }
 
     #[tokio::test]

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use konfidence_sdk::delivery::stage_reports;
 use konfidence_sdk::policy::{RolloutState, StageName, failed_watch, is_active, is_proven};
 use konfidence_types::condition_type::STALLED;
-use konfidence_types::{GoDuration, Stage, StageReason, condition};
+use konfidence_types::delivery::ReturnReason;
+use konfidence_types::delivery::condition_type::{RETURN_INCOMPLETE, RETURNED};
+use konfidence_types::{Condition, GoDuration, Stage, StageReason, condition};
 
 use crate::application::has_application;
 use crate::cluster::Cluster;
@@ -52,7 +55,16 @@ async fn look(
 ) -> Result<Option<String>, Failure> {
     let stage = cluster.policies().stage(name).await?;
     let (is_serving, is_proven) = (is_serving(&stage, vector), is_proven(&stage, vector));
+    if let Some(open) = open_return(&stage).filter(|_| is_serving) {
+        if open.reason == ReturnReason::ReturnFailed.as_str() {
+            return Err(Failure::Unsuccessful(format!("{name}: {}", open.message)));
+        }
+        return Ok(Some(open.message.clone()));
+    }
     if is_serving && is_proven {
+        let reports = stage_reports(conditions(&stage));
+        let incomplete = reports.iter().filter(|report| report.reason == RETURN_INCOMPLETE);
+        incomplete.for_each(|report| complain(format!("warning: {name}: {}", report.text)));
         return Ok(None);
     }
     *is_watched |= is_serving;
@@ -73,11 +85,22 @@ async fn look(
     let gates = cluster.policies().gates(name).await?;
     Ok(Some(match (gates.rollout.filter(|rollout| rollout.vector == vector), gates.holding_traffic.first()) {
         (Some(rollout), _) if rollout.failure.is_some() => {
-            return Err(Failure::Unsuccessful(format!("{vector} {}", rollout.position())));
+            let answering = stage.answering().join(" or ");
+            let now = if answering.is_empty() { answering } else { format!("; {name} answers with {answering}") };
+            return Err(Failure::Unsuccessful(format!("{vector} {}{now}", rollout.position())));
         }
         (_, Some(gate)) => gate.fact().to_string(),
         (rollout, None) => rollout.as_ref().map(progress).unwrap_or_default(),
     }))
+}
+
+fn conditions(stage: &Stage) -> &[Condition] {
+    stage.status.as_ref().map_or(&[], |status| &status.conditions)
+}
+
+/// Returns the condition of a return that has not been verified. The record names its vector all that time (D95).
+fn open_return(stage: &Stage) -> Option<&Condition> {
+    condition(conditions(stage), RETURNED).filter(|returned| returned.status == "False")
 }
 
 fn is_serving(stage: &Stage, vector: &str) -> bool {
@@ -87,7 +110,7 @@ fn is_serving(stage: &Stage, vector: &str) -> bool {
 
 /// Returns why the present vector of a Stage that is updated in place goes no further, which needs no rollout.
 fn stalled_in_place(stage: &Stage) -> Option<&str> {
-    let stalled = condition(&stage.status.as_ref()?.conditions, STALLED).filter(|_| has_application(stage))?;
+    let stalled = condition(conditions(stage), STALLED).filter(|_| has_application(stage))?;
     // The rollout reports an abort. After a retry, this condition outlasts that for a moment.
     let is_abort = stalled.reason == StageReason::ActivationFailed.as_str();
     (stalled.status == "True" && stalled.observed_generation == stage.metadata.generation && !is_abort)

@@ -5,6 +5,7 @@ mod charts;
 mod layout;
 mod pushing;
 mod reading;
+mod returns;
 mod setup;
 
 use std::fs;
