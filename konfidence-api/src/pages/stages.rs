@@ -53,6 +53,26 @@ fn history_alone(call: &Call, history: &StageHistory) -> Page {
     Page { name: call.name.clone(), ..Page::list("Stages", main) }
 }
 
+/// Shows the active vector, and above it those that may answer unless that is the same (D96).
+fn serving_rows(call: &Call, marks: &Marks, stage: &Stage) -> Markup {
+    let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
+    let answering = stage.answering();
+    let is_displaced = answering.iter().any(|vector| active.is_none_or(|active| active.vector != *vector));
+    html! {
+        @if is_displaced {
+            dt { "Serving" }
+            dd.row.wrap { @for (place, vector) in answering.iter().enumerate() {
+                @if place > 0 { span.dim { "or" } }
+                (vector_link(call, marks, vector))
+            } }
+        }
+        @if let Some(active) = active {
+            dt { (if is_displaced { "Active" } else { "Serving" }) }
+            dd.row.wrap { (vector_link(call, marks, &active.vector)) span.dim { "since " (at(active.activated_at.0)) } }
+        }
+    }
+}
+
 pub(super) async fn page(call: &Call) -> Answer<Page> {
     let history = read::histories::whole(call, Some(&call.part), &call.name).await?;
     let stage = match (read::stage(call).await, &history) {
@@ -73,7 +93,12 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         (Opener::new(call, "Roll back", "rollback", "").picture("back").show(&rollback))
     };
     let (status, now, wanted) = (stage.status.clone().unwrap_or_default(), call.now(), &*stage.spec.vector);
-    let marks = Marks::new([wanted].into_iter().chain(status.active.iter().map(|active| &*active.vector)));
+    let active = status.active.as_ref().map(|active| &*active.vector);
+    let marks = Marks::new([wanted].into_iter().chain(active).chain(stage.answering()));
+    let (failures, reports): (Vec<_>, Vec<_>) = ["return", "active", "impact", "remarks"]
+        .into_iter()
+        .flat_map(|topic| explanation.about(topic))
+        .partition(|report| report.state == FactState::Failed);
     let gateway = explanation.about("serving").find_map(|serving| serving.details.get("gateway")?.as_str());
     let mut said = facts::about(&explanation, &["held", "wait", "serving", "reported", "withheld", "next"]);
     let is_delivered = stage_look(&stage).1 != "Has its vector" && !wanted.is_empty() || status.active.is_some();
@@ -91,6 +116,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         (title(&call.name, Some(stage_look(&stage)), &lead, &actions))
         div.split.wide {
             div.stack {
+                (facts::callout(&failures, now))
                 @if let Some(active) = spared {
                     (DONE.callout(&html! {
                         div.lead { "Users are served by " (marks.vector(&active.vector)) "." }
@@ -105,14 +131,12 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                         div { "A deployer runs the vector that a Stage asks for, and the domain delivery switches traffic to it." }
                     }))
                 } @else { (facts::callout(&said, now)) }
+                (facts::waits("Application", &reports, now))
                 (card("Vector", "", &html! { div.body {
                     @if !wanted.is_empty() { (reference(wanted)) }
                     dl.pairs {
                         dt { "Wanted" } dd { (vector_link(call, &marks, wanted)) }
-                        @if let Some(active) = &status.active {
-                            dt { "Serving" }
-                            dd.row.wrap { (vector_link(call, &marks, &active.vector)) span.dim { "since " (at(active.activated_at.0)) } }
-                        }
+                        (serving_rows(call, &marks, &stage))
                         @if let Some(cluster) = cluster {
                             dt { "Cluster" }
                             dd {

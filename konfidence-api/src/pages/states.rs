@@ -21,14 +21,20 @@ pub(super) fn stage_look(stage: &Stage) -> (Look, &'static str) {
 pub(super) fn stage_state(stage: &Stage, now: Timestamp) -> (Look, Markup) {
     let (look, word) = stage_look(stage);
     let active = stage.status.as_ref().and_then(|status| status.active.as_ref()).filter(|_| look == DONE);
-    let wanted = Some(&*stage.spec.vector).filter(|wanted| !["", read::shown_vector(stage)].contains(wanted));
-    let wanted = wanted.map(|it| konfidence_sdk::promotion::split_vector(it).map_or(it, |(_, version)| version));
+    let shown = read::shown_vector(stage);
+    let others: Vec<_> = stage.answering().into_iter().filter(|vector| *vector != shown).collect();
+    let wanted = Some(&*stage.spec.vector).filter(|wanted| !["", shown].contains(wanted) && !others.contains(wanted));
     let text = html! {
         (word)
         @if let Some(active) = active { " for " (since(active.activated_at.0, now)) }
-        @if let Some(wanted) = wanted { ": " (wanted) }
+        @if let Some(wanted) = wanted { ": " (version(wanted)) }
+        @for other in others { "; " (version(other)) " may answer too" }
     };
     (look, text)
+}
+
+fn version(vector: &str) -> &str {
+    konfidence_sdk::promotion::split_vector(vector).map_or(vector, |(_, version)| version)
 }
 
 /// Shows a vector in a list of several applications: its version, and below it the rest.

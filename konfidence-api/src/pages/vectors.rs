@@ -101,7 +101,7 @@ fn place(
 ) -> Option<Markup> {
     let recorded = releases.iter().position(|release| release.vector == vector);
     let (look, word) = match recorded {
-        _ if serving_vector(stage) == vector => (DONE, "Is here"),
+        _ if serving_vector(stage) == vector || stage.answering().contains(&vector) => (DONE, "Is here"),
         _ if stage.spec.vector == vector && read::standing(stage).0 == Standing::Failed => (FAILED, "Has failed"),
         _ if stage.spec.vector == vector => (ACTIVE, "Is on its way"),
         Some(index) => super::timeline::outcome(releases, index),

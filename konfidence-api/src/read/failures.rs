@@ -2,6 +2,8 @@
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::promotion::FlowState;
+use konfidence_sdk::types::delivery::ReturnReason;
+use konfidence_sdk::types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, RETURNED};
 use konfidence_sdk::types::pipeline::{Conditions, Order, Serving};
 use konfidence_sdk::types::{Condition, VectorPromotionConfig, condition, condition_type};
 
@@ -68,6 +70,10 @@ fn failure_of(state: FlowState) -> Option<&'static str> {
 }
 
 fn complaint(conditions: &[Condition]) -> Option<&str> {
+    let returned = condition(conditions, RETURNED).filter(|it| it.reason == ReturnReason::ReturnFailed.as_str());
+    if let Some(failure) = returned.or(condition(conditions, ACTIVE_VECTOR_DOWN)) {
+        return Some(&failure.message);
+    }
     let found = [condition_type::READY, condition_type::SERVING].map(|type_| condition(conditions, type_));
     found.into_iter().flatten().find(|it| it.status == "False").map(|it| &*it.message)
 }

@@ -7,7 +7,8 @@ use konfidence_sdk::ResourceExt;
 use konfidence_sdk::policy::{StageGates, StageName, failed_watch, is_marked};
 use konfidence_sdk::store::{Index, Key, ObjectStore, Query};
 use konfidence_sdk::types::cluster::{CONNECTED, HELD};
-use konfidence_sdk::types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, DEPLOYMENT_FAILING};
+use konfidence_sdk::types::delivery::ReturnReason;
+use konfidence_sdk::types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, DEPLOYMENT_FAILING, RETURNED};
 use konfidence_sdk::types::policy::StagePolicy;
 use konfidence_sdk::types::{Landscape, Stage, condition, condition_type};
 use serde::Deserialize;
@@ -92,10 +93,14 @@ pub(crate) async fn gates(call: &Call, project: &str, landscape: &str, stage: &S
     gates.map(Some).map_err(|refusal| Problem::of(&refusal))
 }
 
-/// Like [`shown_vector`], but empty while the first vector is on its way or has failed.
+/// Like [`shown_vector`], but empty while the first vector has no users.
 pub(crate) fn serving_vector(stage: &Stage) -> &str {
     let has_active = stage.status.as_ref().is_some_and(|status| status.active.is_some());
-    if has_active || standing(stage).0 == Standing::Well { shown_vector(stage) } else { "" }
+    if has_active || !stage.answering().is_empty() || standing(stage).0 == Standing::Well {
+        shown_vector(stage)
+    } else {
+        ""
+    }
 }
 
 /// How a Stage is doing, from the best to the worst.
@@ -113,10 +118,12 @@ pub(crate) fn standing(stage: &Stage) -> (Standing, &'static str) {
     let [ready, serving] = [condition_type::READY, condition_type::SERVING].map(|type_| condition(conditions, type_));
     let active = stage.status.as_ref().and_then(|status| status.active.as_ref());
     let is_stalled = condition(conditions, condition_type::STALLED).is_some_and(|stalled| stalled.status == "True");
+    let is_returning = state_of_return(stage) == Some(ReturnReason::Returning);
     match (ready.map(|ready| &*ready.reason), serving.map(|serving| &*serving.reason)) {
         _ if stage.spec.vector.is_empty() && active.is_none() => (Standing::Empty, "Empty"),
         _ if condition(conditions, CONNECTED).is_some_and(|it| it.status != "True") => (Standing::Failed, "No contact"),
         _ if condition(conditions, HELD).is_some() => (Standing::Failed, "Held"),
+        _ if state_of_return(stage) == Some(ReturnReason::ReturnFailed) => (Standing::Failed, "Return failed"),
         // Only delivery reports what a Stage serves, and only where a deployer and the Gateway API exist.
         (None, _) => (Standing::Well, "Has its vector"),
         (Some("Deploying" | "VectorEmpty"), Some("GatewayAPIMissing")) if active.is_none() && !is_stalled => {
@@ -126,6 +133,8 @@ pub(crate) fn standing(stage: &Stage) -> (Standing, &'static str) {
             (Standing::Failed, "Failed its checks")
         }
         _ if condition(conditions, ACTIVE_VECTOR_DOWN).is_some() => (Standing::Failed, "Not serving"),
+        (Some("ActivationFailed"), _) if is_returning => (Standing::Failed, "Returning"),
+        (Some("Active"), _) if is_returning => (Standing::Moving, "Verifying"),
         _ if is_served_after_failure(stage) => (Standing::Failed, "Release failed"),
         (Some(reason), _) if reason != "Active" && is_stalled => (Standing::Failed, "Not ready"),
         _ if condition(conditions, DEPLOYMENT_FAILING).is_some() => (Standing::Failed, "Deployment fails"),
@@ -144,14 +153,25 @@ pub(crate) fn standing(stage: &Stage) -> (Standing, &'static str) {
     }
 }
 
+fn state_of_return(stage: &Stage) -> Option<ReturnReason> {
+    condition(&stage.status.as_ref()?.conditions, RETURNED)?.reason.parse().ok()
+}
+
 /// Returns whether the wanted vector will not become active, and the active one has all users.
 pub(crate) fn is_served_after_failure(stage: &Stage) -> bool {
     let reason = |type_| Some(&*condition(&stage.status.as_ref()?.conditions, type_)?.reason);
     reason(condition_type::READY) == Some("ActivationFailed")
         && matches!(reason(condition_type::SERVING), Some("RouteProgrammed" | "InPlace" | "SideBySide"))
+        && state_of_return(stage).is_none_or(|state| state == ReturnReason::Verified)
 }
 
 /// Returns the vector that a Stage serves, or the one that it asks for if nothing reports that.
+///
+/// Of several that may answer it is the active one, unless the return to that has failed (D96).
 pub(crate) fn shown_vector(stage: &Stage) -> &str {
-    stage.status.as_ref().and_then(|status| status.active.as_ref()).map_or(&stage.spec.vector, |active| &active.vector)
+    let active = stage.status.as_ref().and_then(|status| status.active.as_ref()).map(|active| active.vector.as_str());
+    let answering = stage.answering();
+    let has_failed = state_of_return(stage) == Some(ReturnReason::ReturnFailed);
+    let leading = active.filter(|active| answering.contains(active) && !has_failed);
+    leading.or(answering.first().copied()).or(active).unwrap_or(&stage.spec.vector)
 }

@@ -172,6 +172,35 @@ async fn a_stage_shows_the_five_steps_of_a_release_side_by_side() {
     .await;
 }
 
+/// D96, D97, D99
+#[tokio::test]
+async fn a_stage_shows_a_failed_return_and_the_vector_that_answers() {
+    let server = Server::start("dev --listen 127.0.0.1:0 --console 127.0.0.1:0").await;
+    let (project, dev) = (Project::with_candidates(&server, "stuck").await, objects("stuck-lab", "stages/dev"));
+    server.kube("PATCH", &dev, &json!({"metadata": {"annotations": {"konfidence.cloud/cluster": "eu"}}})).await;
+    let time = "2026-03-02T05:00:00Z";
+    let told = |type_, status, reason, message| json!({"type": type_, "status": status, "reason": reason, "message": message, "lastTransitionTime": time});
+    let conditions = [
+        told("Connected", "True", "InContact", "in contact"),
+        told("InPlace", "True", "InPlace", ""),
+        told("Answering", "True", "AnotherVector", r#"["stuck//menu:666"]"#),
+        told("Returned", "False", "ReturnFailed", "it has failed; resume Flux"),
+        told("Remarks", "True", "Remarks", "a right is missing"),
+    ];
+    let active = json!({"stageVersion": "a", "vectorDeployment": "a", "vector": "stuck//menu:1", "stageGeneration": 1, "activatedAt": time});
+    let status = json!({"status": {"conditions": conditions, "active": active}});
+    browser::until(async || {
+        server.kube("PATCH", &format!("{dev}/status"), &status).await;
+        let page = project.api.send("GET", "/p/stuck/stages/lab/dev", "").await.text();
+        let serving = page.split("<dt>Serving</dt>").nth(1).and_then(|rest| rest.split("</dd>").next());
+        let names_other = serving.is_some_and(|row| row.contains("666"));
+        let has_texts = ["Return failed", "resume Flux", "right is missing"].iter().all(|text| page.contains(text));
+        let tiles = project.api.send("GET", "/p/stuck/stages", "").await.text();
+        (names_other && has_texts && tiles.contains(">666<")).then_some(()).ok_or(page)
+    })
+    .await;
+}
+
 #[tokio::test]
 async fn w71_the_history_names_who_rolled_back() {
     let project = Project::with_candidates(Server::shared().await, "back").await;
