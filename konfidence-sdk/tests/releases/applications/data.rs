@@ -7,7 +7,7 @@ use super::NOTHING;
 use super::flux::{Landscape, MIGRATING, chart};
 use crate::releases::world::*;
 
-const SHOP: &str = "
+pub(super) const SHOP: &str = "
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {resources: {requests: {storage: 1}}}}
 ---
 {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {template: {spec: {
@@ -175,13 +175,8 @@ fn d91_d92_a_database_returns_only_if_its_new_image_has_not_started() {
 fn d92_a_pod_that_crashes_with_an_outdated_revision_is_deleted() {
     let mut landscape = shop("");
     edit(&mut landscape, &[("fine", "typo")]);
-    (landscape.failing, landscape.hanging) = ("2 all", "1 all");
-    landscape.push(2, "");
-    landscape.cluster.apply(
-        &landscape.world.get::<Kustomization>("konfidence"),
-        &[yaml(SHOP.split("---").nth(1).unwrap().trim().strip_prefix('{').unwrap().strip_suffix('}').unwrap())],
-    );
-    landscape.wait(10);
+    landscape.failing = "2 all";
+    assert_eq!(landscape.push(2, ""), ["2 all", "1 all", "1 all"]);
     assert_has(&landscape.cluster.show("Pod", "/spec/containers/0/args/0"), "db-0=fine");
 }
 

@@ -35,7 +35,14 @@ impl Landscape {
         self.world.get::<Stage>("prod")["status"]["active"]["vectorDeployment"].as_str().unwrap().into()
     }
 
-    fn keep_contact_for_a_minute(&mut self) {
+    /// Gives the Service this vector id, which is the first thing that Flux changes.
+    fn label_service(&mut self, id: &str) {
+        let labels = json!({"konfidence.cloud/vector-deployment-name": id});
+        self.world.write::<EndpointSlice>("web", json!({"metadata": {"labels": labels}, "endpoints": [{}]}));
+        self.wait(1);
+    }
+
+    pub(super) fn keep_contact_for_a_minute(&mut self) {
         let report = json!({"protocol": 1, "version": "0.1.0", "namespaces": [self.world.namespace]});
         let metadata = json!({"annotations": {"konfidence.cloud/agent": report.to_string()}});
         for _ in 0..6 {
@@ -90,9 +97,7 @@ fn d96_an_update_and_its_return_name_the_vectors_that_may_answer() {
     landscape.world.abort().unwrap();
     landscape.wait(1);
     assert_eq!(landscape.answering(), "2", "Flux has not begun the return");
-    let labels = json!({"konfidence.cloud/vector-deployment-name": landscape.active_id()});
-    landscape.world.write::<EndpointSlice>("web", json!({"metadata": {"labels": labels}, "endpoints": [{}]}));
-    landscape.wait(1);
+    landscape.label_service(&landscape.active_id());
     assert_eq!(landscape.answering(), "2 1");
     assert_has(&landscape.says("Returned"), "False/Returning");
     landscape.hanging = "";
@@ -126,10 +131,13 @@ fn a_failed_return_is_announced_and_holds_no_vector_back() {
     landscape.world.roll_back();
     landscape.wait(HOUR);
     assert_has(&landscape.says("Returned"), "False/ReturnFailed");
-    assert_eq!(landscape.answering(), "1 2");
+    assert_eq!(landscape.answering(), "2");
+    let rollback = landscape.world.get::<Stage>("prod")["status"]["latestVectorDeploymentRef"]["name"].clone();
+    landscape.label_service(rollback.as_str().unwrap());
+    assert_eq!(landscape.answering(), "2 1");
 
     landscape.world.lift("main");
-    landscape.world.promote(2, "anna", "it is better than nothing");
+    block_on(landscape.world.promotions.release(&landscape.world.key("prod"), "anna")).unwrap();
     landscape.push(3, "");
     assert_eq!((landscape.answering(), landscape.says("Returned")), ("3".into(), "/: ".into()));
 }
