@@ -72,8 +72,11 @@ impl Rules<'_> {
         }
         let listed = listed_as_answering(self.view.stage.conditions());
         // Each update puts its vector id on the Services before it changes a pod. So a vector that has lost all its pods
-        // cannot answer again while no Service has its id.
-        let has_no_service = self.view.settings.require_endpoints && self.view.active_slices.is_empty();
+        // cannot answer again while no Service has its id, or that of a rollback to it.
+        let is_asked_for = record.is_some_and(|record| record.vector == self.view.stage.spec.vector);
+        let has_service =
+            !self.view.active_slices.is_empty() || (is_asked_for && !self.view.candidate_slices.is_empty());
+        let has_no_service = self.view.settings.require_endpoints && !has_service;
         let is_gone =
             |vector: &String| has_no_service && listed.as_ref().is_some_and(|all| !all.contains(&vector.as_str()));
         let active = record.map(|record| record.vector.clone()).filter(|vector| !is_gone(vector));
