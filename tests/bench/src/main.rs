@@ -12,13 +12,14 @@
 //! ```
 //!
 //! Both servers run without controllers. The other benchmarks are [`assembly`], [`chain`], [`cluster`], [`console`],
-//! [`pipeline`], [`promotion`], [`releases`],  [`routing`] and [`upgrade`].
+//! [`impact`], [`pipeline`], [`promotion`], [`releases`],  [`routing`] and [`upgrade`].
 
 mod assembly;
 mod chain;
 mod client;
 mod cluster;
 mod console;
+mod impact;
 mod load;
 mod pipeline;
 mod promotion;
@@ -76,6 +77,8 @@ enum Command {
     Cluster(cluster::Options),
     /// The time and the size of the console's pages
     Console(console::Options),
+    /// The impact of a release of 500 objects, beside helm template
+    Impact,
     /// Flips of routes beside a bare client, and the cost of settled stages
     Routing(routing::Options),
     /// Gates: a vote beside a bare client, and the cost of waiting
@@ -113,6 +116,7 @@ async fn main() -> ExitCode {
         Some(Command::Cluster(options)) => Box::pin(cluster::run(&options)).await,
         Some(Command::Pipeline(options)) => Box::pin(pipeline::run(&options)).await,
         Some(Command::Console(options)) => Box::pin(console::run(&options)).await,
+        Some(Command::Impact) => impact::run(),
         Some(Command::Routing(options)) => Box::pin(routing::run(&options)).await,
         Some(Command::BareRouting { location }) => tokio::task::block_in_place(|| routing::bare::run(&location)),
         Some(Command::Policy(options)) => Box::pin(releases::policy::run(&options)).await,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::live::ObjectName;
 use crate::format::Parts;
-use crate::impact::{Store, StoredStage, has_unknown, size_of};
+use crate::impact::{Store, StoredStage, has_unknown, lasting_fields, size_of};
 use crate::object::{GENERATED, HOOK_DELETION, Kind, Object, Property};
 
 /// It is empty for a vector that an earlier release of Konfidence has read, until another vector follows that.
@@ -16,6 +16,8 @@ pub(super) struct Contents {
     /// The objects that a release deletes if it lacks them. Jobs are left to Flux and Helm, which know their names.
     pub(super) stateless: BTreeSet<ObjectName>,
     pub(super) stores: Vec<Store>,
+    /// A hash of the size and the version of each database of an operator, by `KIND NAME`.
+    pub(super) operated: BTreeMap<String, String>,
     /// The size of each claim in bytes, by its name.
     pub(super) claims: BTreeMap<String, f64>,
     /// Whether it has a claim that no starting pod uses.
@@ -52,6 +54,7 @@ impl Contents {
             stateless: names(having(&|object| object.has(Property::Stateless) && !object.is(Kind::Job))),
             stores: Store::all(&installed, Some(&stage.plan)),
             claims: claims.iter().filter_map(|claim| Some((claim.name().to_owned(), size_of(claim.json())?))).collect(),
+            operated: installed.iter().filter_map(|object| Some((object.title(), lasting_fields(object)?))).collect(),
             has_idle_claim: !claims.iter().all(is_used),
             recreated: having(&|object| object.pods.are_recreated).iter().map(|it| it.name().to_owned()).collect(),
             autoscaled: names(having(&|object| {

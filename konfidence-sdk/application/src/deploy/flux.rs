@@ -17,13 +17,7 @@ use super::copy::{self, RunningCopy};
 use super::precautions::{StuckPods, removal};
 use super::record::{Installed, Phase, Record, Release, Way};
 use crate::format::{Chart, Part, Patch, Pin, split_image};
-use crate::object::{HOOK_ACCOUNT, Property, kinds_with};
-
-/// The annotations that keep Flux and Helm from deleting an object, each with its value.
-pub(super) const KEEP_IN_FLUX: (&str, &str) = ("kustomize.toolkit.fluxcd.io/prune", "disabled");
-pub(super) const KEEP_IN_HELM: (&str, &str) = ("helm.sh/resource-policy", "keep");
-/// Marks the objects that got one of those from us, and not from their author.
-const KEPT_BY_US: &str = "konfidence.cloud/kept";
+use crate::object::{HOOK_ACCOUNT, KEEP_IN_FLUX, KEEP_IN_HELM, KEPT_BY_US, Property, kinds_with};
 
 /// What an object of Flux is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

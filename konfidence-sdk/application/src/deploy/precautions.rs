@@ -1,6 +1,6 @@
 //! How one installation differs from its vector, so that it costs no data (D77, D90, D91).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -18,6 +18,8 @@ pub(super) struct Precautions {
     pub(super) left_out: BTreeSet<String>,
     /// The stores that stay at a later vector.
     pub(super) held: BTreeSet<String>,
+    /// The hash with which each of those runs that is an operator's database.
+    pub(super) operated: BTreeMap<String, String>,
     pub(super) images: Vec<KeptImage>,
     /// Whether a store or a claim changes. Helm's own rollback would then take back what has to stay.
     pub(super) is_delicate: bool,

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `fixed` | fields that cannot change, and claims that grow |
 //! | `stores` | stores that would lose their data, or share it |
+//! | `operators` | the same for the databases of operators |
 //! | `pods` | restarts, Services without pods, config that no pod reads again, and migrations |
 //! | `store` | what is kept of a store, so that its successor is recognized |
 //! | `likeness` | whether two values are the same, although a server has filled in defaults |
@@ -13,6 +14,7 @@
 
 mod fixed;
 mod likeness;
+mod operators;
 mod pods;
 mod store;
 mod stores;
@@ -26,6 +28,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 pub(crate) use self::likeness::has_unknown;
+pub(crate) use self::operators::lasting_fields;
 pub(crate) use self::store::{Store, size_of};
 use crate::format::{StagePlan, pin_images};
 use crate::object::Object;
@@ -154,6 +157,7 @@ impl Impact {
         };
         fixed::find(&mut comparison);
         stores::find(&mut comparison);
+        operators::find(&mut comparison);
         pods::find(&mut comparison);
         Self::from_findings(comparison.findings)
     }

@@ -13,6 +13,8 @@ const SHOP: &str = "
 ---
 {apiVersion: apps/v1, kind: Deployment, metadata: {name: cache}, spec: {template: {spec: {containers: [{name: it, image: 'redis:7'}]}}}}
 ---
+{apiVersion: postgresql.cnpg.io/v1, kind: Cluster, metadata: {name: shop}, spec: {instances: 2, storage: {size: 5Gi}}}
+---
 {apiVersion: v1, kind: ConfigMap, metadata: {name: settings}, data: {COLOR: red}}
 ---
 {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {tier: front}}}
@@ -60,6 +62,9 @@ fn d70_each_edit_has_its_findings_and_none_has_a_value() {
         ("16.4 => 15.9", format!("endangers data: StatefulSet main image; {restart}")),
         ("16.4 => 16.10", format!("cannot be undone: StatefulSet main image; {restart}")),
         ("[-F] => [-secret]", restart.into()),
+        ("instances: 2 => instances: 3", String::new()),
+        ("5Gi => 6Gi", "cannot be undone: Cluster shop spec".into()),
+        ("name: shop => name: other", "endangers data: Cluster other name".into()),
         ("2Gi => 3Gi", "cannot be undone: PersistentVolumeClaim data storage".into()),
         ("2Gi => 1Gi", "refused: PersistentVolumeClaim data storage".into()),
         ("serviceName: db => serviceName: secret", "refused: StatefulSet main serviceName".into()),

@@ -137,3 +137,8 @@ pub(super) fn is_group_of_tool(group: &str) -> bool {
 pub(crate) fn is_variable_of_data_folder(name: &str) -> bool {
     name == "PGDATA" || name.ends_with("DATA_DIR") || name.ends_with("DATADIR")
 }
+
+/// Returns whether a field of an operator's database says how large its volumes are, or which program runs on them.
+pub(crate) fn is_lasting_field(name: &str) -> bool {
+    ["image", "imageName", "postgresVersion", "size", "storage", "version"].contains(&name)
+}

@@ -119,3 +119,13 @@ pub(crate) fn value_at<'a>(values: &'a Value, keys: &[&str]) -> Option<&'a Value
 pub(crate) fn path_of(keys: &[&str]) -> String {
     keys.iter().map(|key| key.replace('.', "\\.")).collect::<Vec<_>>().join(".")
 }
+
+/// Adds to one set of managed fields those of another.
+pub(crate) fn unite(fields: &mut Value, others: &Value) {
+    for (name, other) in others.as_object().into_iter().flatten() {
+        match fields.get_mut(name) {
+            Some(field) => unite(field, other),
+            None => fields[name] = other.clone(),
+        }
+    }
+}

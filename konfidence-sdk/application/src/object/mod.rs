@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `kinds` | what each kind means |
 //! | `guess` | what is guessed from names, images and ports |
+//! | `marks` | which annotations Konfidence gives it |
 //! | `pods` | what the pods of a workload or a Job use |
 //! | `network` | what a Service selects, and where an Ingress or a route leads |
 //! | `status` | what a live pod, workload or Job reports |
@@ -13,6 +14,7 @@
 pub(crate) mod guess;
 pub(crate) mod json;
 mod kinds;
+mod marks;
 mod network;
 mod patch;
 mod pods;
@@ -28,6 +30,7 @@ use serde_json::Value;
 
 use self::json::{count, fields, items, text};
 pub(crate) use self::kinds::{Kind, Property, RBAC, kinds_with};
+pub(crate) use self::marks::{DETACHING, HOOK_ACCOUNT, KEEP_IN_FLUX, KEEP_IN_HELM, KEPT_BY_US, SPARED, STOPPED};
 pub(crate) use self::network::{Routing, Service};
 pub(crate) use self::pods::{Container, Pods, visit_config_names};
 use crate::error::ApplicationError;
@@ -37,15 +40,6 @@ use crate::format::{StagePlan, visit_containers};
 pub(crate) const GENERATED: &str = "<generated>";
 /// The annotation that says when Helm deletes a hook.
 pub(crate) const HOOK_DELETION: &str = "helm.sh/hook-delete-policy";
-
-/// The annotation of a store that was scaled to zero for its successor. It has what is restored when the store returns (D75).
-pub(crate) const STOPPED: &str = "konfidence.cloud/stopped";
-
-/// The annotation of an application's object of Flux while its stage is handed back to Helm or kubectl.
-pub(crate) const DETACHING: &str = "konfidence.cloud/detaching";
-
-/// The annotation of a hook's account, which no serving pod uses, and which has to have the new vector's cloud identity.
-pub(crate) const HOOK_ACCOUNT: &str = "konfidence.cloud/hook-account";
 
 /// One object of an application.
 #[derive(Clone, Debug)]

@@ -82,7 +82,7 @@ impl Cluster {
         self.0.lock().unwrap()
     }
 
-    /// Applies `objects` as the `Kustomization` of the application does. Returns false if a claim would shrink.
+    /// Applies `objects` as the `Kustomization` of the application does. It fails on a smaller claim, or a crashing pod.
     pub(super) fn apply(&self, kustomization: &Value, objects: &[Value]) -> bool {
         if kustomization["metadata"]["name"] != "konfidence" || objects.is_empty() {
             return true;
@@ -116,7 +116,8 @@ impl Cluster {
         }
         for dropped in std::mem::replace(&mut state.inventory, wanted.keys().cloned().collect()) {
             let is_kept = |object: &Value| ["prune", "reconcile"].iter().any(|name| mark(object, name) == "disabled");
-            let holds_data = dropped.starts_with("StatefulSet") || dropped.starts_with("PersistentVolumeClaim");
+            let holds_data =
+                ["Cluster", "PersistentVolumeClaim", "StatefulSet"].iter().any(|kind| dropped.starts_with(kind));
             if !wanted.contains_key(&dropped) && !holds_data && !state.objects.get(&dropped).is_some_and(is_kept) {
                 state.objects.remove(&dropped);
             }
@@ -132,7 +133,7 @@ impl Cluster {
                 state.put(object);
             }
         }
-        true
+        state.objects.values().all(|pod| pod["status"]["conditions"][0]["status"] != "False")
     }
 
     /// Gives each workload one pod. One that is no longer wanted takes a call to end, and one with the argument `typo` crashes.

@@ -172,6 +172,24 @@ fn d91_d92_a_database_returns_only_if_its_new_image_has_not_started() {
 }
 
 #[test]
+fn d91_an_operators_database_keeps_its_size_and_takes_other_settings_back() {
+    let database = |spec: &str| {
+        format!(
+            "{SHOP}---\n{{apiVersion: postgresql.cnpg.io/v1, kind: Cluster, metadata: {{name: pg}}, spec: {{{spec}}}}}"
+        )
+    };
+    for (edited, kept) in [("size: 1, mode: b", "pg=a"), ("size: 2, mode: b", "pg=b")] {
+        let mut landscape = shop("");
+        landscape.failing = "3 all";
+        for (version, spec) in [(2, "size: 1, mode: a"), (3, edited)] {
+            landscape.files = database(spec);
+            landscape.push(version, "");
+        }
+        assert_eq!(landscape.cluster.show("Cluster", "/spec/mode"), kept);
+    }
+}
+
+#[test]
 fn d92_a_pod_that_crashes_with_an_outdated_revision_is_deleted() {
     let mut landscape = shop("");
     edit(&mut landscape, &[("fine", "typo")]);

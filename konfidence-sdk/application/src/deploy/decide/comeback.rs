@@ -39,6 +39,7 @@ impl Rules<'_> {
         }
         precautions.left_out.extend(before.left_out);
         precautions.held.extend(before.held);
+        precautions.operated = before.operated;
         precautions.stuck_pods = before.stuck_pods;
         if let Some(installed) = &mut self.next.installed {
             installed.precautions = precautions;

@@ -37,6 +37,9 @@ impl Rules<'_> {
                 precautions.left_out.insert(format!("{} {name}", CLAIMS.1));
             }
         }
+        if goes_back {
+            self.hold_operated(release, &mut precautions);
+        }
         precautions.is_delicate = !precautions.left_out.is_empty() || self.changes_stores(release);
         precautions
     }
@@ -56,6 +59,19 @@ impl Rules<'_> {
                 pointer: main.pointer.clone(),
                 image: present.image().into(),
             });
+        }
+    }
+
+    /// Leaves each database of an operator as it runs that has another size or version. Its operator would refuse those.
+    fn hold_operated(&self, release: &Release, precautions: &mut Precautions) {
+        let Some((installed, present)) = self.next.installation() else { return };
+        for (title, wanted) in &release.contents.operated {
+            let running = installed.precautions.operated.get(title).or(present.contents.operated.get(title));
+            if let Some(running) = running.filter(|running| *running != wanted) {
+                precautions.operated.insert(title.clone(), running.clone());
+                precautions.held.insert(title.clone());
+                precautions.left_out.insert(title.clone());
+            }
         }
     }
 
@@ -126,5 +142,6 @@ impl Rules<'_> {
             || !installed.precautions.left_out.is_empty()
             || hashes(present) != hashes(release)
             || present.contents.claims != release.contents.claims
+            || present.contents.operated != release.contents.operated
     }
 }

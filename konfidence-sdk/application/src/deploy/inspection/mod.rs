@@ -131,7 +131,9 @@ impl Inspect {
         let of_live = Impact::of(live.iter().copied(), earlier_plan, wanted, self.direction).findings;
 
         let mut findings = std::mem::take(&mut inspection.impact.findings);
-        findings.retain(|finding| running.is_some() && !finding.stops());
+        // The objects of operators are not read.
+        let is_operated = |finding: &Finding| inspection.contents.operated.contains_key(&finding.object);
+        findings.retain(|finding| running.is_some() && (!finding.stops() || is_operated(finding)));
         findings.extend(of_live.into_iter().filter(|finding| running.is_none() || finding.stops()));
         let tried = trial::run(port, running, wanted, &live, self.direction).await?;
         // The server may name another field for the same mistake.

@@ -3,12 +3,9 @@
 use serde_json::{Value, json};
 
 use super::{LiveRequest, LiveVerb, ObjectName};
-use crate::deploy::flux::{KEEP_IN_FLUX, KEEP_IN_HELM};
-use crate::object::json::{items, text};
-use crate::object::{Object, STOPPED};
+use crate::object::json::{items, text, unite};
+use crate::object::{KEEP_IN_FLUX, KEEP_IN_HELM, Object, SPARED, STOPPED};
 
-/// Marks an object that has Flux's and Helm's annotations to keep it from us, and only for a while.
-const SPARED: &str = "konfidence.cloud/spared";
 /// With the value `disabled`, Flux does not apply the object.
 const RECONCILE: &str = "kustomize.toolkit.fluxcd.io/reconcile";
 /// The field managers of the command `helm`, of Flux's Helm, and of a replica count until an autoscaler takes it.
@@ -150,14 +147,5 @@ impl Change {
     /// Identifies it among the writes that the server has refused.
     pub(in crate::deploy) fn id(&self) -> String {
         format!("{} {}", self.purpose, self.object)
-    }
-}
-
-fn unite(fields: &mut Value, others: &Value) {
-    for (name, other) in others.as_object().into_iter().flatten() {
-        match fields.get_mut(name) {
-            Some(field) => unite(field, other),
-            None => fields[name] = other.clone(),
-        }
     }
 }

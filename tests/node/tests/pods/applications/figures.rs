@@ -113,6 +113,48 @@ fn measure_pushes() {
     }
 }
 
+/// The two builds take turns as the one installation, each with a project of its own.
+#[test]
+#[ignore = "a benchmark that runs on a node"]
+fn measure_against_a_baseline() {
+    let baseline = std::env::var("KONFIDENCE_BASELINE").expect("the folder with the programs of an earlier release");
+    run(&format!(
+        "node-image push $KONFIDENCE_IMAGE:baseline /konfidence-controllers {baseline}/konfidence-controllers"
+    ));
+    let take_turn = |side: usize| {
+        let (tag, path) =
+            [("$KONFIDENCE_TAG", "$PATH".into()), ("baseline", format!("{baseline}:$PATH"))][side].clone();
+        run(&format!(
+            "k='kubectl -n konfidence-system'
+            $k set image deployment/konfidence-controllers \\*=$KONFIDENCE_IMAGE:{tag}
+            $k rollout status deployment/konfidence-controllers; sleep 8"
+        ));
+        format!("PATH={path}\n")
+    };
+    for samples in [["newer", "older"].map(Sample::chart), ["later", "earlier"].map(Sample::overlays)] {
+        for sample in &samples {
+            sample.install_plainly();
+            sample.set_up();
+            run(&format!(
+                "kubectl -n {0} delete vectorpromotionconfig to-prod; sed -i /prod/d $TMPDIR/{0}.yaml",
+                sample.name
+            ));
+        }
+        compare(&format!("first response, {}", if samples[0].is_chart { "chart" } else { "overlays" }), |version| {
+            [0, 1].map(|side| {
+                let sample = &samples[side];
+                let (go, address) = (take_turn(side) + &prepared(sample, version), sample.address());
+                let time = timed(|| {
+                    run(&format!("{go}konfidence push"));
+                    until_it_answers(version, || request(&address));
+                });
+                run(&format!("{go}konfidence push --wait"));
+                time
+            })
+        });
+    }
+}
+
 fn until_it_answers(version: u32, ask: impl Fn() -> Result<String, String>) {
     while !ask().is_ok_and(|body| body.starts_with(&format!("web {version},"))) {
         thread::sleep(Duration::from_millis(50));

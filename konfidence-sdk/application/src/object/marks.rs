@@ -1,0 +1,15 @@
+//! The annotations that Konfidence gives the objects of an application, and those of Flux.
+
+/// The annotation of a store that was scaled to zero for its successor. It has what is restored when the store returns (D75).
+pub(crate) const STOPPED: &str = "konfidence.cloud/stopped";
+/// The annotation of an application's object of Flux while its stage is handed back to Helm or kubectl.
+pub(crate) const DETACHING: &str = "konfidence.cloud/detaching";
+/// The annotation of a hook's account, which no serving pod uses, and which has to have the new vector's cloud identity.
+pub(crate) const HOOK_ACCOUNT: &str = "konfidence.cloud/hook-account";
+/// The annotations that keep Flux and Helm from deleting an object, each with its value.
+pub(crate) const KEEP_IN_FLUX: (&str, &str) = ("kustomize.toolkit.fluxcd.io/prune", "disabled");
+pub(crate) const KEEP_IN_HELM: (&str, &str) = ("helm.sh/resource-policy", "keep");
+/// Marks the objects that got one of those from us, and not from their author.
+pub(crate) const KEPT_BY_US: &str = "konfidence.cloud/kept";
+/// Marks an object that has both from us only for a while, because serving pods need it (D78).
+pub(crate) const SPARED: &str = "konfidence.cloud/spared";
