@@ -198,6 +198,12 @@ spec:
                 description: "For a Stage in another cluster: the readings that its agent has taken of the running checks, as JSON."
                 maxLength: 262144
                 type: string
+              readingsAsActive:
+                description: >-
+                  The same for the checks of this vector after a return to it, and while a
+                  candidate runs beside it.
+                maxLength: 262144
+                type: string
               routed:
                 description: The step of a rollout that the Gateway has programmed last.
                 properties:

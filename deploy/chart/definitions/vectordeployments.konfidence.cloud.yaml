@@ -143,6 +143,9 @@ spec:
                 description: "The results of each component: at most 64 components with 16 results each. Never changed once it is present."
                 maxProperties: 64
                 type: object
+              displacedBy:
+                description: "Of an application's active vector: another vector that its own Services and workers have been given. Absent: none."
+                type: string
               resultingArtifactDeployments:
                 additionalProperties:
                   description: A reference to an `ArtifactDeployment` in the same namespace.
