@@ -1,19 +1,29 @@
 //! What `status` and `rollback --wait` say after an abort.
 
+use std::net::TcpListener;
+
 use super::{CONFIG, Work, assert_has};
-use crate::support::eventually;
+use crate::support::{Dev, eventually};
 
 const SET_UP: &str = "kubectl apply -f setup.yaml";
 const PUSH: &str = "konfidence push --no-pin --version";
 const STATUS: &str = "konfidence status -n shop";
-const APPROVAL: &str = "echo '{apiVersion: konfidence.cloud/v1alpha1, kind: StagePolicy, metadata: {namespace: shop, name: dev}, \
-    spec: {target: {landscape: dev, stages: [dev]}, rollout: {steps: [{traffic: 100, approval: true}]}}}' | kubectl apply -f -
-    kubectl -n shop wait stagepolicy dev --for condition=Ready";
+const APPROVAL: &str = "{steps: [{traffic: 100, approval: true}]}";
+
+/// Returns the command that gives the stage `dev` a policy with this `rollout`.
+fn enforce(rollout: &str) -> String {
+    format!(
+        "printf '%s\\n' --- '{{apiVersion: konfidence.cloud/v1alpha1, kind: StagePolicy, metadata: {{namespace: shop, name: dev}}, \
+        spec: {{target: {{landscape: dev, stages: [dev]}}, rollout: {rollout}}}}}' | kubectl apply -f -
+        kubectl -n shop wait stagepolicy dev --for condition=Ready"
+    )
+}
 
 #[test]
-fn d97_a_failed_return_is_the_first_line_and_fails_a_rollback() {
+fn d97_a_failed_return_is_the_first_line() {
     let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
-    work.sh(&format!("init --stages dev; {SET_UP}; {PUSH} 1.0.0 --wait; {APPROVAL}; {PUSH} 2.0.0")).ok();
+    let approval = enforce(APPROVAL);
+    work.sh(&format!("init --stages dev; {SET_UP}; {PUSH} 1.0.0 --wait; {approval}; {PUSH} 2.0.0")).ok();
     eventually("the rollout waits for an approver", || work.sh(STATUS).ok().contains("konfidence continue"));
     let suspend = r#"kubectl -n shop-dev patch kustomization konfidence --type=merge -p '{"spec":{"suspend":true}}'"#;
     work.sh(&format!("{suspend}; konfidence abort stage/dev -n shop --as anna")).ok();
@@ -22,9 +32,23 @@ fn d97_a_failed_return_is_the_first_line_and_fails_a_rollback() {
     let status = work.sh(STATUS).ok();
     assert_has(status.lines().next().unwrap(), &["vector:2.0.0 answers", "resume kustomization konfidence"]);
     assert_has(&status, &["   2.0.0 (ReturnFailed)"]);
-    let rollback = work.sh("konfidence rollback stage/dev -n shop --as anna -m bad --wait=1m || echo failed");
-    assert_has(&rollback.stderr, &["suspended"]);
-    assert!(rollback.ok().ends_with("failed\n"));
+}
+
+#[test]
+fn d97_a_rollback_whose_check_fails_ends_its_wait_with_an_error() {
+    let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]) else { return };
+    // The console stands in for an application that answers the check with 404.
+    let console = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    let servers = format!("--check-servers=own=http://{console}");
+    let dev = Dev::start(&["--with-registry", "127.0.0.1:0", "--simulate-deployer", "--console", &console, &servers]);
+    let work = Work { dev: Some(dev), console, ..work };
+    let policy =
+        enforce("{steps: [{traffic: 100, checks: [up]}], checks: [{name: up, http: {server: own, path: /up}}]}");
+    work.sh(&format!("init --stages dev; {SET_UP}; {PUSH} 1.0.0 --wait; {PUSH} 2.0.0 --wait; {policy}")).ok();
+
+    let rollback = work.sh("konfidence rollback stage/dev -n shop --as anna -m bad --wait=2m");
+    assert_eq!(rollback.code, Some(6), "{}", rollback.stderr);
+    assert_has(&rollback.stderr, &["vector:1.0.0 has failed", "does not pass the check up: /up answered 404"]);
 }
 
 #[test]
@@ -33,7 +57,8 @@ fn d66_the_step_in_which_a_vector_was_aborted_has_failed() {
         template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: 'web:1'}]}}}}\n---\n\
         {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}";
     let Some(work) = Work::with(&[("app/a.yaml", web)]).map(Work::serving) else { return };
+    let approval = enforce(APPROVAL);
     // The simulated Flux runs no copy, which aborts the vector.
-    work.sh(&format!("init --stages dev --side-by-side; {SET_UP}; {APPROVAL}; {PUSH} 1.0.0")).ok();
+    work.sh(&format!("init --stages dev --side-by-side; {SET_UP}; {approval}; {PUSH} 1.0.0")).ok();
     eventually("the step is shown as failed", || work.sh(STATUS).ok().contains("1 prepare: failed"));
 }
