@@ -40,6 +40,7 @@ pub(super) const PLACES: &[Row] = {
         row("konfidence-sdk", "sdk", "releases::faults::", In(Simulations)),
         // These play a whole release once for each of its writes.
         row("konfidence-sdk", "sdk", "releases::applications::a_release_ends_the_same_way", In(Simulations)),
+        row("konfidence-sdk", "sdk", "releases::applications::data::no_edit_costs", In(Simulations)),
         row("konfidence-sdk", "sdk", "releases::watches::g54_a_failure_takes_the_stage_back", In(Simulations)),
         row("konfidence-sdk", "sdk", "releases::search::", In(Simulations)),
         row("konfidence-sdk", "sdk", "sim::s1_to_s6_p12_p13_p22_hold_in_other", In(Simulations)),

@@ -87,6 +87,9 @@ scenarios! {
 
     #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
     the_times_side_by_side: ["applications::figures::measure_side_by_side"];
+
+    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    the_time_against_a_baseline: ["applications::figures::measure_against"];
 }
 
 /// A test that no filter selects would never run, and a filter that selects nothing would hide a test that was renamed.

@@ -167,6 +167,7 @@ fn the_token_has_no_further_rights(hub: &Hub) {
         ("-n konfidence-system get lease konfidence-policy", "cannot get"),
         ("-n far-eu patch stage prod --type merge -p 'spec: {vector: mine}'", "denied request"),
         ("-n far-eu annotate stage prod konfidence.cloud/allowance={}", "denied request"),
+        ("-n far-eu annotate stage prod konfidence.cloud/accepted={}", "denied request"),
         ("-n far-eu label stage prod owner=me", "an agent may change nothing of a Stage"),
         ("-n far-eu delete deploymenttarget services", "cannot delete"),
         ("create --raw /apis/konfidence.cloud/v1alpha1/namespaces/far/gaterecords -f - <<<{}", "cannot create"),
