@@ -599,6 +599,11 @@ spec:
       key)) .filter(key, variables.old.?metadata.?annotations[?key] != variables.new.?metadata.?annotations[?key])
     name: changedAnnotations
   validations:
+  - expression: '!(''konfidence.cloud/accepted'' in variables.changedAnnotations) ||
+      !variables.new.metadata.?annotations[?''konfidence.cloud/accepted''].hasValue()'
+    message: only an approver accepts what a release endangers; the controllers may
+      only remove an acceptance
+    reason: Forbidden
   - expression: '!oldObject.metadata.?annotations[?''konfidence.cloud/mark''].hasValue()
       || variables.new.?spec.?vector == variables.old.?spec.?vector || ''konfidence.cloud/cleared''
       in variables.changedAnnotations'
@@ -646,8 +651,8 @@ spec:
     name: changesAbort
   validations:
   - expression: '!([''mark'', ''cleared'', ''allowance'', ''rollout'', ''served'', ''verified'',
-      ''rolled-back'', ''journal'', ''outdated'', ''recalled'', ''returned'', ''unproven'']
-      .exists(key, ''konfidence.cloud/'' + key in variables.changedAnnotations))'
+      ''rolled-back'', ''journal'', ''outdated'', ''recalled'', ''returned'', ''unproven'',
+      ''active-checks''] .exists(key, ''konfidence.cloud/'' + key in variables.changedAnnotations))'
     message: what the policies of a Stage record on it is reserved for the Konfidence
       controllers and the break-glass groups (system:masters, konfidence:break-glass)
     reason: Forbidden
@@ -712,6 +717,18 @@ spec:
     reason: Forbidden
   - expression: '!(variables.changesOwners) || authorizer.group(''konfidence.cloud'').resource(''stages'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''delete'').allowed()'
     message: changing the owners of a Stage needs the right delete on stages
+    reason: Forbidden
+  - expression: '!(''konfidence.cloud/accepted'' in variables.changedAnnotations) ||
+      authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
+    message: accepting what a release endangers, or withdrawing that, needs the right
+      approve on vectorpromotions
+    reason: Forbidden
+  - expression: '!(''konfidence.cloud/accepted'' in variables.changedAnnotations) ||
+      !variables.new.metadata.?annotations[?''konfidence.cloud/accepted''].hasValue()
+      || [variables.new.metadata.annotations[''konfidence.cloud/accepted'']].all(it,
+      size(it) <= 8192 && it.endsWith('',"who":'' + strings.quote(request.userInfo.username)
+      + ''}''))'
+    message: an acceptance has to name you as its author; use `konfidence retry --accept`
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use crate::chart::cluster::{Cluster, TIMEOUT, documented};
 use crate::chart::monitoring::assert_queries_match;
 
-/// The cases include those of R85, A103 and G9.
+/// The cases include those of R85, A103, G9 and D100.
 #[tokio::test]
 async fn an_adopted_installation_enforces_the_rights() {
     let Some(cluster) = Cluster::start() else { return };
@@ -38,6 +38,9 @@ async fn an_adopted_installation_enforces_the_rights() {
     assert_queries_match("upgrade", &metrics);
 
     drop(pod);
+    shell.run(
+        "helm -n konfidence-system upgrade konfidence deploy/chart --reset-then-reuse-values --set domains.cluster.enabled=true",
+    );
     requests(&cluster).await;
     // It holds promotions and a suspended config, which a user deletes only with `approve`.
     shell.run("kubectl delete namespace mill --timeout 2m");

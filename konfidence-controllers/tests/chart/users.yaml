@@ -20,3 +20,5 @@ items:
   roleRef: {kind: ClusterRole, name: konfidence-approver}, subjects: [{kind: Group, name: fleet-approver}]}
 - {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: fleet-admin},
   roleRef: {kind: ClusterRole, name: konfidence-admin}, subjects: [{kind: Group, name: fleet-admin}]}
+- {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: agents},
+  roleRef: {kind: ClusterRole, name: konfidence-agent-stages}, subjects: [{kind: Group, name: agents}]}

@@ -212,6 +212,16 @@ policies:
     - reserved: the record of a Stage (its annotations promotions, promoted-by and fenced)
       when: "['promotions', 'promoted-by', 'fenced'].exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)"
     - {action: changing the owners of a Stage, needs: deleteStage, when: variables.changesOwners}
+    # An acceptance lets a release endanger data (D100). It is not in `stage-marks`, which exempts further controllers and agents.
+    - action: accepting what a release endangers, or withdrawing that,
+      needs: approve
+      when: "'konfidence.cloud/accepted' in variables.changedAnnotations"
+    - expression: >-
+        !('konfidence.cloud/accepted' in variables.changedAnnotations)
+        || !variables.new.metadata.?annotations[?'konfidence.cloud/accepted'].hasValue()
+        || [variables.new.metadata.annotations['konfidence.cloud/accepted']].all(it,
+        size(it) <= 8192 && it.endsWith(',"who":' + strings.quote(request.userInfo.username) + '}'))
+      message: an acceptance has to name you as its author; use `konfidence retry --accept`
 
   templates:
     resources: [vectortemplates]
@@ -231,7 +241,7 @@ policies:
     - reserved: what the policies of a Stage record on it
       when: >-
         ['mark', 'cleared', 'allowance', 'rollout', 'served', 'verified', 'rolled-back',
-        'journal', 'outdated', 'recalled', 'returned', 'unproven']
+        'journal', 'outdated', 'recalled', 'returned', 'unproven', 'active-checks']
         .exists(key, 'konfidence.cloud/' + key in variables.changedAnnotations)
     - action: retrying an aborted rollout
       needs: approve
@@ -241,12 +251,16 @@ policies:
         || size(variables.abort) <= 16384 && variables.abort.endsWith(',"who":' + strings.quote(request.userInfo.username) + '}')
       message: an abort has to name you as its author; use `konfidence abort`
 
-  # A promotion controller from before policies does not know the mark.
   stage-clearance:
     resources: [stages]
     operations: [UPDATE]
     limitsControllers: true
     rules:
+    - expression: >-
+        !('konfidence.cloud/accepted' in variables.changedAnnotations)
+        || !variables.new.metadata.?annotations[?'konfidence.cloud/accepted'].hasValue()
+      message: only an approver accepts what a release endangers; the controllers may only remove an acceptance
+    # A promotion controller from before policies does not know the mark.
     - expression: >-
         !oldObject.metadata.?annotations[?'konfidence.cloud/mark'].hasValue()
         || variables.new.?spec.?vector == variables.old.?spec.?vector || 'konfidence.cloud/cleared' in variables.changedAnnotations
