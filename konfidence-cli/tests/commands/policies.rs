@@ -37,6 +37,24 @@ fn the_approver_of_a_vector_that_was_aborted_upstream_is_warned() {
     assert!(warning.contains("has not passed its rollout in eu/dev") && warning.contains("No flour"), "{warning}");
 }
 
+/// D104
+#[test]
+fn an_override_of_a_stage_names_the_vector_that_waits() {
+    let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples");
+    let dev = Dev::start(&["--simulate-deployer", "--simulate-gateway", "--apply", &format!("{examples}/routing")]);
+    dev.kubectl(&["apply", "-f", &format!("{examples}/policies/rollout.yaml")]).ok();
+    dev.kubectl(&["wait", "stagepolicy", "canary", "-n", "bakery", "--for=condition=Ready"]).ok();
+    dev.publish("1.0.0");
+    eventually("it is paused", || dev.konfidence(&["pause", "stage/dev"]).code == Some(0));
+    dev.publish("1.0.1");
+    dev.until_promotion_is("menu-to-dev-2", "Waiting");
+    let skip = ["override", "stage/dev", "--gate", "steps", "-m", "A hotfix"];
+    let refused = dev.konfidence(&[&skip[..], &["--vector", "1.0.1"]].concat());
+    assert!(refused.code == Some(3) && refused.stderr.contains("--replace"), "{}", refused.stderr);
+    let warned = dev.konfidence(&skip);
+    assert!(warned.code == Some(0) && warned.stderr.contains("1.0.1, which waits behind it"), "{}", warned.stderr);
+}
+
 /// H8
 #[test]
 fn a_reason_is_no_formula_in_a_spreadsheet() {

@@ -10,6 +10,7 @@ mod gateways;
 mod history;
 mod invariants;
 mod notification;
+mod operations;
 mod rollouts;
 mod search;
 mod watches;

@@ -1,0 +1,86 @@
+//! Choosing the vector of a rollback and of an override.
+
+use konfidence_sdk::project::{Endorsed, Releases};
+use konfidence_sdk::promotion::RollbackRequest;
+use konfidence_sdk::store::ObjectStore;
+use konfidence_types::GoDuration;
+use konfidence_types::history::StageHistory;
+
+use super::world::*;
+
+impl World {
+    /// Rolls prod back as the command does.
+    pub(super) fn roll_back_to(&mut self, to: Option<&str>) -> Result<Endorsed, String> {
+        let mut request = RollbackRequest::default();
+        request.to = to.map(str::to_owned);
+        request.history = block_on(self.store.get(&self.key::<StageHistory>("stage.eu.prod"))).unwrap();
+        let releases = Releases::new(&self.promotions, &self.policies);
+        let result = block_on(releases.roll_back_to(&prod(), &request, &user("olga"), "it burns"));
+        self.wait(1);
+        result.map_err(|refusal| refusal.to_string())
+    }
+}
+
+#[test]
+fn d102_a_rollback_to_a_version_skips_gates_steps_and_later_vectors() {
+    let mut world = World::new();
+    (1..6).for_each(|version| world.publish("prod", version));
+    world.policy(
+        "main",
+        "gates: [{name: ticket, reported: {users: [ci]}}], rollout: {steps: [{traffic: 0, approval: true}]}",
+    );
+    let endorsed = world.roll_back_to(Some("2")).unwrap();
+    assert_eq!((endorsed.overridden.len(), world.state()), (0, (2, 2, 100)));
+    assert_has(&world.roll_back_to(Some("2")).unwrap_err(), "menu:2 already");
+    world.roll_back_to(None).unwrap();
+    world.wait(HOUR);
+    assert_eq!(world.state(), (1, 1, 100));
+}
+
+#[test]
+fn d102_an_unknown_or_ambiguous_version_lists_the_choices() {
+    let mut world = World::new();
+    (1..13).for_each(|version| world.publish("prod", version));
+    assert_has(&world.roll_back_to(Some("2")).unwrap_err(), "name one of 11, 10, 9, 8, 7, 6, 5, 4, 3, or use");
+    let moved = "mirror.example/bakery//menu:11";
+    block_on(world.promotions.publish(&world.key("prod"), moved)).unwrap();
+    world.wait(1);
+    world.publish("prod", 13);
+    assert_has(&world.roll_back_to(Some("11")).unwrap_err(), &format!("name one of {moved}, {}", vector(11)));
+    assert_eq!(world.roll_back_to(Some(moved)).unwrap().promotion.spec.vector, moved);
+}
+
+#[test]
+fn d102_a_vector_that_only_an_agent_reports_is_no_choice() {
+    let mut world = World::new();
+    (1..3).for_each(|version| world.publish("prod", version));
+    for promotion in world.all::<VectorPromotion>().iter().filter(|it| it["spec"]["vector"] == vector(1)) {
+        world.delete::<VectorPromotion>(promotion["metadata"]["name"].as_str().unwrap());
+    }
+    world.write::<Stage>("prod", yaml("metadata: {annotations: {konfidence.cloud/cluster: eu}}"));
+    world.write::<Stage>("prod", json!({"status": {"vectorHistory": [vector(2), vector(7), vector(1)]}}));
+    assert_has(&world.roll_back_to(Some("7")).unwrap_err(), "name one of 1, or use");
+    assert_has(&world.roll_back_to(None).unwrap_err(), "which the hub has no record of");
+    assert_eq!(world.roll_back_to(Some("1")).unwrap().promotion.spec.vector, vector(1));
+}
+
+#[test]
+fn d104_an_override_is_not_mistaken_for_the_vector_that_waits() {
+    let mut world = World::with("rollout: {steps: [{traffic: 10, approval: true}]}");
+    let warning = |world: &World| block_on(world.policies.override_warning(&prod())).unwrap();
+    let skip_steps = |world: &World, meant: &str| {
+        let (gates, hour) = (["steps".into()], GoDuration::from_secs(3600));
+        block_on(world.policies.override_gates_for(&prod(), meant, &gates, hour, &user("olga"), "a hotfix"))
+    };
+    world.publish("prod", 2);
+    assert_eq!(warning(&world), None);
+    world.publish("prod", 3);
+    assert_has(&warning(&world).unwrap(), &format!("lets {} through, and not the newer {}", vector(2), vector(3)));
+    assert_has(&skip_steps(&world, "3").unwrap_err(), "`konfidence abort stage/eu/prod -n bakery`");
+    assert_has(&skip_steps(&world, "4").unwrap_err(), "menu:2 through, and not 4");
+    assert_eq!(world.state(), (1, 2, 10));
+    world.abort().unwrap();
+    world.wait(1);
+    skip_steps(&world, "3").unwrap();
+    assert_eq!(world.state(), (3, 3, 100));
+}
