@@ -13,6 +13,11 @@ const NOTES: [(&str, &str, &str); 3] = [
     (REMARKS, "remarks", "remarks"),
 ];
 
+/// Returns whether a condition reports an impact that has stopped its vector.
+pub(crate) fn is_stop(report: &Condition) -> bool {
+    report.type_ == IMPACT && report.reason == "Stopped"
+}
+
 /// Returns the facts about the return of a Stage with these conditions, its active vector and its impact. Failures come first.
 ///
 /// Their topics are `return`, `active`, `impact` and `remarks`.
@@ -29,7 +34,8 @@ pub fn stage_reports(conditions: &[Condition]) -> Vec<Fact> {
     let down = condition(conditions, ACTIVE_VECTOR_DOWN)
         .map(|down| Fact::new("active", Failed, &down.message).reason(ACTIVE_VECTOR_DOWN));
     let notes = NOTES.into_iter().filter_map(|(type_, topic, label)| {
-        let message = &condition(conditions, type_)?.message;
+        // The abort of a stopped vector has the same findings.
+        let message = &condition(conditions, type_).filter(|report| !is_stop(report))?.message;
         Some(Fact::new(topic, Note, format!("{label}: {message}")).reason(type_))
     });
     let mut facts: Vec<_> = returned.into_iter().chain(down).chain(notes).collect();

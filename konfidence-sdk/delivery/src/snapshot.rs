@@ -6,7 +6,7 @@ use std::sync::Arc;
 use konfidence_sdk_core::internal::marks::wanted_generation;
 use konfidence_sdk_core::kernel::{Seen, controller_of, is_controlled_by};
 use konfidence_sdk_core::store::{Listed, Namespace, Object, ObjectRef};
-use konfidence_types::delivery::condition_type::VECTOR_DEPLOYED;
+use konfidence_types::delivery::condition_type::{IMPACT, VECTOR_DEPLOYED};
 use konfidence_types::delivery::{
     ActiveVector, ArtifactDeployment, DeliveredStage, DeliveredStageStatus, DeploymentTarget, EndpointSlice,
     GatewayRef, Service, StageVersion, StageVersionSpec, VectorActivation, VectorActivationSpec, VectorDeployment,
@@ -17,6 +17,7 @@ use konfidence_types::gateway::{Gateway, HttpRoute};
 use konfidence_types::{Condition, Conditions, condition_type, label};
 use kube::core::ResourceExt;
 
+use super::reports::is_stop;
 use super::{MANAGER, Settings, vector_id};
 
 /// All that one decision reads.
@@ -156,6 +157,11 @@ impl<'a> Generation<'a> {
     /// Returns the VectorDeployment if it is the Stage's own and Ready (R6).
     pub(super) fn ready_deployment(&self) -> Option<&'a VectorDeployment> {
         self.deployment.own().filter(|it| reported(it, condition_type::READY).is_some_and(|it| it.status == "True"))
+    }
+
+    /// Returns whether its impact has stopped it before any change. The reason of that abort has a remedy of its own.
+    pub(super) fn was_stopped(&self) -> bool {
+        self.deployment.own().and_then(|deployment| reported(deployment, IMPACT)).is_some_and(is_stop)
     }
 
     /// Returns the reason and the message of `VectorDeployed`, if one of our deployers has reported it.

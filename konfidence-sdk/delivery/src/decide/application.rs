@@ -26,6 +26,12 @@ impl Rules<'_> {
         self.has_application() && self.current.as_ref().and_then(step_of).is_none()
     }
 
+    /// Returns whether the deployer still reports an abort that a user has removed. A wait would end on that old failure.
+    pub(super) fn is_retrying(&self) -> bool {
+        let verdict = self.current.as_ref().and_then(Generation::verdict);
+        self.has_application() && self.abort().is_none() && matches!(verdict, Some((DeployerReason::UpdateFailed, _)))
+    }
+
     /// Sets or removes the conditions by which policies and users know how the Stage is updated.
     pub(super) fn note_application(&self, notes: &mut Notes, record: Option<&ActiveVector>) {
         if let Some((step, message)) = self.release_step(record) {

@@ -116,6 +116,7 @@ impl Rules<'_> {
                 let is_down = notes.get(SERVING).is_some_and(|serving| serving.status == "False");
                 return notes.stall(SERVING, is_down && !notes.has_reason(SERVING, ServingReason::NoExposedResults));
             }
+            Ok(StageReason::Deploying) if self.is_retrying() => false,
             // A rollout or a migration may take any time, so only the deployer can call it stalled.
             Ok(StageReason::Deploying | StageReason::MigrationRequired | StageReason::ActiveVectorNotReady) => {
                 let deployment = self.current.as_ref().and_then(|current| current.deployment.own());
@@ -150,6 +151,9 @@ impl Rules<'_> {
         };
         let Generation { version, deployment, activation, id, .. } = current;
         if let Some(abort) = self.abort() {
+            if current.was_stopped() {
+                return (StageReason::ActivationFailed, abort.to_string());
+            }
             let remedy = format!("promote another vector, or run `konfidence retry stage/{}`", self.view.name());
             return (StageReason::ActivationFailed, format!("{abort}; {remedy}"));
         }
@@ -175,6 +179,7 @@ impl Rules<'_> {
             }
             (_, Some(missing)) => (StageReason::MigrationRequired, missing.clone()),
             (Some(record), None) => (StageReason::Active, active(record)),
+            (None, None) if self.is_retrying() => (StageReason::Deploying, "the vector is tried again".into()),
             (None, None) => (StageReason::Deploying, self.deployer_says()),
         }
     }
@@ -231,7 +236,8 @@ impl Rules<'_> {
         }
         let is_failure =
             |it: &&Condition| it.status == "False" && ["Failed", "Error"].iter().any(|end| it.reason.ends_with(end));
-        match self.deployer_report().filter(is_failure).filter(|_| notes.has_reason(READY, StageReason::Deploying)) {
+        let is_deploying = notes.has_reason(READY, StageReason::Deploying) && !self.is_retrying();
+        match self.deployer_report().filter(is_failure).filter(|_| is_deploying) {
             Some(report) => _ = notes.set(DEPLOYMENT_FAILING, true, report.reason.as_str(), self.deployer_says()),
             None => notes.remove(DEPLOYMENT_FAILING),
         }

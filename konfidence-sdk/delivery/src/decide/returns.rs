@@ -17,18 +17,16 @@ use konfidence_sdk_core::internal::marks::{CLEARED, MARK, Marked, ROLLED_BACK};
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::cluster::CONNECTED;
 use konfidence_types::delivery::ReturnReason::{self, ReturnFailed, Returning, Verified};
-use konfidence_types::delivery::condition_type::{CHECKING, IMPACT, RETURNED};
+use konfidence_types::delivery::condition_type::{CHECKING, RETURNED};
 use konfidence_types::delivery::{ActiveVector, CheckingReason, DeliveryEvent};
 use konfidence_types::deployer::DeployerReason;
 use konfidence_types::{Condition, Conditions};
 
 use super::Rules;
-use crate::snapshot::{Generation, reported};
+use crate::snapshot::Generation;
 
 /// How long the vector may take to be ready and checked, once no other one is in its place.
 const TIMEOUT: SignedDuration = SignedDuration::from_mins(2);
-/// The reason of `Impact` for a vector that was stopped before any change.
-const STOPPED: &str = "Stopped";
 
 /// The state of a return.
 pub(super) struct Return {
@@ -83,7 +81,8 @@ impl Rules<'_> {
             "push a corrected vector, or remove the cause and run `konfidence retry stage/{}`",
             self.view.name()
         );
-        abort.by.is_empty().then(|| self.failed_return(self.record, vector, &format!("{}; {remedy}", abort.reason)))
+        let cause = if current.was_stopped() { abort.reason } else { format!("{}; {remedy}", abort.reason) };
+        abort.by.is_empty().then(|| self.failed_return(self.record, vector, &cause))
     }
 
     fn state_of_return_to_active(&self, record: &ActiveVector, current: &Generation<'_>) -> Option<Return> {
@@ -97,10 +96,8 @@ impl Rules<'_> {
         let stored = self.view.condition(RETURNED);
         let is_current = |verified: &&Condition| verified.observed_generation == self.view.stage.metadata.generation;
         let verified = stored.filter(|it| it.status == "True" && !has_candidate).filter(is_current);
-        let impact = current.deployment.own().and_then(|deployment| reported(deployment, IMPACT));
-        let was_stopped = impact.is_some_and(|impact| impact.reason == STOPPED);
         // Also a vector that never had users may have changed the database.
-        let is_open = (is_aborted && !was_stopped && verified.is_none())
+        let is_open = (is_aborted && !current.was_stopped() && verified.is_none())
             || matches!(verdict, Some(DeployerReason::Returning | DeployerReason::ReturnFailed))
             || stored.is_some_and(|it| it.status == "False");
         if is_open {

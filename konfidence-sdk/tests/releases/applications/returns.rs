@@ -171,6 +171,18 @@ fn d95_a_return_has_to_pass_the_http_checks_and_then_sends_nothing() {
 }
 
 #[test]
+fn d34_a_retry_is_not_stalled_by_the_report_of_its_abort() {
+    let mut landscape = Landscape::running();
+    landscape.failing = "2 all";
+    landscape.push(2, "");
+    landscape.world.down.push("application");
+    landscape.world.retry().unwrap();
+    landscape.wait(1);
+    assert_has(&landscape.ready(), "False/Deploying: the vector is tried again");
+    assert_eq!([landscape.says("Stalled"), landscape.says("DeploymentFailing")], ["/: "; 2]);
+}
+
+#[test]
 fn d95_a_return_that_nothing_checks_is_no_success() {
     let mut landscape = verifying();
     landscape.world.down.push("policy");
