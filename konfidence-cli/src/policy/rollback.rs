@@ -96,7 +96,7 @@ fn warn_of_failed_return(stage: &Stage, to: &str) {
     let failure = condition(&status.conditions, RETURNED).filter(|returned| returned.reason == ReturnFailed.as_str());
     let is_repeated = status.active.as_ref().is_some_and(|active| active.vector == to);
     if let Some(failure) = failure.filter(|_| is_repeated) {
-        complain(format!("warning: the return to {to} has failed: {}", failure.message));
+        complain(format!("warning: {}", failure.message));
         complain(
             "warning: this rollback tries it again; `--wait` shows the result, and `--to` chooses another version",
         );
