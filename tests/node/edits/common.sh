@@ -9,6 +9,8 @@ cd "$KONFIDENCE_NODE/edits/$NAMESPACE" || exit
 
 fail() { echo "fault: $*"; exit 1; }
 k() { kubectl --namespace "$NAMESPACE" "$@"; }
+# Validation would double the processor time of kubectl.
+create() { kubectl create --validate=false -f -; }
 
 # is ACTUAL EXPECTED WHAT
 is() { [ "$1" = "$2" ] || fail "$3: '$1' in place of '$2'"; }
@@ -77,11 +79,11 @@ volumes() {
         echo "---
 {apiVersion: v1, kind: PersistentVolume, metadata: {generateName: $NAMESPACE-, labels: {edits: $NAMESPACE}},
  spec: {storageClassName: $NAMESPACE, accessModes: [ReadWriteOnce], capacity: {storage: 10Gi}, hostPath: {path: $path}}}"
-    done | kubectl create -f -
+    done | create
 }
 
 create_namespace() {
-    kubectl create -f - <<END
+    create <<END
 {apiVersion: v1, kind: Namespace, metadata: {name: $NAMESPACE, labels: {edits: $NAMESPACE}}}
 ---
 {apiVersion: v1, kind: Secret, metadata: {namespace: $NAMESPACE, name: registry-login}, type: kubernetes.io/dockerconfigjson,
@@ -94,7 +96,7 @@ apply() {
     if [ "$FORM" = chart ]; then
         helm upgrade --install shop app --namespace "$NAMESPACE" >/dev/null || return
     else
-        k apply -f all.yaml --prune --all \
+        k apply -f all.yaml --validate=false --openapi-patch=false --prune --all \
             --prune-allowlist={core/v1/{ConfigMap,Service},apps/v1/{Deployment,StatefulSet},batch/v1/CronJob} || return
     fi
     rolled_out
@@ -104,7 +106,7 @@ rolled_out() { timeout "$TIMEOUT" kubectl --namespace "$NAMESPACE" rollout statu
 
 # Installs version 1 without Konfidence.
 install() {
-    kubectl create -f - <<END
+    create <<END
 {apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: $NAMESPACE, labels: {edits: $NAMESPACE}},
  provisioner: kubernetes.io/no-provisioner, volumeBindingMode: WaitForFirstConsumer, allowVolumeExpansion: true}
 END
@@ -119,7 +121,7 @@ remove() {
 }
 
 # ask AGGREGATE TABLE: prints the value of an aggregate, or fails if the database does not answer.
-ask() { sql "select concat('<', $1, '>') from $2" | grep -oP '<\K[-a-z0-9 ]*(?=>$)'; }
+ask() { sql "select concat('value=', $1, ';') from $2" | grep -oP 'value=\K[^;]*(?=;)'; }
 orders() { ask "string_agg(id::text, ' ')" orders; }
 notes() { ask "string_agg(note, ' ' order by position)" notes; }
 has_note() { [[ $(notes) == *$1* ]]; }

@@ -9,7 +9,7 @@ kf() { konfidence "$@" --namespace "$PROJECT"; }
 
 # policy STEP [PATH]: lets each release pass one step with an `http` check.
 policy() {
-    kubectl apply -f - <<END
+    kubectl apply --server-side --validate=false -f - <<END
 {apiVersion: konfidence.cloud/v1alpha1, kind: StagePolicy, metadata: {namespace: $PROJECT, name: dev},
  spec: {target: {landscape: dev, stages: [dev]}, rollout: {steps: [{$1, checks: [healthy]}],
    checks: [{name: healthy, http: {service: web, port: 80, path: "${2:-/cgi-bin/healthy}", count: 2}}]}}}
@@ -20,7 +20,7 @@ END
 set_up() {
     checkout 1
     konfidence init --setup-only --ca-file "$REGISTRY_CA" >/dev/null
-    kubectl apply -f setup.yaml >/dev/null
+    kubectl apply --server-side --validate=false -f setup.yaml >/dev/null
     k annotate stage dev konfidence.cloud/drain-period=5s
     policy 'traffic: 100'
 }

@@ -5,7 +5,7 @@
   edit: A StatefulSet is renamed, and keeps its claim and Service
   forms: [chart, manifests]
   script: value db postgres
-  stops: StatefulSet (db|postgres)
+  stops: StatefulSet postgres replaces StatefulSet db
   keepsRows: true
 
 - name: template
@@ -13,7 +13,7 @@
   forms: [chart, manifests]
   base: value claimTemplate true
   script: value db postgres
-  stops: StatefulSet (db|postgres)
+  stops: StatefulSet postgres replaces StatefulSet db
 
 - name: grow
   edit: A claim is enlarged
@@ -41,7 +41,7 @@
   forms: [chart]
   prepare: volumes 3
   script: value claim other
-  stops: claim
+  stops: "endangers data: .*claim"
 
 - name: successor
   edit: A Deployment is renamed
@@ -147,11 +147,13 @@
   forms: [chart]
   base: |
     change web 's/^      containers:/      affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: kubernetes.io\/hostname, labelSelector: {matchLabels: {app: web}}}]}}\n&/'
-  script: "config 'sideBySide: [web]'; TIMEOUT=$SHORT"
-  says: anti-affinity
+    # On one node such a pod cannot be replaced without an outage, so the adoption may not pin its image.
+    config 'unpinned: [registry.test/edits/web:1]'
+  script: "config 'sideBySide: [web]'"
+  says: "may fail: Deployment web .*podAntiAffinity"
   harmless: true
   steps:
-  - {name: move, run: theirs release 1.1; ours fails 1.1, answers: 1}
+  - {name: dry-run, run: "ours push 1.1 '' --dry-run", answers: 1}
 
 - name: anew
   edit: Both namespaces are deleted, and the stage is set up again
@@ -204,7 +206,7 @@
 - name: probe
   edit: A probe changes its type
   forms: [chart, manifests]
-  script: "change web 's|tcpSocket: {|httpGet: {path: /cgi-bin/order?0, |'"
+  script: "change web 's|tcpSocket: {|httpGet: {path: \"/cgi-bin/order?0\", |'"
   harmless: true
 
 - name: slow
@@ -323,7 +325,7 @@
   edit: A StatefulSet is renamed in a namespace that does not let the deployer impersonate
   forms: [manifests]
   script: value db postgres
-  stops: StatefulSet (db|postgres)
+  stops: StatefulSet postgres replaces StatefulSet db
   harmless: true
   steps:
   - name: release
