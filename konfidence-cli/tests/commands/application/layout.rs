@@ -72,6 +72,7 @@ fn the_sample_is_split_once_a_person_has_confirmed_the_proposal() {
 fn d52_what_looks_like_a_store_or_a_worker_is_not_proposed() {
     for (objects, reason) in [
         ([WEB, &SERVICE.replace("80", "27017")].join("\n---\n"), "the port 27017 of a store"),
+        ([&WEB.replace("image: web", "image: goharbor/harbor-db"), SERVICE].join("\n---\n"), "the image of a store"),
         ([&WEB.replacen("web", "user-db", 1), SERVICE].join("\n---\n"), "the name of a store"),
         ([&WEB.replacen("web", "queue-master", 1), SERVICE].join("\n---\n"), "the name of a worker"),
         (

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::format::split_image;
 
 /// Words in the names of images that hold data.
-const STORE_IMAGES: [&str; 23] = [
+const STORE_IMAGES: [&str; 28] = [
     "cassandra",
     "clickhouse",
     "cockroach",
@@ -15,6 +15,7 @@ const STORE_IMAGES: [&str; 23] = [
     "etcd",
     "influxdb",
     "kafka",
+    "keydb",
     "mariadb",
     "memcached",
     "minio",
@@ -23,11 +24,15 @@ const STORE_IMAGES: [&str; 23] = [
     "mssql",
     "mysql",
     "nats",
+    "neo4j",
     "opensearch",
+    "pgvector",
+    "postgis",
     "postgres",
     "postgresql",
     "rabbitmq",
     "redis",
+    "timescaledb",
     "valkey",
 ];
 
@@ -41,8 +46,9 @@ fn has_word(name: &str, words: &[&str]) -> bool {
 }
 
 pub(crate) fn is_image_of_store(image: &str) -> bool {
-    let name = short_name(image);
-    !name.contains("exporter") && has_word(&name.replace('_', "-"), &STORE_IMAGES)
+    let name = short_name(image).replace('_', "-");
+    // An application often has its own build of a database, such as `harbor-db`.
+    !name.contains("exporter") && (has_word(&name, &STORE_IMAGES) || name.ends_with("-db"))
 }
 
 /// Returns whether databases, caches or brokers usually have this port. It reveals a store whose image has a name of its own.
@@ -141,4 +147,9 @@ pub(crate) fn is_variable_of_data_folder(name: &str) -> bool {
 /// Returns whether a field of an operator's database says how large its volumes are, or which program runs on them.
 pub(crate) fn is_lasting_field(name: &str) -> bool {
     ["image", "imageName", "postgresVersion", "size", "storage", "version"].contains(&name)
+}
+
+/// Returns whether the usual images of a database keep their data in this folder unless they are told otherwise.
+pub(crate) fn is_default_data_folder(folder: &str) -> bool {
+    ["/bitnami/postgresql/data", "/var/lib/postgresql/data"].contains(&folder)
 }

@@ -4,7 +4,7 @@
 //! |---|---|---|---|
 //! | [`Early`] | before the migrations if it is new, and else with the update | | |
 //! | [`Stateless`] | | when a release lacks it | |
-//! | [`HoldsData`] | | | its data stays as the release has left it |
+//! | [`HoldsData`] | | | it keeps its data, and a new size or version |
 //! | none of these, or without a row | with the update, which side by side is the settle | never | it is applied as it was |
 //!
 //! A kind without a row belongs to an operator. It may hold data, and it may act on the pods that serve (D88).
