@@ -210,7 +210,7 @@ impl<'a> Follower<'a> {
             let Some(stage) = chain.stages.iter().find(|stage| stage.name == name) else { continue };
             for flow in &stage.flows {
                 if let Some(promotion) = flow.promotions.iter().find(|promotion| promotion.vector == vector) {
-                    return self.waiting(name, promotion, is_first).await;
+                    return self.waiting(name, promotion, &flow.promotions[0], is_first).await;
                 }
                 if let Some((wait, remedy)) =
                     flow.waits.iter().find_map(|wait| Some((&wait.text, wait.remedy.as_ref().map(Remedy::command)?)))
@@ -219,25 +219,44 @@ impl<'a> Follower<'a> {
                 }
             }
             if let Some(later) = successor(chain, stage, vector, is_first) {
-                return Err(Failure::Unsuccessful(format!(
-                    "{later} was published after {vector}, and has taken its place on the way to {name}"
-                )));
+                return Err(self.overtaken(later, name));
             }
         }
         Ok(State::Unseen)
     }
 
-    /// Returns the state of a promotion that has not started.
-    async fn waiting(&self, stage: &str, promotion: &PromotionOverview, is_first: bool) -> Result<State, Failure> {
+    fn overtaken(&self, later: &str, stage: &str) -> Failure {
+        let vector = self.vector;
+        Failure::Unsuccessful(format!(
+            "{later} was published after {vector}, and has taken its place on the way to {stage}"
+        ))
+    }
+
+    /// Returns the state of a promotion that has not started. `newest` is the last one of its flow.
+    async fn waiting(
+        &self,
+        stage: &str,
+        promotion: &PromotionOverview,
+        newest: &PromotionOverview,
+        is_first: bool,
+    ) -> Result<State, Failure> {
         let project = &self.cluster.namespace;
         let name = &promotion.name;
-        if promotion.waits.iter().any(|wait| wait.reason == "Approval") {
+        if awaits_approval(promotion) {
             let commands = format!(
                 "`konfidence diff {name} -n {project}` shows what changes, and `konfidence approve {name} -n {project}` releases it"
             );
             return Ok(State::Rests(format!("it waits for approval: {commands}")));
         }
         let gates = self.cluster.policies().gates(&StageName::new(project, stage, stage)).await.ok();
+        // Of the promotions that can start when a rollout ends, the newest does, and that ends the others.
+        if let Some(gates) = gates.as_ref().filter(|_| newest.vector != self.vector && !awaits_approval(newest))
+            && let of_newest = gates.of_promotion(&newest.name)
+            && of_newest.iter().any(|gate| gate.reason == ROLLOUT_RUNNING)
+            && of_newest.iter().all(|gate| gate.passes() || gate.reason == ROLLOUT_RUNNING)
+        {
+            return Err(self.overtaken(&newest.vector, stage));
+        }
         let gates = gates.as_ref().map_or(&[][..], |gates| gates.of_promotion(name));
         self.require_no_lasting_gate(stage, gates)?;
         Ok(match gates.iter().find(|gate| !gate.passes()) {
@@ -252,6 +271,10 @@ impl<'a> Follower<'a> {
             None => State::Moves(promotion.waits.first().map(|wait| wait.text.clone()).unwrap_or_default()),
         })
     }
+}
+
+fn awaits_approval(promotion: &PromotionOverview) -> bool {
+    promotion.waits.iter().any(|wait| wait.reason == "Approval")
 }
 
 /// Returns the vector that was published after `vector`, if that one goes to `stage` instead.

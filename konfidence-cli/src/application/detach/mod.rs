@@ -2,12 +2,12 @@
 
 mod requests;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use clap::Args;
 use futures::future::try_join_all;
-use konfidence_sdk::application::detach::{Installation, Step};
+use konfidence_sdk::application::detach::{Installation, Step, Write};
 use konfidence_sdk::registry::Reference;
 use konfidence_sdk::store::{Key, ObjectStore, Query};
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget};
@@ -246,25 +246,28 @@ impl Place {
     /// Refuses unless the caller may make all writes of `steps`.
     async fn require_rights(&self, steps: &[Step]) -> Result<(), Failure> {
         let mut asked = BTreeSet::new();
-        let mut lacks = Vec::new();
+        let mut denied = BTreeMap::<_, Vec<&str>>::new();
         for write in steps.iter().flat_map(|step| &step.writes) {
-            let resource = &write.resource;
+            let cluster = self.cluster(write.is_for_hub);
+            let Write { resource, namespace, .. } = write;
             for verb in write.rights() {
-                let place = if write.namespace.is_empty() { "the cluster" } else { &write.namespace };
-                let right = format!("{verb} {} in {place}", resource.plural);
-                let cluster = self.cluster(write.is_for_hub);
-                if asked.insert(right.clone()) && !may(cluster, verb, resource, &write.namespace, None).await? {
-                    lacks.push(right);
+                let is_new = asked.insert((verb, namespace, &resource.group, &resource.plural));
+                if is_new && !may(cluster, verb, resource, namespace, None).await? {
+                    denied.entry((namespace, verb)).or_default().push(&resource.plural);
                 }
             }
         }
-        if lacks.is_empty() {
+        if denied.is_empty() {
             return Ok(());
         }
-        let name = self.key.name();
+        let lacks = denied.iter().map(|((namespace, verb), kinds)| {
+            let place = if namespace.is_empty() { "the cluster" } else { namespace };
+            format!("{verb} {} in {place}", kinds.join(", "))
+        });
         Err(Failure::Refused(format!(
-            "to detach stage {name} you need the rights to {}: have an admin run it; nothing was changed",
-            lacks.join(", ")
+            "to detach stage {} you need the rights to {}: have an admin run it; nothing was changed",
+            self.key.name(),
+            lacks.collect::<Vec<_>>().join("; to ")
         )))
     }
 }

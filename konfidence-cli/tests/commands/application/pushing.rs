@@ -99,7 +99,7 @@ const PUSH: &str = "push() { konfidence push --no-pin --version \"$@\"; }";
 /// Returns the command that gives the stage `dev` a policy with this `rollout`, and waits for the controller's verdict.
 fn enforce(rollout: &str, verdict: &str) -> String {
     format!(
-        "echo '{{apiVersion: konfidence.cloud/v1alpha1, kind: StagePolicy, metadata: {{namespace: shop, name: dev}}, spec: \
+        "echo '---\n{{apiVersion: konfidence.cloud/v1alpha1, kind: StagePolicy, metadata: {{namespace: shop, name: dev}}, spec: \
         {{target: {{landscape: dev, stages: [dev]}}, rollout: {rollout}}}}}' | kubectl apply -f -
         kubectl -n shop wait stagepolicy dev --for condition={verdict}"
     )
@@ -136,14 +136,13 @@ fn d107_the_impact_is_shown_before_a_release_or_an_approval() {
 #[test]
 fn a_push_waits_for_a_rollout_loses_its_place_or_replaces_it() {
     let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
-    let approval = enforce("{steps: [{traffic: 0, approval: true}]}", "Ready");
+    let approval = enforce("{steps: [{traffic: 100, approval: true}]}", "Ready");
     work.sh(&format!("{PUSH}; init --stages dev; {SET_UP}; push 1.0.0 --wait; {approval}; push 2.0.0")).ok();
-    let at_the_step = |version: &str| {
-        let shown = work.sh("konfidence explain stage/dev -n shop").ok();
-        shown.contains("konfidence continue")
-            && work.sh("kubectl -n shop-dev get stage dev -o jsonpath={.spec}").ok().contains(version)
+    let until_it_asks_for = |version: &str| {
+        let asked = format!("jsonpath={{.spec.vector}}=http://$R/vector:{version}");
+        work.sh(&format!("kubectl -n shop-dev wait stage dev --for {asked} --timeout 1m")).ok();
     };
-    eventually("the rollout waits for an approver", || at_the_step("2.0.0"));
+    until_it_asks_for("2.0.0");
 
     let race =
         "push 3.0.0 --wait=1m 2>log & until grep -q -e --replace log; do kill -0 $!; sleep 0.2; done; push 4.0.0";
@@ -151,7 +150,7 @@ fn a_push_waits_for_a_rollout_loses_its_place_or_replaces_it() {
     assert_has(&lost, &["push again with --replace", "vector:4.0.0 was published after", "has taken its place"]);
 
     assert_has(&work.sh(&format!("{PUSH}; push 5.0.0 --replace")).ok(), &["aborted the rollout of", "2.0.0 in dev"]);
-    eventually("the last vector has the place", || at_the_step("5.0.0"));
+    until_it_asks_for("5.0.0");
 }
 
 #[test]

@@ -48,9 +48,8 @@ fn detach(sample: &Sample, settings: &str, edit: &str) {
     let command = format!("konfidence detach stage/dev -n {name} --ca-file $REGISTRY_CA");
     let suspended = sample.kubectl("get helmreleases,kustomizations -o 'jsonpath={..spec.suspend}'");
     let before = run(&suspended);
-    run(&sample.kubectl("create rolebinding reader --clusterrole view --user reader"));
-    run(&sample.kubectl("create role reader --verb get,list --resource stages,deploymenttargets,secrets"));
-    run(&sample.kubectl("create rolebinding stages --role reader --user reader"));
+    run(&sample.kubectl("create role reader --verb get,list --resource '*.*'"));
+    run(&sample.kubectl("create rolebinding reader --role reader --user reader"));
     let refusal = attempt(&format!("{command} -n {name}-dev --as reader")).unwrap_err();
     assert!(refusal.contains("delete stages") && run(&suspended) == before, "{refusal}");
     // The first run is interrupted, side by side before the copies have been drained.
