@@ -8,8 +8,8 @@ use konfidence_types::deployer::COPY_LABEL;
 use serde_json::{Map, Value, json};
 
 use super::{MANAGER, Write};
-use crate::object::json::{fields, items, remove, text};
-use crate::object::{Kind, Object};
+use crate::object::json::{fields, items, remove, text, unite};
+use crate::object::{HOOK_ACCOUNT, KEEP_IN_FLUX, KEEP_IN_HELM, KEPT_BY_US, Kind, Object, SPARED};
 
 /// Each kind of Flux, with the labels that name the object of that kind which has applied another.
 pub(super) const ORIGINS: [(&str, [&str; 2]); 2] = [
@@ -18,11 +18,7 @@ pub(super) const ORIGINS: [(&str, [&str; 2]); 2] = [
 ];
 const FLUX_MANAGERS: [&str; 2] = ["helm-controller", "kustomize-controller"];
 
-/// The deployer's marks on an object to which it has added one of [`KEEP`].
-const KEPT: &str = "konfidence.cloud/kept";
-const SPARED: &str = "konfidence.cloud/spared";
-const KEEP: [&str; 2] = ["kustomize.toolkit.fluxcd.io/prune", "helm.sh/resource-policy"];
-/// The deployer's other instructions to Flux.
+/// The deployer's instructions to Flux, besides those to keep an object.
 const INSTRUCTIONS: [&str; 2] = ["kustomize.toolkit.fluxcd.io/force", "kustomize.toolkit.fluxcd.io/ssa"];
 
 pub(super) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
@@ -114,27 +110,17 @@ fn is_inherited(entry: &Value, heir: &str) -> bool {
 /// A store that was scaled to zero for its successor keeps that mark, which has its earlier count.
 fn marks(object: &Object, is_current: bool) -> Vec<&'static str> {
     let mut marks = INSTRUCTIONS.to_vec();
+    marks.push(HOOK_ACCOUNT);
     let is_spared = object.annotation(SPARED).is_some();
-    let is_kept = object.annotation(KEPT).is_some();
+    let is_kept = object.annotation(KEPT_BY_US).is_some();
     if is_spared || (is_kept && is_current) {
-        marks.extend([KEPT, SPARED]);
-        marks.extend(KEEP);
+        marks.extend([KEPT_BY_US, SPARED, KEEP_IN_FLUX.0, KEEP_IN_HELM.0]);
     }
     marks
 }
 
 fn nulls<'a>(names: impl IntoIterator<Item = &'a str>) -> Value {
     names.into_iter().map(|name| (name, Value::Null)).collect()
-}
-
-/// Adds the set of fields `more` to `set`.
-fn unite(set: &mut Value, more: &Value) {
-    for (name, below) in fields(more) {
-        if set[name].is_null() {
-            set[name] = json!({});
-        }
-        unite(&mut set[name], below);
-    }
 }
 
 /// Returns the fields that Flux has applied, without the labels and annotations of `removed`.
