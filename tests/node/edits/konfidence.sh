@@ -25,8 +25,12 @@ set_up() {
     policy 'traffic: 100'
 }
 
+suspend() { flux --namespace "$NAMESPACE" suspend kustomization konfidence; touch suspended; }
+resume() { flux --namespace "$NAMESPACE" resume kustomization konfidence --wait=false; rm suspended; }
+
 # Flux may not go on failing after a step.
 at_rest() {
+    [ ! -e suspended ] || return 0
     local kind=kustomizations
     [ "$FORM" = manifests ] || kind=helmreleases
     k wait "$kind/konfidence" --for condition=Ready --timeout 1m || fail "Flux is not ready: $(k get "$kind" --no-headers)"

@@ -109,7 +109,7 @@
   edit: The strategy becomes `Recreate`
   forms: [chart, manifests]
   script: "change web 's/^  replicas:.*/&\\n  strategy: {type: Recreate}/'"
-  says: Recreate
+  says: stops all its pods before it starts new ones
 
 - name: hotfix
   edit: A hotfix is pushed while a canary waits
@@ -254,12 +254,12 @@
       ours policy 'traffic: 100, approval: true'
       ours push 2
       ours status_says 'check healthy has passed'
-      ours flux --namespace "$NAMESPACE" suspend kustomization konfidence
+      ours suspend
       ours kf abort stage/dev --reason wrong
-      ours status_says suspended
+      ours status_says 'return.*failed.*suspended'
     answers: 2
   - name: resume
-    run: theirs rollback; ours flux --namespace "$NAMESPACE" resume kustomization konfidence --wait=false
+    run: theirs rollback; ours resume
     answers: 1
 
 - name: hook
@@ -303,15 +303,17 @@
   - {name: rollback, run: rollback, answers: 1}
 
 - name: rotation
-  edit: A value of `secrets` is rotated, over which a copy has a checksum
+  edit: A value of `secrets` is rotated, which a copy reads from a Secret
   forms: [chart]
   prepare: k create secret generic values --from-literal token=none
   base: |
     config 'sideBySide: [web]'
     STAGE='{secrets: {token: {name: values, key: token}}}'
+    add token
+    change web 's/^        envFrom:/&\n        - secretRef: {name: token}/'
     change web 's/^      labels:.*/&\n      annotations: {checksum\/token: "{{ sha256sum .Values.token }}"}/'
   harmless: true
-  steps:
+  steps: &rotation
   - name: rotation
     run: |
       before=$(k get pods --selector app=web --output name | tail -n 1)
@@ -320,6 +322,17 @@
       ours flux --namespace "$NAMESPACE" reconcile helmrelease konfidence
       k wait "$before" --for delete --timeout 2m
     answers: 1
+
+- name: checksum
+  edit: The same for a value that only a checksum of the copy covers
+  forms: [chart]
+  prepare: k create secret generic values --from-literal token=none
+  base: |
+    config 'sideBySide: [web]'
+    STAGE='{secrets: {token: {name: values, key: token}}}'
+    change web 's/^      labels:.*/&\n      annotations: {checksum\/token: "{{ sha256sum .Values.token }}"}/'
+  harmless: true
+  steps: *rotation
 
 - name: ungranted
   edit: A StatefulSet is renamed in a namespace that does not let the deployer impersonate
@@ -332,5 +345,5 @@
     run: |
       ours k delete rolebinding konfidence-impersonation
       refused 2
-      ours status_says impersonat
+      ours status_says 'may not act as konfidence-deployer'
     answers: 1

@@ -1,0 +1,6 @@
+apiVersion: v1
+kind: Secret
+metadata:
+  name: token
+stringData:
+  TOKEN: {{ .Values.token }}
