@@ -113,6 +113,10 @@ impl Change {
         Self { stage: stage.into(), running, wanted, impact }
     }
 
+    fn is_first(&self) -> bool {
+        self.running.vector.is_empty()
+    }
+
     /// Returns what an approver has to know, and cannot see in the objects.
     pub(super) fn remarks(&self) -> Vec<String> {
         self.wanted.plan.iter().flat_map(|plan| plan.remarks(self.running.content.plan.as_ref())).collect()
@@ -128,7 +132,7 @@ impl Change {
 
     /// Returns the impact, and below it the difference.
     pub(super) fn in_full(&self) -> Vec<String> {
-        let mut lines = impact_lines(&self.stage, &self.impact, usize::MAX);
+        let mut lines = impact_lines(&self.stage, self, usize::MAX);
         let difference = self.difference();
         if difference.is_empty() {
             lines.push(format!("no object of {} differs", self.stage));
@@ -145,19 +149,24 @@ impl Change {
 
 /// Returns the impact of all `changes` in few lines. Stages with the same findings share them.
 pub(super) fn in_brief(changes: &[Change]) -> Vec<String> {
-    let mut groups = Vec::<(&Impact, Vec<&str>)>::new();
+    let mut groups = Vec::<(&Change, Vec<&str>)>::new();
     for change in changes {
-        match groups.iter_mut().find(|(impact, _)| **impact == change.impact) {
+        match groups
+            .iter_mut()
+            .find(|(first, _)| first.impact == change.impact && first.is_first() == change.is_first())
+        {
             Some((_, stages)) => stages.push(&change.stage),
-            None => groups.push((&change.impact, vec![&change.stage])),
+            None => groups.push((change, vec![&change.stage])),
         }
     }
-    groups.iter().flat_map(|(impact, stages)| impact_lines(&stages.join(", "), impact, MAX_BRIEF)).collect()
+    groups.iter().flat_map(|(first, stages)| impact_lines(&stages.join(", "), first, MAX_BRIEF)).collect()
 }
 
 /// Returns a heading, each finding that stops the release, and at most `limit` others.
-fn impact_lines(stages: &str, impact: &Impact, limit: usize) -> Vec<String> {
+fn impact_lines(stages: &str, change: &Change, limit: usize) -> Vec<String> {
+    let impact = &change.impact;
     let verdict = match &impact.findings[..] {
+        [] if change.is_first() => " this is its first release, which its cluster compares with what runs there",
         [] => " nothing was found",
         _ if impact.stops() => " the release will be stopped before its first change",
         _ => "",

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::live::ObjectName;
+use super::live::{ObjectName, SECRETS};
 use crate::format::Parts;
 use crate::impact::{Store, StoredStage, has_unknown, lasting_fields, size_of};
 use crate::object::{GENERATED, HOOK_DELETION, Kind, Object, Property};
@@ -33,7 +33,7 @@ pub(super) struct Contents {
     /// The hooks of an upgrade that are ConfigMaps or Secrets with known content, and all other hooks, as `KIND NAME`.
     pub(super) config_hooks: BTreeSet<String>,
     pub(super) other_hooks: BTreeSet<String>,
-    /// The config with secret values of each copied Deployment that has a checksum of such config, by its name.
+    /// The objects with the secret values of each copied Deployment that has a checksum which only Helm knows, by its name.
     pub(super) checksummed: BTreeMap<String, BTreeSet<ObjectName>>,
 }
 
@@ -92,15 +92,15 @@ fn returns(hook: &Object) -> bool {
 }
 
 fn checksummed(stage: &StoredStage, installed: &[&Object]) -> BTreeMap<String, BTreeSet<ObjectName>> {
+    let secrets = stage.plan.chart.iter().flat_map(|chart| chart.secrets.values());
+    let sources: Vec<_> = secrets.map(|source| ObjectName::new(SECRETS, &source.name)).collect();
     let mut all = BTreeMap::new();
-    if stage.plan.chart.as_ref().is_none_or(|chart| chart.secrets.is_empty()) {
-        return all;
-    }
     for deployment in installed.iter().filter(|object| stage.plan.copies(object.kind_name(), object.name())) {
-        let config = installed.iter().filter(|config| deployment.uses(config) && has_unknown(config.json()));
-        let config: BTreeSet<_> = config.map(|config| ObjectName::of(config)).collect();
-        if !config.is_empty() && has_unknown(&deployment.json()["spec"]["template"]["metadata"]["annotations"]) {
-            all.insert(deployment.name().to_owned(), config);
+        if !sources.is_empty() && has_unknown(&deployment.json()["spec"]["template"]["metadata"]["annotations"]) {
+            // A source may have changed before the copy started, and reach its config only later.
+            let config = installed.iter().filter(|config| deployment.uses(config) && has_unknown(config.json()));
+            let watched = config.map(|config| ObjectName::of(config)).chain(sources.iter().cloned());
+            all.insert(deployment.name().to_owned(), watched.collect());
         }
     }
     all

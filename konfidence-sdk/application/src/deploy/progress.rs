@@ -7,6 +7,7 @@ use konfidence_sdk_core::kernel::Seen;
 use konfidence_sdk_core::naming::fnv;
 use konfidence_types::condition_type::READY;
 use konfidence_types::deployer::{APPLICATION_MANAGER, Workload};
+use konfidence_types::gateway::Reported;
 use konfidence_types::label::MANAGED_BY;
 use serde_json::Value;
 
@@ -89,13 +90,16 @@ impl Slot {
         Some(format!("{}/{}", metadata.uid.as_deref()?, metadata.generation?))
     }
 
-    /// Returns whether a failure is one of applying these very objects. A `HelmRelease` also fails while it waits for its
-    /// values, and may still show the failure of an earlier spec.
+    /// Returns whether a failure is one of applying these very objects. Flux may still show the failure of an earlier spec,
+    /// and a `HelmRelease` also fails while it waits for its values.
     pub(super) fn has_tried(&self) -> bool {
-        if self.wanted.kind == WorkloadKind::Kustomization {
-            return true;
-        }
         let Some(Workload { metadata, status: Some(status), .. }) = self.current() else { return false };
+        if self.wanted.kind == WorkloadKind::Kustomization {
+            let is_at_digest =
+                status.last_attempted_revision.as_ref().is_some_and(|it| it.ends_with(&self.wanted.digest.to_string()));
+            let is_current = |it: &Reported| it.type_ == READY && it.observed_generation == metadata.generation;
+            return is_at_digest && status.conditions.iter().any(is_current);
+        }
         status.last_attempted_generation == metadata.generation && status.failures > Some(0)
     }
 

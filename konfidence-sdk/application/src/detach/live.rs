@@ -173,7 +173,27 @@ impl Installation {
         let namespace = object.namespace().unwrap_or_default();
         let id = format!("{namespace}_{}_{}_{}", object.name().replace(':', "__"), object.group(), object.kind_name());
         let mut entries = self.application().into_iter().flat_map(inventory);
-        entries.any(|entry| entry["id"] == id) || ownership::is_managed_by_detach(object)
+        entries.any(|entry| entry["id"] == id)
+            || ownership::is_managed_by_detach(object)
+            || self.is_kept_as_it_runs(object)
+    }
+
+    /// Returns whether Flux leaves out a store, its config or a claim of the installed vector, or keeps an image of it (D77, D91).
+    pub(super) fn is_kept_as_it_runs(&self, object: &Object) -> bool {
+        let Some(spec) = self.application().map(|application| &application.json()["spec"]) else { return false };
+        let of_chart =
+            items(&spec["postRenderers"]).iter().flat_map(|renderer| items(&renderer["kustomize"]["patches"]));
+        let is_about_it = |patch: &&Value| {
+            let target = &patch["target"];
+            target["kind"] == object.kind_name() && text(&target["name"]).replace('\\', "") == object.name()
+        };
+        let mut patches = items(&spec["patches"]).iter().chain(of_chart).filter(is_about_it);
+        object.hook().is_none()
+            && patches.any(|patch| {
+                let patch: Value = serde_json::from_str(text(&patch["patch"])).unwrap_or_default();
+                (patch["$patch"] == "delete" && patch["metadata"]["name"] == "any")
+                    || text(&patch[0]["path"]).ends_with("/image")
+            })
     }
 
     /// Returns the ids of the copies to which the application's own Services lead.

@@ -79,7 +79,8 @@ impl Installation {
 
     fn note_on_stores(&self) -> String {
         let stores = self.own().filter(|object| object.is_store() && self.is_current(object));
-        let restarting = stores.filter(|store| self.is_pinned(store) || value_on_pods(store).is_some());
+        let restarting = stores
+            .filter(|store| self.is_pinned(store) || self.is_kept_as_it_runs(store) || value_on_pods(store).is_some());
         let titles: Vec<_> = restarting.map(Object::title).collect();
         let tool = self.heir().command();
         if titles.is_empty() {

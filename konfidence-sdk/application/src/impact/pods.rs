@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use kube::core::SelectorExt;
+use serde_json::Value;
 
-use super::likeness::differs;
+use super::likeness::{differs, has_unknown};
 use super::{Comparison, Direction, Effect};
-use crate::object::json::{items, labels, selector};
+use crate::object::json::{fields, labels, selector};
 use crate::object::{Container, Kind, Object, guess};
 
 pub(super) fn find(comparison: &mut Comparison<'_>) {
@@ -78,10 +79,21 @@ fn find_unread_change(comparison: &mut Comparison<'_>, running: &Object, wanted:
     else {
         return;
     };
-    let users: Vec<_> = comparison.wanted.values().filter(|user| user.is_workload() && user.uses(wanted)).collect();
-    if !users.is_empty() && users.iter().all(|user| user.is_among(staying)) {
+    let users: Vec<_> =
+        comparison.wanted.values().copied().filter(|user| user.is_workload() && user.uses(wanted)).collect();
+    let is_password = |(key, value): (&String, &Value)| {
+        guess::is_key_of_password(key) && differs(running, value, &wanted.json()[part][key])
+    };
+    let database = users.iter().find(|user| user.is_database() && user.pods.have_claim());
+    if let Some(database) = database.filter(|_| fields(&running.json()[part]).any(is_password)) {
+        let text = format!("changes a password, of which {} may keep the old one in its data", database.title());
+        return comparison.add(Effect::Interrupts, wanted, part, &text, "change it in the database too");
+    }
+    // A checksum that only Helm knows may well change.
+    let stays = |user: &&Object| user.is_among(staying) && !has_unknown(&user.json()["spec"]["template"]["metadata"]);
+    if !users.is_empty() && users.iter().all(stays) {
         let titles: BTreeSet<_> = users.iter().map(|user| user.title()).collect();
-        let text = format!("changes, and {} keeps running", Vec::from_iter(titles).join(" and "));
+        let text = format!("changes, and no pod of {} restarts", Vec::from_iter(titles).join(" or "));
         let remedy = "unless the program reloads it, put a checksum of it into the annotations of the pods";
         comparison.add(Effect::NoEffectYet, wanted, part, &text, remedy);
     }
@@ -94,9 +106,7 @@ fn find_repelled_copies(comparison: &mut Comparison<'_>) {
         if was_copied || !comparison.is_copied(wanted) {
             continue;
         }
-        let template = &comparison.running.get(&wanted.title()).unwrap_or(&wanted).json()["spec"]["template"];
-        let rules =
-            items(&template["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]);
+        let rules = comparison.running.get(&wanted.title()).copied().unwrap_or(wanted).repulsions();
         let own = labels(&wanted.json()["spec"]["template"]["metadata"]["labels"]);
         if rules.iter().any(|rule| selector(&rule["labelSelector"]).is_some_and(|selector| selector.matches(&own))) {
             let text = "moves side by side, and its present pods keep the new ones from their nodes";

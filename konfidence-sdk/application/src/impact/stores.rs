@@ -59,7 +59,10 @@ fn find_successor(comparison: &mut Comparison<'_>, present: &Object, earlier: &S
         let text = format!("{replaces}, and starts empty");
         comparison.add(Effect::Interrupts, object, "metadata.name", &text, "restore the name to keep what it holds");
     } else {
-        let text = format!("{replaces}, and starts without its data, which stays in the old claims");
+        let text = match comparison.direction {
+            Direction::Forward => format!("{replaces}, and starts without its data, which stays in the old claims"),
+            Direction::Back => format!("{replaces}, and has its own claims again"),
+        };
         comparison.add(Effect::EndangersData, object, "metadata.name", &text, remedy);
     }
     if successor.shared_claim(earlier).is_some() {
@@ -73,9 +76,20 @@ fn compare(comparison: &mut Comparison<'_>, (running, before): (&Object, &Store)
         return;
     }
     compare_claims(comparison, running, wanted);
-    if before.is_database && !before.claims.is_empty() {
+    let multiplies = running.pods.replicas.unwrap_or(1) <= 1 && wanted.pods.replicas > Some(1);
+    if multiplies && after.is_database && after.sizes.is_empty() && !after.claims.is_empty() {
+        let text = "gets several pods, which would run on one claim";
+        comparison.add(
+            Effect::EndangersData,
+            wanted,
+            "spec.replicas",
+            text,
+            "keep one, or give each a claim of its own",
+        );
+    }
+    if !before.claims.is_empty() {
         for name in running.variables.union(&wanted.variables).filter(|name| guess::is_variable_of_data_folder(name)) {
-            if differs(running, &variable(running, name), &variable(wanted, name)) || !wanted.variables.contains(name) {
+            if differs(running, &data_folder(running, name), &data_folder(wanted, name)) {
                 let text = format!("looks for its data in another folder, by the variable {name}");
                 comparison.add(
                     Effect::EndangersData,
@@ -129,7 +143,7 @@ fn compare_programs(comparison: &mut Comparison<'_>, before: &Store, wanted: &Ob
             wanted,
             IMAGE,
             text,
-            "to take it back too, push that image and accept the finding",
+            "to take it back too, push that image as a new version and accept the finding",
         );
     } else if is_earlier(after.image(), before.image()) {
         let text = "gets an earlier image, which may not read its data";
@@ -192,9 +206,10 @@ fn mounts(workload: &Object) -> BTreeMap<&str, Mounts<'_>> {
     mounts
 }
 
-/// Returns the value of a variable of the first container.
-fn variable(workload: &Object, name: &str) -> Value {
+/// Returns the folder that a variable of the first container names. It is empty for the image's own default.
+fn data_folder(workload: &Object, name: &str) -> Value {
     let variables = items(&workload.json()["spec"]["template"]["spec"]["containers"][0]["env"]);
     let value = variables.iter().find(|variable| variable["name"] == name).map(|variable| text(&variable["value"]));
-    value.map(|folder| folder.trim_end_matches('/')).into()
+    let folder = value.unwrap_or_default().trim_end_matches('/');
+    if guess::is_default_data_folder(folder) { "" } else { folder }.into()
 }

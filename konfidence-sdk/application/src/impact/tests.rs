@@ -8,12 +8,15 @@ const SHOP: &str = "
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {resources: {requests: {storage: 2Gi}}}}
 ---
 {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: main}, spec: {serviceName: db, template: {metadata: {labels: {app: db}}, spec: {
-  containers: [{name: db, image: 'postgres:16.4', args: [-F], env: [{name: PGDATA, value: /data/a}], volumeMounts: [{name: v, mountPath: /data}]}],
+  containers: [{name: db, image: 'postgres:16.4', args: [-F], env: [{name: PGDATA, value: /data/a}],
+    envFrom: [{secretRef: {name: login}}], volumeMounts: [{name: v, mountPath: /data}]}],
   volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}}}}
 ---
 {apiVersion: apps/v1, kind: Deployment, metadata: {name: cache}, spec: {template: {spec: {containers: [{name: it, image: 'redis:7'}]}}}}
 ---
 {apiVersion: postgresql.cnpg.io/v1, kind: Cluster, metadata: {name: shop}, spec: {instances: 2, storage: {size: 5Gi}}}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: login}, stringData: {PASSWORD: first}}
 ---
 {apiVersion: v1, kind: ConfigMap, metadata: {name: settings}, data: {COLOR: red}}
 ---
@@ -65,6 +68,8 @@ fn d70_each_edit_has_its_findings_and_none_has_a_value() {
         ("instances: 2 => instances: 3", String::new()),
         ("5Gi => 6Gi", "cannot be undone: Cluster shop spec".into()),
         ("name: shop => name: other", "endangers data: Cluster other name".into()),
+        ("PASSWORD: first => PASSWORD: secret", "interrupts: Secret login stringData".into()),
+        ("serviceName: db => serviceName: db, replicas: 2", "endangers data: StatefulSet main replicas".into()),
         ("2Gi => 3Gi", "cannot be undone: PersistentVolumeClaim data storage".into()),
         ("2Gi => 1Gi", "refused: PersistentVolumeClaim data storage".into()),
         ("serviceName: db => serviceName: secret", "refused: StatefulSet main serviceName".into()),

@@ -153,3 +153,8 @@ pub(crate) fn is_lasting_field(name: &str) -> bool {
 pub(crate) fn is_default_data_folder(folder: &str) -> bool {
     ["/bitnami/postgresql/data", "/var/lib/postgresql/data"].contains(&folder)
 }
+
+/// Returns whether an entry of a database's config is a password, which most databases read only at their first start.
+pub(crate) fn is_key_of_password(key: &str) -> bool {
+    key.to_lowercase().ends_with("password")
+}

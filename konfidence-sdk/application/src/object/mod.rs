@@ -217,6 +217,12 @@ impl Object {
         self.is_workload() && self.pods.run_known_store()
     }
 
+    /// Returns the rules by which the pods of a workload must not share a node or a zone with others.
+    pub(crate) fn repulsions(&self) -> &[Value] {
+        let rules = &self.json["spec"]["template"]["spec"]["affinity"]["podAntiAffinity"];
+        items(&rules["requiredDuringSchedulingIgnoredDuringExecution"])
+    }
+
     /// Returns whether it was read from a cluster.
     pub(crate) fn is_live(&self) -> bool {
         !self.json["metadata"]["uid"].is_null()

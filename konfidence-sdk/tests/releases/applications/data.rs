@@ -36,9 +36,9 @@ fn edit(landscape: &mut Landscape, edits: &[(&str, &str)]) {
     landscape.files = edits.iter().fold(SHOP.into(), |files, (old, new)| files.replace(old, new));
 }
 
-fn accept(landscape: &mut Landscape, hash: Option<&str>) -> Vec<String> {
+fn accept(landscape: &mut Landscape) -> Vec<String> {
     let message = landscape.ready();
-    let hash = hash.unwrap_or_else(|| &message.split_once("--accept ").unwrap().1[..8]);
+    let hash = &message.split_once("--accept ").unwrap().1[..8];
     block_on(landscape.world.policies.retry_accepting(&prod(), None, hash, "anna")).unwrap();
     landscape.wait(60)
 }
@@ -62,7 +62,7 @@ fn no_edit_costs_data_if_the_controllers_are_killed_after_any_write() {
             edit(&mut landscape, &edits);
             assert_eq!(landscape.push(2, ""), NOTHING);
             (landscape.failing, *landscape.world.invariants.fuse.lock().unwrap()) = (failing, Some(writes));
-            accept(&mut landscape, None);
+            accept(&mut landscape);
             let cluster = landscape.cluster.clone();
             let shown = ["StatefulSet", "Deployment"].map(|kind| cluster.show(kind, "/spec/replicas"));
             assert_eq!(shown, [stores, front], "killed after {writes} writes");
@@ -88,8 +88,11 @@ fn d73_an_acceptance_counts_for_its_findings_and_a_rollback_needs_none() {
     edit(&mut landscape, &[("name: db}", "name: pg}")]);
     landscape.push(2, MIGRATING);
     assert_has(&landscape.ready(), "StatefulSet pg replaces StatefulSet db, and shares its claim data");
-    assert_eq!(accept(&mut landscape, Some("bbbbbbbb")), NOTHING);
-    assert_eq!(accept(&mut landscape, None).len(), 4);
+    assert!(block_on(landscape.world.policies.retry_accepting(&prod(), None, "bbbbbbbb", "anna")).is_err());
+    landscape.cluster.state().objects.get_mut("StatefulSet db").unwrap()["spec"]["template"]["spec"]["containers"][0]
+        ["image"] = "postgres:17".into();
+    assert_eq!(accept(&mut landscape), NOTHING, "another finding has come up since");
+    assert_eq!(accept(&mut landscape).len(), 4);
     assert_has(&landscape.world.get::<Kustomization>("konfidence-stores"), r#"{"kind":"StatefulSet","name":"pg"}"#);
     landscape.world.roll_back();
     landscape.wait(60);
@@ -233,6 +236,9 @@ fn d94_a_return_that_fails_or_is_suspended_says_so_and_names_what_runs() {
     landscape.world.write::<Kustomization>("konfidence", yaml("spec: {suspend: true}"));
     landscape.wait(1);
     assert_has(&reported(&landscape), "resume kustomization konfidence");
+    landscape.world.roll_back();
+    landscape.wait(1);
+    assert_has(&landscape.ready(), "aborted: the update has failed: Kustomization konfidence is suspended");
     landscape.failing = "";
     landscape.world.write::<Kustomization>("konfidence", yaml("spec: {suspend: false}"));
     landscape.wait(60);
@@ -264,6 +270,16 @@ fn d79_a_migration_that_outlives_its_timeout_is_awaited_unless_it_never_started(
         assert_eq!(landscape.wait(60).contains(&"2 migration-1".into()), !has_started);
         assert_eq!(landscape.active(), 2);
     }
+}
+
+#[test]
+fn d34_a_correction_is_not_aborted_for_the_failure_of_the_vector_before_it() {
+    let mut landscape = Landscape::new();
+    (landscape.failing, landscape.hanging) = ("1 all", "2 all");
+    landscape.push(1, "");
+    landscape.push(2, "");
+    landscape.hanging = "";
+    assert_eq!((landscape.wait(60), landscape.active()), (vec!["2 all".into()], 2));
 }
 
 #[test]

@@ -72,10 +72,8 @@ impl Rules<'_> {
         let is_stored = self.view.stored.record.installed.as_ref() == Some(installed);
         let slot = self.view.slot(Role::Application);
         let failure = slot.filter(|_| has_active && is_stored && !gets_retry).and_then(Slot::failure);
-        if let Some(suspended) = slot.filter(|slot| slot.is_suspended()) {
-            let kind = suspended.wanted.kind.to_string().to_lowercase();
-            let command = format!("flux -n {} resume {kind} {}", self.draft.facts.key.namespace(), suspended.name());
-            comeback.failure = Some(format!("{} is suspended; run `{command}`", suspended.title()));
+        if let Some(suspension) = self.suspension() {
+            comeback.failure = Some(suspension);
         } else if let Some(why) = failure {
             let failing_since = *comeback.failing_since.get_or_insert(now);
             if self.has_come(after(failing_since, PATIENCE)) {
@@ -88,6 +86,14 @@ impl Rules<'_> {
             comeback.failure = Some(self.with_remedy(&format!("it has not ended in time: {why}")));
         }
         self.next.comeback = Some(comeback);
+    }
+
+    /// Returns a sentence with its remedy if a user has suspended the application's object of Flux.
+    pub(super) fn suspension(&self) -> Option<String> {
+        let suspended = self.view.slot(Role::Application).filter(|slot| slot.is_suspended())?;
+        let kind = suspended.wanted.kind.to_string().to_lowercase();
+        let command = format!("flux -n {} resume {kind} {}", self.draft.facts.key.namespace(), suspended.name());
+        Some(format!("{} is suspended; run `{command}`", suspended.title()))
     }
 
     fn with_remedy(&self, why: &str) -> String {

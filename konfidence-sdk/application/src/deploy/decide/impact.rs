@@ -17,6 +17,7 @@ use crate::deploy::inspection::{Inspect, Inspection};
 use crate::deploy::live::Access;
 use crate::deploy::record::{NotedImpact, Release, ReleaseAttempt, Way};
 use crate::deploy::steps::{Action, Effect as Work, Step};
+use crate::format::Pin;
 use crate::impact::{Direction, Effect, Finding, Impact};
 
 /// How long an inspection counts. A gate may hold a vector for days.
@@ -118,7 +119,8 @@ impl Rules<'_> {
             let way_out = if is_refused {
                 "Push a correction".to_owned()
             } else {
-                format!("Push a correction, or have an approver run `konfidence retry stage/{stage} --accept {hash}`")
+                let option = Acceptance::OPTION;
+                format!("Push a correction, or have an approver run `konfidence retry stage/{stage} {option} {hash}`")
             };
             let findings = first_of(&stopping, MAX_IN_REASON, ". ");
             self.failure = Some(format!("it was stopped before its first change. {findings}. {way_out}"));
@@ -143,8 +145,8 @@ impl Rules<'_> {
         // A pin would only restart the stores of an installation that is taken over (D24).
         if self.next.installed.is_none() {
             let is_marked = self.view.stage.value(&ADOPTED) == Some(true);
-            let pins = release.plan.images.iter().filter(|pin| pin.only_pins_store);
-            self.next.adopted = pins.filter(|pin| is_marked || inspection.adopted.contains(pin)).cloned().collect();
+            let is_spared = |pin: &&Pin| (is_marked && pin.only_pins_store) || inspection.adopted.contains(pin);
+            self.next.adopted = release.plan.images.iter().filter(is_spared).cloned().collect();
         }
         let is_presumed_empty =
             inspection.access != Access::Granted && self.next.installed.is_none() && self.next.adopted.is_empty();

@@ -15,7 +15,7 @@ use crate::deploy::flux::{Role, suffix};
 use crate::deploy::live::PODS;
 use crate::deploy::precautions::StuckPods;
 use crate::deploy::progress::{Progress, Slot};
-use crate::deploy::record::{Phase, Release, ReleaseAttempt};
+use crate::deploy::record::{Phase, Release, ReleaseAttempt, Way};
 use crate::object::Object;
 
 /// How long Flux may fail to apply the objects. A webhook may be down, but a missing right stays missing.
@@ -87,6 +87,12 @@ impl Rules<'_> {
             }
             Phase::Stores | Phase::Migration(_) => unready(with_role(Role::Preparation)),
             _ if attempt.is_clearing => Some(working(self.awaited_by_attempt.as_deref().unwrap_or_default())),
+            // A new vector may wait for the end of a maintenance, but a way back must not seem to be under way.
+            Phase::Update | Phase::Switch | Phase::Settle
+                if let Some(suspension) = self.suspension().filter(|_| self.way_of(release) == Way::Again) =>
+            {
+                Some((Progress::Failed(suspension), None))
+            }
             Phase::Update | Phase::Switch | Phase::Settle => self.awaited_of_installation(),
             Phase::Prepare if running.is_none_or(|it| it.addresses.len() < it.copy().services.len()) => {
                 of_copy.or(Some(working("the Services of the vector have no addresses yet")))

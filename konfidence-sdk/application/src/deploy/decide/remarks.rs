@@ -21,7 +21,7 @@ impl Rules<'_> {
         let installed = self.next.installed.as_ref().filter(|installed| installed.id == id);
         match installed.map(|installed| Vec::from_iter(&installed.precautions.held)).filter(|held| !held.is_empty()) {
             Some(held) => {
-                let remedy = "push files that name what it runs, or push the earlier image and accept the finding";
+                let remedy = "push files that name what it runs, or push the earlier image as a new version and accept the finding";
                 let message = format!(
                     "{} stays at the later vector, so that it can read its data; {remedy}",
                     list(&held, " and ")

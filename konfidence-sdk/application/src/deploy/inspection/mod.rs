@@ -55,7 +55,7 @@ pub(super) struct Inspection {
     pub(super) successors: BTreeSet<String>,
     /// The objects of a chart that change, and of which the command `helm` may own fields.
     pub(super) of_helm: BTreeSet<ObjectName>,
-    /// The pins that would only restart the stores that a first release takes over (D24).
+    /// The pins that would only do harm to what a first release takes over (D24).
     pub(super) adopted: Vec<Pin>,
     /// Whether the namespace is known to have no workload and no claim of the application.
     pub(super) is_empty: bool,
@@ -149,9 +149,7 @@ impl Inspect {
         if self.is_first {
             let has_copy = all.iter().any(|object| object.label(COPY_LABEL).is_some());
             inspection.is_empty = !has_copy && live.iter().all(|object| object.is(Kind::Service));
-            let is_run = |pin: &&Pin| live.iter().any(|store| store.is_store() && store.images.contains(&pin.from));
-            inspection.adopted =
-                wanted.plan.images.iter().filter(|pin| pin.only_pins_store).filter(is_run).cloned().collect();
+            inspection.adopted = wanted.plan.images.iter().filter(|pin| only_harms(pin, &live)).cloned().collect();
             inspection.losses = adoption::losses(port, self.stage.name(), wanted, &live).await?;
         }
         Ok(())
@@ -174,6 +172,17 @@ pub(super) fn belongs_to(object: &Object, all: &[&Object], plan: &StagePlan, con
         let mut databases = contents.stores.iter().filter(|store| store.is_database);
         databases.any(|store| store.shared_claim(&foreign).is_some() || store.shared_service(&foreign).is_some())
     }
+}
+
+/// Returns whether a pin only adds a digest to the image of a `live` workload that does not restart without harm.
+fn only_harms(pin: &Pin, live: &[&Object]) -> bool {
+    let only_adds_digest =
+        pin.only_pins_store || pin.to.strip_prefix(&pin.from).is_some_and(|rest| rest.starts_with('@'));
+    let is_delicate = |workload: &Object| {
+        let has_no_room = workload.pods.node.has_port || !workload.repulsions().is_empty();
+        workload.is_store() || workload.pods.are_recreated || has_no_room
+    };
+    only_adds_digest && live.iter().any(|workload| workload.images.contains(&pin.from) && is_delicate(workload))
 }
 
 /// Returns the stores of `contents` that do not run, and take the place of one that does.

@@ -224,6 +224,8 @@ impl Acceptance {
     pub const ADOPTION: &str = "adoption";
     /// Number of characters of a hash, which has lower-case letters and digits.
     pub const HASH_LENGTH: usize = 8;
+    /// Precedes the hash in the reason of an abort whose findings can be accepted.
+    pub const OPTION: &str = "--accept";
     /// What the journal and the history name in place of a gate.
     const GATE: &str = "impact";
 

@@ -23,7 +23,7 @@ impl Reconciler<Policies> {
     ///
     /// # Errors
     ///
-    /// Those of `retry_rollout`, and a [`Refusal`] if `hash` is malformed or the Stage has no pushed application.
+    /// Those of `retry_rollout`, and a [`Refusal`] if `hash` is malformed or not that of the stop, or the Stage has no pushed application.
     pub async fn retry_accepting(
         &self,
         stage: &StageName,
@@ -46,6 +46,14 @@ impl Reconciler<Policies> {
                      a vector: `konfidence status` shows its state"
                 );
                 return Err(refused("NotAborted", message));
+            }
+            // The deployer compares the hash in any case. This only spares a user the wait for a second stop.
+            if view.abort().is_some_and(|abort| abort.reason.contains(Acceptance::OPTION) && !abort.reason.contains(hash)) {
+                let message = format!(
+                    "{hash} is not the hash of the findings that have stopped Stage {stage}: copy it from `konfidence status -n {}`",
+                    stage.project
+                );
+                return Err(refused("OtherFindings", message));
             }
             ensure_traffic_is_back(&view)?;
             let acceptance = Acceptance { vector: view.vector().into(), findings: hash.into(), by: by.into() };
