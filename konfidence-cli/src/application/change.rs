@@ -6,7 +6,8 @@ use konfidence_sdk::application::format::{self, StagePlan, pin_images, texts};
 use konfidence_sdk::application::impact::{Direction, Finding, Impact, StoredStage};
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::registry::{Reference, vector};
-use konfidence_types::Stage;
+use konfidence_types::delivery::condition_type::RETURN_INCOMPLETE;
+use konfidence_types::{Stage, condition};
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
@@ -30,6 +31,8 @@ pub(super) struct Running {
     pub(super) vector: String,
     /// The vectors that have been active there.
     history: Vec<String>,
+    /// Whether a way back has left a store at a later vector than this.
+    is_incomplete: bool,
     pub(super) content: Content,
 }
 
@@ -82,7 +85,8 @@ impl Running {
         let status = stage.status.clone().unwrap_or_default();
         let vector = status.active.map(|active| active.vector).unwrap_or_default();
         let content = Content::read(reader, &vector, stage.metadata.name.as_deref().unwrap_or_default()).await?;
-        Ok(Self { vector, history: status.vector_history, content })
+        let is_incomplete = condition(&status.conditions, RETURN_INCOMPLETE).is_some();
+        Ok(Self { vector, history: status.vector_history, is_incomplete, content })
     }
 
     /// Reads that of the stage `name` of konfidence.yaml.
@@ -113,8 +117,19 @@ impl Change {
         Self { stage: stage.into(), running, wanted, impact }
     }
 
-    fn is_first(&self) -> bool {
-        self.running.vector.is_empty()
+    /// Returns the end of the heading of its impact. That is from the stored vectors, which cannot show all that runs.
+    fn verdict(&self) -> &'static str {
+        match &self.impact.findings[..] {
+            _ if self.running.is_incomplete => {
+                " a store runs a later vector, so only the stage's cluster can judge that one"
+            }
+            [] if self.running.vector.is_empty() => {
+                " this is its first release, which its cluster compares with what runs there"
+            }
+            [] => " nothing was found",
+            _ if self.impact.stops() => " the release will be stopped before its first change",
+            _ => "",
+        }
     }
 
     /// Returns what an approver has to know, and cannot see in the objects.
@@ -151,9 +166,7 @@ impl Change {
 pub(super) fn in_brief(changes: &[Change]) -> Vec<String> {
     let mut groups = Vec::<(&Change, Vec<&str>)>::new();
     for change in changes {
-        match groups
-            .iter_mut()
-            .find(|(first, _)| first.impact == change.impact && first.is_first() == change.is_first())
+        match groups.iter_mut().find(|(first, _)| first.impact == change.impact && first.verdict() == change.verdict())
         {
             Some((_, stages)) => stages.push(&change.stage),
             None => groups.push((change, vec![&change.stage])),
@@ -165,12 +178,7 @@ pub(super) fn in_brief(changes: &[Change]) -> Vec<String> {
 /// Returns a heading, each finding that stops the release, and at most `limit` others.
 fn impact_lines(stages: &str, change: &Change, limit: usize) -> Vec<String> {
     let impact = &change.impact;
-    let verdict = match &impact.findings[..] {
-        [] if change.is_first() => " this is its first release, which its cluster compares with what runs there",
-        [] => " nothing was found",
-        _ if impact.stops() => " the release will be stopped before its first change",
-        _ => "",
-    };
+    let verdict = change.verdict();
     let (stopping, others): (Vec<&Finding>, Vec<_>) = impact.findings.iter().partition(|finding| finding.stops());
     let mut lines = vec![format!("impact on {stages}:{verdict}")];
     lines.extend(stopping.iter().chain(others.iter().take(limit)).map(|finding| format!("  {finding}")));

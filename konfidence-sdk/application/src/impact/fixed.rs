@@ -35,6 +35,9 @@ pub(super) fn find(comparison: &mut Comparison<'_>) {
         for field in changed_fields(running, wanted, comparison.direction) {
             let remedy = match wanted.kind {
                 Kind::Claim => "restore it, or move the data to a new claim yourself",
+                Kind::StatefulSet if field.ends_with("Templates") => {
+                    "restore it, or change its claims yourself, delete the object with `--cascade=orphan`, and retry"
+                }
                 Kind::StatefulSet => "restore it, or delete the object with `--cascade=orphan` and retry",
                 _ => "restore it, or give the object another name",
             };

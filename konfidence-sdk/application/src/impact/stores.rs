@@ -76,6 +76,12 @@ fn compare(comparison: &mut Comparison<'_>, (running, before): (&Object, &Store)
         return;
     }
     compare_claims(comparison, running, wanted);
+    let deletes_claims = wanted.json()["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"] == "Delete";
+    let shrinks = wanted.pods.replicas.is_some_and(|count| count < running.pods.replicas.unwrap_or(1));
+    if deletes_claims && shrinks && !before.sizes.is_empty() {
+        let text = "gets fewer pods, whose claims Kubernetes then deletes";
+        comparison.add(Effect::EndangersData, wanted, "spec.replicas", text, "set `whenScaled` to Retain to keep them");
+    }
     let multiplies = running.pods.replicas.unwrap_or(1) <= 1 && wanted.pods.replicas > Some(1);
     if multiplies && after.is_database && after.sizes.is_empty() && !after.claims.is_empty() {
         let text = "gets several pods, which would run on one claim";

@@ -100,6 +100,18 @@ fn d70_a_database_as_a_deployment_must_not_overlap_itself() {
 }
 
 #[test]
+fn d70_fewer_pods_endanger_only_claims_that_go_with_them() {
+    for (policy, expected) in [("Delete", "endangers data: StatefulSet main replicas"), ("Retain", "")] {
+        let [before, after] = [1, 0].map(|count| {
+            let claims =
+                format!("volumeClaimTemplates: [{{}}], persistentVolumeClaimRetentionPolicy: {{whenScaled: {policy}}}");
+            edited(&format!("serviceName: db => replicas: {count}, {claims}"))
+        });
+        assert_eq!(summary(&Impact::between(Some(&before), &after, Direction::Forward)), expected);
+    }
+}
+
+#[test]
 fn d70_a_way_back_asks_no_question() {
     let later = edited("name: main => name: other; 2Gi => 3Gi");
     assert_eq!(

@@ -283,6 +283,19 @@ fn d34_a_correction_is_not_aborted_for_the_failure_of_the_vector_before_it() {
 }
 
 #[test]
+fn d83_the_deployer_switches_a_strategy_before_the_apply_in_both_directions() {
+    let mut landscape = shop("");
+    edit(&mut landscape, &[("name: web}, spec: {", "name: web}, spec: {strategy: {type: Recreate}, ")]);
+    landscape.hanging = "2 all";
+    landscape.push(2, "");
+    assert_eq!(landscape.cluster.show("Deployment", "/spec/strategy/type"), "web=Recreate");
+    landscape.hanging = "1 all";
+    landscape.world.abort().unwrap();
+    landscape.wait(10);
+    assert_eq!(landscape.cluster.show("Deployment", "/spec/strategy/type"), "web=RollingUpdate");
+}
+
+#[test]
 fn d76_flux_waits_for_no_claim_if_one_has_no_starting_pod() {
     let mut landscape = shop("");
     assert!(landscape.world.get::<Kustomization>("konfidence")["spec"]["healthCheckExprs"].is_null());

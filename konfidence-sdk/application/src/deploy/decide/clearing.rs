@@ -95,9 +95,13 @@ impl<'a> Rules<'a> {
     /// Makes the writes without which Flux's apply would fail, keep a field, or reset a count.
     fn hand_over(&mut self, release: &Release, way: Way) -> Cleared {
         let mut changes = Vec::new();
-        for name in &release.contents.recreated {
-            let deployment = self.live_object(&ObjectName::new(DEPLOYMENTS, name));
-            changes.extend(deployment.filter(|it| !it.pods.are_recreated).map(Change::recreate));
+        let recreated = &release.contents.recreated;
+        let were_recreated =
+            self.next.installed_release().into_iter().flat_map(|it| it.contents.recreated.difference(recreated));
+        for name in recreated.iter().chain(were_recreated).map(|name| ObjectName::new(DEPLOYMENTS, name)) {
+            let deployment = self.live_object(&name).filter(|_| release.contents.has(name.title()));
+            let is_other = |deployment: &&Object| deployment.pods.are_recreated != recreated.contains(name.name());
+            changes.extend(deployment.filter(is_other).map(Change::switch_strategy));
         }
         for name in release.contents.autoscaled.iter().filter(|_| self.next.installed.is_none()) {
             changes.extend(self.live_object(name).and_then(Change::hold_count));

@@ -131,7 +131,7 @@ impl Rules<'_> {
         })
     }
 
-    /// Returns whether `release` changes a store or a claim, or follows an installation that Helm must not roll back to.
+    /// Returns whether `release` changes a store, a claim or a strategy, or follows an installation that Helm must not roll back to.
     fn changes_stores(&self, release: &Release) -> bool {
         let Some((installed, present)) = self.next.installation() else { return false };
         let hashes = |release: &Release| {
@@ -142,6 +142,7 @@ impl Rules<'_> {
             || !installed.precautions.left_out.is_empty()
             || hashes(present) != hashes(release)
             || present.contents.claims != release.contents.claims
+            || present.contents.recreated != release.contents.recreated
             || present.contents.operated != release.contents.operated
     }
 }

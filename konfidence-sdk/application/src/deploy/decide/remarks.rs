@@ -21,9 +21,9 @@ impl Rules<'_> {
         let installed = self.next.installed.as_ref().filter(|installed| installed.id == id);
         match installed.map(|installed| Vec::from_iter(&installed.precautions.held)).filter(|held| !held.is_empty()) {
             Some(held) => {
-                let remedy = "push files that name what it runs, or push the earlier image as a new version and accept the finding";
+                let remedy = "push files that name what it runs, or a new version with its earlier image";
                 let message = format!(
-                    "{} stays at the later vector, so that it can read its data; {remedy}",
+                    "{} stays at the later vector, because its image or its size has changed; {remedy}",
                     list(&held, " and ")
                 );
                 notes.set(RETURN_INCOMPLETE, true, "DatabaseKept", message);

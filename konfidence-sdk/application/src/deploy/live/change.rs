@@ -95,13 +95,12 @@ impl Change {
         )
     }
 
-    /// Gives a Deployment the strategy `Recreate`. An apply on the server cannot, because it keeps the defaults of the other.
-    pub(in crate::deploy) fn recreate(deployment: &Object) -> Self {
-        Self::patch(
-            "set the strategy of",
-            deployment,
-            json!({"spec": {"strategy": {"type": "Recreate", "rollingUpdate": null}}}),
-        )
+    /// Gives a Deployment the other strategy. An apply on the server cannot set `Recreate`, because it keeps the defaults of
+    /// `RollingUpdate`, and it does not take back what this write has set.
+    pub(in crate::deploy) fn switch_strategy(deployment: &Object) -> Self {
+        let strategy = if deployment.pods.are_recreated { "RollingUpdate" } else { "Recreate" };
+        let patch = json!({"spec": {"strategy": {"type": strategy, "rollingUpdate": null}}});
+        Self::patch("set the strategy of", deployment, patch)
     }
 
     pub(in crate::deploy) fn scale(deployment: &Object, replicas: i32) -> Self {
