@@ -31,6 +31,7 @@ fn two_edits_cost_no_data() {
 }
 
 /// `KONFIDENCE_EDITS` chooses runs by parts of their names, such as `typo/chart/konfidence grow/`.
+/// D80, D81
 #[test]
 #[ignore = "runs on a node"]
 fn no_edit_is_worse_than_with_plain_tools() {
