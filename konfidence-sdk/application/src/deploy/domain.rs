@@ -1,6 +1,5 @@
 //! The domain as the kernel drives it, and what a process remembers between passes.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -9,15 +8,15 @@ use konfidence_sdk_core::event::Event;
 use konfidence_sdk_core::internal::deployers::write_id;
 use konfidence_sdk_core::internal::retried::RetriedJob;
 use konfidence_sdk_core::kernel::{
-    Background, CheckResult, Decision, Domain, Facts, Failure, KindVisitor, Reader, RefusedWrites, Report, Task,
-    WriteId, domain_store,
+    Background, CheckResult, Decision, Domain, Facts, Failure, KindVisitor, NoCheck, Reader, RefusedWrites, Report,
+    Task, WriteId, domain_store,
 };
 use konfidence_sdk_core::store::{Key, Namespace, ObjectRef, StoreError};
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, Service, VectorActivation, VectorDeployment};
 use konfidence_types::deployer::{Application, Deployment, HelmRelease, Kustomization, OciRepository};
 
 use super::inspection::Inspection;
-use super::live::{Access, LiveError, Look};
+use super::live::{Access, LiveError, Survey};
 use super::load::{self, Snapshot, Subject};
 use super::read::Found;
 use super::steps::{Action, Effect};
@@ -38,6 +37,9 @@ pub struct Memory {
     /// The attempt that is being inspected, and that job.
     pub(super) inspecting: Option<(String, RetriedJob<Arc<Inspection>, String>)>,
     pub(super) refused_changes: RefusedWrites<String>,
+    /// The live objects for the next decision alone, and those of the last one, to which a further look adds.
+    pub(super) survey: Option<Survey>,
+    used_survey: Option<Survey>,
 }
 
 impl Memory {
@@ -57,7 +59,7 @@ impl Domain for Applications {
     type Key = Key<DeliveredStage>;
     type Snapshot = Snapshot;
     type Action = Action;
-    type Check = BTreeSet<Look>;
+    type Check = NoCheck;
     type Effect = Effect;
     type Memory = Memory;
 
@@ -75,20 +77,17 @@ impl Domain for Applications {
     }
 
     fn decide(facts: &Facts<'_, Self>) -> Decision<Self> {
-        decide::decide(facts)
+        Ok(decide::decide(facts))
     }
 
     async fn verify(
         &self,
         _: &Reader<'_, Self::Store>,
-        key: &Self::Key,
-        snapshot: &mut Snapshot,
-        looks: &BTreeSet<Look>,
+        _: &Self::Key,
+        _: &mut Snapshot,
+        check: &NoCheck,
     ) -> Result<CheckResult, StoreError> {
-        if let (Subject::Stage(view), Some(live)) = (&mut snapshot.0, &self.live) {
-            view.survey.take(&**live, key.namespace(), looks).await.map_err(|error| store_error(key, error))?;
-        }
-        Ok(CheckResult::Agrees)
+        match *check {}
     }
 
     fn background(&self) -> Option<&Background<Self::Key>> {
@@ -108,6 +107,13 @@ impl Domain for Applications {
                 let job = RetriedJob::start(&self.background, inspect.stage.clone(), before, work);
                 memory.inspecting = Some((inspect.attempt.clone(), job));
             }
+            Effect::Look(stage, looks, now) => {
+                let mut survey = memory.used_survey.take().unwrap_or_default();
+                if let Some(live) = &self.live {
+                    survey.take(&**live, stage.namespace(), looks).await.map_err(|error| store_error(stage, error))?;
+                }
+                memory.survey = Some(Survey { asked_at: Some(*now), ..survey });
+            }
             Effect::Change(stage, change) => {
                 if let Some(live) = &self.live {
                     live.send(&change.request(stage.namespace())).await.map_err(|error| failure(stage, error))?;
@@ -118,6 +124,7 @@ impl Domain for Applications {
     }
 
     fn decided(memory: &mut Memory, snapshot: &Snapshot, now: Timestamp) {
+        memory.used_survey = memory.survey.take();
         let view = if let Subject::Stage(view) = &snapshot.0 { Some(view) } else { None };
         match (&mut memory.reading, view.and_then(|view| view.reading.as_ref())) {
             (Some((_, job)), Some(seen)) => job.decided(seen, now),

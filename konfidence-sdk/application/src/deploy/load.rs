@@ -162,7 +162,7 @@ async fn subject(
     let is_newer = created.is_some() && created < landscape.present().and_then(|it| it.creation_timestamp());
     let mut view = View {
         inspection: inspected.and_then(|it| memory.inspection_of(&record.name_of(it))).map(RetriedJob::attempt),
-        survey: Survey::default(),
+        survey: memory.survey.clone().unwrap_or_default(),
         is_record_outlived: is_newer && stored.objects.is_empty(),
         stage,
         project: labels.get(label::PROJECT).cloned().unwrap_or_default(),

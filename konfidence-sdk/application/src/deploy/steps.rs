@@ -1,7 +1,9 @@
 //! What the steps of this domain mean, and how they are built.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
+use jiff::Timestamp;
 use konfidence_sdk_core::internal::deployers::workload::WorkloadKind;
 use konfidence_sdk_core::internal::deployers::{REPORT_REFUSAL, version_of_record};
 use konfidence_sdk_core::internal::marks::{ABORTED, ACCEPTED, ALLOWANCE, MARK};
@@ -11,7 +13,7 @@ use konfidence_types::delivery::DeliveredStage;
 use serde_json::{Value, json};
 
 use super::inspection::Inspect;
-use super::live::Change;
+use super::live::{Change, Look};
 use super::load::Stored;
 use super::read::ReadApplication;
 use super::record::Record;
@@ -34,6 +36,7 @@ pub enum Action {
     DeleteSource,
     DeleteCopy,
     Inspect,
+    Look,
     ChangeLiveObject,
     ForgetNamespace,
 }
@@ -43,7 +46,8 @@ pub enum Action {
 pub enum Effect {
     Read(ReadApplication),
     Inspect(Box<Inspect>),
-    /// In the namespace of this Stage.
+    /// These two are in the namespace of this Stage.
+    Look(Key<DeliveredStage>, BTreeSet<Look>, Timestamp),
     Change(Key<DeliveredStage>, Change),
 }
 
@@ -62,6 +66,7 @@ impl fmt::Display for Action {
             Self::DeleteSource => "delete a source that is no longer used",
             Self::DeleteCopy => "stop the pods of a vector that is no longer needed",
             Self::Inspect => "compare the vector with the objects that run",
+            Self::Look => "read objects that run",
             Self::ChangeLiveObject => "change an object that runs",
             Self::ForgetNamespace => "delete the record of a namespace that was deleted",
         })

@@ -61,7 +61,7 @@ pub use load::{Live, Snapshot};
 pub use operations::{CheckReport, MAX_OVERRIDE, Refusal, freeze_environment};
 pub use overview::{PromotionGates, RolloutState, StageGates};
 #[doc(hidden)]
-pub use readings::{ReadingKey, ReadingSnapshot, ReadingStore, Readings};
+pub use readings::{ReadingSnapshot, ReadingStore, Readings};
 pub use steps::Action;
 #[doc(hidden)]
 pub use verification::VerificationSnapshot;

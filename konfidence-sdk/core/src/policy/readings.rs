@@ -1,7 +1,6 @@
 //! The checks of rollouts in an agent's cluster: a third domain of the kernel, which takes their readings and judges nothing
 //! (L20). The policies on the hub act on them.
 
-use std::fmt;
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -20,8 +19,8 @@ use crate::internal::active_checks::ACTIVE_CHECKS;
 use crate::internal::marks::Marked;
 use crate::kernel::ApiVerb::{Create, Get};
 use crate::kernel::{
-    Background, CheckResult, Decision, Domain, DomainKey, Facts, Failure, KindUse, KindVisitor, NoCheck, Plan, Reader,
-    Step, Write, controller_reference, domain_store, keys,
+    Background, CheckResult, Decision, Domain, Facts, Failure, KindUse, KindVisitor, NoCheck, Plan, Reader, Step,
+    Write, controller_reference, domain_store, keys,
 };
 use crate::store::{Key, StoreError};
 
@@ -34,7 +33,7 @@ domain_store! {
 #[derive(Clone, Debug, Default)]
 pub struct Readings {
     checks: Checks,
-    background: Background<ReadingKey>,
+    background: Background<Key<Stage>>,
 }
 
 impl Readings {
@@ -44,31 +43,12 @@ impl Readings {
     }
 }
 
-/// One of the two runs that a Stage can have at the same time.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ReadingKey {
-    stage: Key<Stage>,
-    /// Whether it is that of the active vector (D95, D98), and not that of a step or a watch.
-    is_of_active: bool,
-}
+/// Follows the name of a Stage in the key of its second run, that of the active vector (D95, D98). No name has a slash.
+const OF_ACTIVE: &str = "/active";
 
-impl ReadingKey {
-    /// Returns the field in which the readings of the run are stored.
-    fn field<'a>(&self, status: &'a mut VectorActivationStatus) -> &'a mut Option<String> {
-        if self.is_of_active { &mut status.readings_as_active } else { &mut status.readings }
-    }
-}
-
-impl fmt::Display for ReadingKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", if self.is_of_active { "active vector of " } else { "" }, self.stage)
-    }
-}
-
-impl DomainKey for ReadingKey {
-    fn tenant(&self) -> &str {
-        self.stage.tenant()
-    }
+/// Returns the field in which the readings of the run with this key are stored.
+fn field<'a>(key: &Key<Stage>, status: &'a mut VectorActivationStatus) -> &'a mut Option<String> {
+    if key.name().ends_with(OF_ACTIVE) { &mut status.readings_as_active } else { &mut status.readings }
 }
 
 /// A Stage in a step or in its watch, or one whose active vector is checked.
@@ -84,7 +64,7 @@ pub struct ReadingSnapshot {
 impl Domain for Readings {
     const NAME: &'static str = "agent-checks";
     type Store = dyn ReadingStore;
-    type Key = ReadingKey;
+    type Key = Key<Stage>;
     type Snapshot = Option<ReadingSnapshot>;
     type Action = Action;
     type Check = NoCheck;
@@ -97,13 +77,15 @@ impl Domain for Readings {
         key: &Self::Key,
         memory: &Memory,
     ) -> Result<Self::Snapshot, StoreError> {
-        let Some(stage) = read.get(&key.stage).await?.present().cloned() else { return Ok(None) };
+        let is_of_active = key.name().ends_with(OF_ACTIVE);
+        let key = Key::<Stage>::new(key.namespace(), key.name().trim_end_matches(OF_ACTIVE));
+        let Some(stage) = read.get(&key).await?.present().cloned() else { return Ok(None) };
         // The Stage has a copy of its steps, so the agent needs no policy.
-        let mut view = StageView::alone(StageName::new("", "", key.stage.name()), stage);
-        let of_active = view.key_of_active_activation().filter(|_| key.is_of_active);
-        let activation = read.get(&of_active.unwrap_or_else(|| Key::new(key.stage.namespace(), view.id()))).await?;
+        let mut view = StageView::alone(StageName::new("", "", key.name()), stage);
+        let of_active = view.key_of_active_activation().filter(|_| is_of_active);
+        let activation = read.get(&of_active.unwrap_or_else(|| Key::new(key.namespace(), view.id()))).await?;
         let Some(activation) = activation.present().cloned() else { return Ok(None) };
-        let run = if key.is_of_active {
+        let run = if is_of_active {
             view.set_active_activation(Some(&activation));
             view.active_run_in_agent()
         } else {
@@ -138,7 +120,7 @@ impl Domain for Readings {
             all.iter().map(state).collect::<Vec<_>>()
         };
         let mut written = activation.status.clone().unwrap_or_default();
-        let field = facts.key.field(&mut written);
+        let field = field(facts.key, &mut written);
         let stored = Stored::of(run, field.as_deref());
         let current = stored.filter(|it| states(&it.readings) == states(&readings));
         if let Some(due) = current.map(|it| after(it.at, REFRESH)).filter(|due| now < *due) {
@@ -179,9 +161,9 @@ impl Domain for Readings {
 
     fn kinds(kinds: &mut impl KindVisitor<Self>) {
         type Row<K> = KindUse<K, Readings>;
-        fn runs(stage: &Key<Stage>, has_both: bool) -> Vec<ReadingKey> {
-            let kinds = [false].into_iter().chain(has_both.then_some(true));
-            kinds.map(|is_of_active| ReadingKey { stage: stage.clone(), is_of_active }).collect()
+        fn runs(stage: &Key<Stage>, has_both: bool) -> Vec<Key<Stage>> {
+            let of_active = has_both.then(|| Key::new(stage.namespace(), format!("{}{OF_ACTIVE}", stage.name())));
+            [stage.clone()].into_iter().chain(of_active).collect()
         }
         let stage = Row::<Stage>::watched(|_, changed| {
             keys(runs(&changed.key, changed.readable().is_some_and(|it| it.has(&ACTIVE_CHECKS))))

@@ -1,7 +1,7 @@
 //! How a rule reads and changes live objects.
 //!
 //! A read of something that the snapshot lacks returns nothing, and is noted. Such a decision is discarded, and made again once
-//! the kernel has had those reads made. So a rule can be written as if all were there.
+//! those reads are made. So a rule can be written as if all were there.
 
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;

@@ -39,11 +39,13 @@ mod restarts;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
+use jiff::SignedDuration;
+use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::event::{Event, Severity};
 use konfidence_sdk_core::internal::deployers::Verdict;
 use konfidence_sdk_core::internal::deployers::{STYLE, write_id};
 use konfidence_sdk_core::internal::marks::{ABORTED, Abort, Marked};
-use konfidence_sdk_core::kernel::{Decision, Facts, LiveChecks, Plan, Task};
+use konfidence_sdk_core::kernel::{Facts, Plan, Task};
 use konfidence_sdk_core::store::{ObjectRef, Version};
 use konfidence_types::deployer::DeployerEvent;
 use konfidence_types::deployer::DeployerReason::{InvalidLandscape, WriteRefused};
@@ -52,24 +54,32 @@ use super::Applications;
 use super::live::{Look, ObjectName};
 use super::load::{Subject, View};
 use super::record::Record;
-use super::steps::{self, Action, Step, Write};
+use super::steps::{self, Action, Effect, Step, Write};
 
-pub(super) fn decide(facts: &Facts<'_, Applications>) -> Decision<Applications> {
+/// How long after it was asked for a look at live objects counts.
+const SURVEY_LASTS: SignedDuration = SignedDuration::from_secs(15);
+
+pub(super) fn decide(facts: &Facts<'_, Applications>) -> Plan<Applications> {
     let mut draft = Draft { facts, plan: Plan::default(), refusal: None };
     match &facts.snapshot.0 {
         Subject::Nothing => draft.plan.gone = true,
         Subject::Left(stored) => objects::leave(&mut draft, stored),
+        // A pass has failed between a look and this decision. The next one looks again.
+        Subject::Stage(view) if view.survey.asked_at.is_some_and(|time| after(time, SURVEY_LASTS) < facts.now) => {
+            draft.plan.wake_at(facts.now);
+        }
         Subject::Stage(view) => {
             let mut rules = Rules::new(draft, view);
             rules.apply();
             let missing = rules.missing.take();
             if !missing.is_empty() {
-                return Err(LiveChecks(vec![missing]));
+                let look = Step::effect(Action::Look, Effect::Look(facts.key.clone(), missing, facts.now));
+                return Plan { steps: vec![look], ..Plan::default() };
             }
             draft = rules.draft;
         }
     }
-    Ok(draft.plan)
+    draft.plan
 }
 
 /// A plan in the making.

@@ -39,7 +39,7 @@ pub(super) async fn losses(
         }
         losses.extend(adoption.losses.iter().map(|loss| finding(&title, loss)));
     }
-    let listed = survey.seen.get(&Look::List(SECRETS)).into_iter().flatten();
+    let listed = survey.seen.get(&Look::List(SECRETS)).map_or(&[][..], |secrets| secrets).iter();
     let is_release = |secret: &&Object| secret.label("owner") == Some("helm");
     let sources: Vec<_> = listed.clone().filter(|secret| !is_release(secret)).filter_map(typed).collect();
     for release in listed.filter(is_release).filter(|secret| secret.label("status") == Some("deployed")) {

@@ -1,15 +1,17 @@
 //! The objects that run in a stage's namespace. The deployer reads and changes them as the account that Flux applies them as (D74).
 //!
-//! No cache has them, so they are read only while a release or a return is under way. A rule asks for a [`Look`], the kernel
-//! has it taken as a live check, and the decision is made again. Every [`Change`] is conditional on the version that was read.
+//! No cache has them, so they are read only while a release or a return is under way. A rule asks for a [`Look`], that is
+//! taken as an effect, and the decision is made again. Every [`Change`] is conditional on the version that was read.
 
 mod change;
 mod port;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::sync::Arc;
 
 use futures::future::join_all;
+use jiff::Timestamp;
 use konfidence_types::deployer::APPLICATION_OBJECT;
 use kube::core::ApiResource;
 use serde::{Deserialize, Serialize};
@@ -59,10 +61,12 @@ pub(super) enum Access {
 }
 
 /// What has been read for one decision.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Survey {
     pub(super) access: Access,
-    pub(super) seen: BTreeMap<Look, Vec<Object>>,
+    pub(super) seen: BTreeMap<Look, Arc<[Object]>>,
+    /// When a decision has last asked for a part of it.
+    pub(super) asked_at: Option<Timestamp>,
 }
 
 impl ObjectName {
@@ -144,7 +148,7 @@ impl Survey {
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &Object> {
-        self.seen.values().flatten()
+        self.seen.values().flat_map(|objects| objects.iter())
     }
 }
 
