@@ -117,7 +117,7 @@ pub(crate) struct Retry {
     name: Subject,
 
     /// With stage/NAME: accept the findings that have stopped its vector, by the hash that the abort names; for approvers
-    #[arg(long, value_name = "HASH")]
+    #[arg(long, value_name = "HASH", value_parser = name::text)]
     accept: Option<String>,
 
     #[command(flatten)]

@@ -380,7 +380,7 @@ mod tests {
         ])
         .await;
         assert_eq!(failed_returns(&overview), ["eu/dev: the return has failed; resume Flux"]);
-        assert_eq!(rows_of(&overview.chains[0])[0][SERVING], "menu:2 or menu:1 (ReturnFailed)");
+        assert_eq!(rows_of(&overview.chains[0])[0][SERVING], "2 or 1 (ReturnFailed)");
         assert_eq!(notes(&overview.chains[0]), ["eu/dev: the return is incomplete: db stays"]);
     }
 

@@ -2,12 +2,12 @@
 
 use std::fs;
 use std::process::Command;
-use std::time::Instant;
 
 use konfidence_sdk::application::Object;
 use konfidence_sdk::application::format::StagePlan;
 use konfidence_sdk::application::impact::{Direction, Impact, StoredStage};
 use real_apiserver::tools;
+use tokio::time::Instant;
 
 use crate::BenchResult;
 use crate::report::median;

@@ -62,7 +62,7 @@ scenarios! {
     stages_share_a_gateway_on_real_pods: ["hosts::"];
 
     #[ignore = "needs root; `cargo xtask test --only side-by-side` runs it"]
-    applications_run_side_by_side_on_real_pods: ["applications::side_by_side::a_"];
+    applications_run_side_by_side_on_real_pods: ["applications::side_by_side::a_"], ["applications::detach::"];
 
     #[ignore = "needs root; `cargo xtask test --only edits` runs it"]
     edits_cost_no_data_on_real_pods: ["edits::no_edit"];
