@@ -103,8 +103,8 @@ impl Cluster {
             let target = title(&json!({"kind": patch["target"]["kind"], "metadata": patch["target"]}));
             match serde_json::from_str(patch["patch"].as_str().unwrap()).unwrap() {
                 Value::Array(all) => {
-                    *wanted.get_mut(&target).unwrap().pointer_mut(all[0]["path"].as_str().unwrap()).unwrap() =;
-                        all[0]["value"].clone()
+                    *wanted.get_mut(&target).unwrap().pointer_mut(all[0]["path"].as_str().unwrap()).unwrap() =
+                        all[0]["value"].clone();
                 }
                 _ => _ = wanted.remove(&target),
             }
