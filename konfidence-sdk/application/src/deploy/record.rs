@@ -172,6 +172,9 @@ pub(super) struct ReleaseAttempt {
     /// Whether all of the application is updated in place, before any copy starts (D59).
     #[serde(default)]
     pub(super) is_in_place: bool,
+    /// Whether its impact has let it pass since its gates have opened.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(super) is_inspected: bool,
     /// Whether its phase installs the vector, and still waits for changes of live objects.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub(super) is_clearing: bool,

@@ -119,7 +119,7 @@ impl Rules<'_> {
         if !is_wanted {
             return self.give_up(attempt, &release, &progress);
         }
-        if attempt.phase == Phase::Fetch {
+        if attempt.phase == Phase::Fetch && !attempt.is_inspected {
             self.inspect(attempt, &release, false);
         }
         match progress {
@@ -159,12 +159,8 @@ impl Rules<'_> {
 
     /// Goes on from a phase that has succeeded.
     fn leave(&mut self, attempt: &ReleaseAttempt, release: &Release) {
-        let admitted = if attempt.phase == Phase::Fetch {
-            self.admit(attempt, release)
-        } else {
-            Some((attempt.clone(), release.clone()))
-        };
-        let Some((attempt, release)) = &admitted else { return };
+        let admitted = if attempt.phase == Phase::Fetch { self.admit(attempt, release) } else { Some(attempt.clone()) };
+        let Some(attempt) = &admitted else { return };
         let Some(phase) = self.phase_after(attempt, release) else { return };
         let entered = self.enter(attempt, phase, release);
         match phase {
@@ -178,21 +174,25 @@ impl Rules<'_> {
         }
     }
 
-    /// Returns the attempt and its release with all that their later phases need, if the vector may make its first change.
-    fn admit(&mut self, attempt: &ReleaseAttempt, release: &Release) -> Option<(ReleaseAttempt, Release)> {
-        if !self.pass_gates(attempt, release, self.goes_in_place(attempt, release))
-            || !self.await_migrations(attempt, release)
-        {
+    /// Returns the attempt as it goes on, if the vector may make its first change.
+    ///
+    /// What the inspection has found is stored first. It is in memory only, and a report must not rest on what a restart loses.
+    fn admit(&mut self, attempt: &ReleaseAttempt, release: &Release) -> Option<ReleaseAttempt> {
+        let is_in_place = self.goes_in_place(attempt, release);
+        if !self.pass_gates(attempt, release, is_in_place) || !self.await_migrations(attempt, release) {
+            self.next.attempt.as_mut()?.is_inspected = false;
             return None;
         }
-        let inspection = self.inspect(attempt, release, true)?;
-        if !self.pass_impact(attempt, release, &inspection) {
+        if !attempt.is_inspected {
+            let inspection = self.inspect(attempt, release, true)?;
+            if self.pass_impact(attempt, release, &inspection) {
+                self.take_over(attempt, release, &inspection);
+            }
             return None;
         }
-        let (mut attempt, release) = self.take_over(attempt, release, &inspection);
-        attempt.is_in_place = self.goes_in_place(&attempt, &release);
-        self.ask_for_copy(&attempt, &release);
-        Some((attempt, release))
+        let attempt = ReleaseAttempt { is_in_place, ..attempt.clone() };
+        self.ask_for_copy(&attempt, release);
+        Some(attempt)
     }
 
     /// Gives Flux the vector of an attempt, unless live objects have to change first. Returns whether it has.

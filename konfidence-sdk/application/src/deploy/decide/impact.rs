@@ -128,13 +128,8 @@ impl Rules<'_> {
         !is_stopped
     }
 
-    /// Keeps what the later phases and a way back need of an inspection, and returns the attempt and its release with that.
-    pub(super) fn take_over(
-        &mut self,
-        attempt: &ReleaseAttempt,
-        release: &Release,
-        inspection: &Inspection,
-    ) -> (ReleaseAttempt, Release) {
+    /// Keeps what the later phases and a way back need of an inspection.
+    pub(super) fn take_over(&mut self, attempt: &ReleaseAttempt, release: &Release, inspection: &Inspection) {
         for (id, contents) in &inspection.earlier {
             if let Some(earlier) = self.next.releases.get_mut(id).filter(|earlier| earlier.contents.is_empty()) {
                 earlier.contents = contents.clone();
@@ -151,13 +146,13 @@ impl Rules<'_> {
         let is_presumed_empty =
             inspection.access != Access::Granted && self.next.installed.is_none() && self.next.adopted.is_empty();
         let attempt = ReleaseAttempt {
+            is_inspected: true,
             is_from_nothing: inspection.is_empty,
             has_first_stores: release.contents.has_first_stores && (inspection.is_empty || is_presumed_empty),
             successors: inspection.successors.clone(),
             of_helm: inspection.of_helm.clone(),
             ..attempt.clone()
         };
-        self.next.attempt = Some(attempt.clone());
-        (attempt, release)
+        self.next.attempt = Some(attempt);
     }
 }

@@ -10,15 +10,16 @@ use super::Rules;
 use super::impact::GRANT;
 
 impl Rules<'_> {
-    /// Sets or removes them for the vector with this id.
+    /// Sets or removes them for the vector with this id. They follow the stored record, which a restart does not lose.
     pub(super) fn note_remarks(&self, notes: &mut Notes, id: &str) {
-        match self.next.impact.as_ref().filter(|impact| impact.id == id) {
+        let record = &self.view.stored.record;
+        match record.impact.as_ref().filter(|impact| impact.id == id) {
             Some(impact) => {
                 _ = notes.set(IMPACT, true, if impact.is_stopped { "Stopped" } else { "Shown" }, &impact.message);
             }
             None => notes.remove(IMPACT),
         }
-        let installed = self.next.installed.as_ref().filter(|installed| installed.id == id);
+        let installed = record.installed.as_ref().filter(|installed| installed.id == id);
         match installed.map(|installed| Vec::from_iter(&installed.precautions.held)).filter(|held| !held.is_empty()) {
             Some(held) => {
                 let remedy = "push files that name what it runs, or a new version with its earlier image";
@@ -38,7 +39,7 @@ impl Rules<'_> {
     }
 
     fn remarks(&self) -> Vec<String> {
-        let record = &self.next;
+        let record = &self.view.stored.record;
         let mut remarks = Vec::from_iter(record.unfinished.as_ref().map(|it| self.describe_unfinished(&it.job)));
         if record.lacks_grant {
             remarks.push(format!("the last release was judged by the stored vectors alone, because {GRANT}"));
