@@ -422,19 +422,18 @@ impl Stage for Simulated {
         self.around().fuse = Some(writes);
     }
 
-    fn rest(&mut self, _: &App) -> Seen {
+    fn rest(&mut self, app: &App) -> Seen {
         self.run_until(|_| false);
         let requests = self.around().requests;
         self.clock.set(self.clock.now() + SignedDuration::from_secs(PATIENCE));
         self.restart();
         self.run_until(|_| false);
         let serving = condition_of(&self.status().0, "Serving").clone();
+        // A Service that the neighbour has taken leads to no pod of the vector, and the Stage is right to say so.
+        let serves = serving["status"] == "True" || (app.has_extra && !self.seen().has_own("Service extra"));
         let around = &mut *self.around();
         around.judge.faults.extend((around.requests > requests).then(|| "live objects are read at rest".into()));
-        around
-            .judge
-            .faults
-            .extend((serving["status"] != "True").then(|| format!("it does not serve: {}", text(&serving["message"]))));
+        around.judge.faults.extend((!serves).then(|| format!("it does not serve: {}", text(&serving["message"]))));
         let objects = around.cluster.objects.values().cloned().collect();
         self.status().seen(objects)
     }

@@ -94,18 +94,24 @@ pub(super) fn outage(pass: &Pass<'_>) -> Option<String> {
 /// Returns the workloads whose pods each Service of `release` should have.
 ///
 /// A Service that no longer selects any workload should still have them if they are there, or if a new one may be their successor.
+/// That is one without a Service, or one to which another Service has moved from the same workloads.
 pub(super) fn backends(pass: &Pass<'_>, release: &Release, way: Way) -> BTreeMap<String, BTreeSet<String>> {
     let services = &release.plan.layout.services;
     let mut backends: BTreeMap<_, _> = services.iter().map(|(name, it)| (name.clone(), it.workloads.clone())).collect();
     let Some(active) = pass.next.active_release().filter(|_| way == Way::Forward) else { return backends };
-    let is_unselected = |title: &String| services.values().all(|service| !service.workloads.contains(title));
+    let may_succeed = |title: &String, earlier: &BTreeSet<String>| {
+        let mut selecting = services.iter().filter(|(_, service)| service.workloads.contains(title)).peekable();
+        let had_same = |name| active.plan.layout.services.get(name).is_some_and(|it| !it.workloads.is_disjoint(earlier));
+        selecting.peek().is_none() || selecting.any(|(name, _)| had_same(name))
+    };
     let workloads =
         release.contents.objects().filter(|name| name.blank().is_workload()).map(|name| name.title().to_owned());
-    let new: BTreeSet<_> = workloads.filter(|title| !active.contents.has(title) && is_unselected(title)).collect();
+    let new: BTreeSet<_> = workloads.filter(|title| !active.contents.has(title)).collect();
     for (name, earlier) in &active.plan.layout.services {
         let still_there: BTreeSet<_> =
             earlier.workloads.iter().filter(|title| release.contents.has(title)).cloned().collect();
-        let expected = if still_there.is_empty() { new.clone() } else { still_there };
+        let successors = new.iter().filter(|title| may_succeed(title, &earlier.workloads)).cloned();
+        let expected = if still_there.is_empty() { successors.collect() } else { still_there };
         if release.contents.has(&format!("Service {name}")) && !expected.is_empty() {
             backends.entry(name.clone()).or_insert(expected);
         }
