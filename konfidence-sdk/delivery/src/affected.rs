@@ -4,7 +4,7 @@
 //! wake the Stage that waits for its name (R4).
 
 use futures::future::BoxFuture;
-use konfidence_sdk_core::internal::stages::EXPECTS_PODS;
+use konfidence_sdk_core::internal::stages::{APPLIED_FROM, EXPECTS_PODS, applied_from};
 use konfidence_sdk_core::kernel::{self, Changed, Reader, keys};
 use konfidence_sdk_core::store::{Index, Key, Namespace, Object, Query, StoreError};
 use konfidence_types::delivery::{
@@ -74,7 +74,13 @@ pub(super) fn by_child<'a, K>(_: &'a Read<'a>, changed: &'a Changed<K>) -> BoxFu
 pub(super) async fn by_slice(read: &Read<'_>, changed: &Changed<EndpointSlice>) -> Found {
     let (namespace, label) = (changed.key.namespace(), |name| changed.readable()?.labels().get(name));
     if let Some(name) = label(label::DEPLOYMENT_NAME).and_then(|id| stage_of(id)) {
-        return Ok(Keys::from([stage(namespace, name)]));
+        let mut units = Keys::from([stage(namespace, name)]);
+        // In a shared namespace, the Stage is beside the object of Flux that has applied the Service.
+        for landscape in changed.readable().into_iter().flat_map(|slice| applied_from(&**slice)) {
+            let exists = read.get(&Key::<DeliveredStage>::new(landscape, name)).await?.found().is_some();
+            units.extend(exists.then(|| stage(landscape, name)));
+        }
+        return Ok(units);
     }
     let routes_to_it = |it: &DeliveredStage| {
         let record = it.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
@@ -99,9 +105,11 @@ pub(super) fn keep_readiness(slice: &mut EndpointSlice) {
     let metadata = &mut slice.metadata;
     (metadata.annotations, metadata.managed_fields, metadata.owner_references) = (None, None, None);
     metadata.generation = None;
-    slice
-        .labels_mut()
-        .retain(|name, _| [label::DEPLOYMENT_NAME, label::SERVICE_NAME, EXPECTS_PODS].contains(&name.as_str()));
+    let own = slice.namespace().filter(|_| slice.labels().contains_key(label::DEPLOYMENT_NAME));
+    slice.labels_mut().retain(|name, value| {
+        let names_landscape = APPLIED_FROM.contains(&name.as_str()) && own.as_ref().is_some_and(|own| own != value);
+        names_landscape || [label::DEPLOYMENT_NAME, label::SERVICE_NAME, EXPECTS_PODS].contains(&name.as_str())
+    });
 }
 
 pub(super) async fn by_deployment(read: &Read<'_>, changed: &Changed<VectorDeployment>) -> Found {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::internal::stages::application_target;
 use konfidence_sdk_core::internal::{VECTOR_ID_HASH, split_vector_id};
 use konfidence_sdk_core::kernel::{Reader, Seen, controller_of};
 use konfidence_sdk_core::store::{Index, Key, Listed, Object, ObjectStore, Query, StoreError};
@@ -88,6 +89,7 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredSta
     let mut view = StageView {
         settings,
         namespace: read.get(&Key::cluster(namespace)).await?,
+        shared_namespace: None,
         versions: children(read, &key).await?,
         deployments: BTreeMap::new(),
         activations: children(read, &key).await?,
@@ -118,27 +120,29 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredSta
     let vector = &view.stage.spec.vector;
     let current = (!vector.is_empty()).then(|| vector_id(name, vector, view.wanted_generation()));
     let active = view.record().map(|record| vector_id(name, &record.vector, record.stage_generation));
+    for id in view.versions.keys().filter(|id| ![&current, &active].contains(&&Some((*id).clone()))) {
+        view.deployments.insert(id.clone(), read.get(&Key::new(namespace, id)).await?);
+    }
+    for id in current.iter().chain(&active).collect::<BTreeSet<_>>() {
+        view.versions.insert(id.clone(), read.get(&Key::new(namespace, id)).await?);
+        view.deployments.insert(id.clone(), read.get(&Key::new(namespace, id)).await?);
+        view.activations.insert(id.clone(), read.get(&Key::new(namespace, id)).await?);
+    }
+    view.shared_namespace = shared_namespace(&view, current.as_ref());
+    let of_services = view.namespace_of_services().to_owned();
+    let slices_by = |index, value: &str| Query::within(&of_services).by(index, value);
     if let Some(id) = active.as_ref().filter(|_| settings.require_endpoints) {
-        let mut slices = read.list(&Query::within(namespace).by(SLICES_OF_VECTOR, id)).await?.items;
+        let mut slices = read.list(&slices_by(SLICES_OF_VECTOR, id)).await?.items;
         for rule in view.record().iter().flat_map(|record| &record.rules) {
             if !slices.iter().any(|slice| slice.labels().get(label::SERVICE_NAME) == Some(&rule.service)) {
-                slices.extend(read.list(&Query::within(namespace).by(SLICES_OF_SERVICE, &rule.service)).await?.items);
+                slices.extend(read.list(&slices_by(SLICES_OF_SERVICE, &rule.service)).await?.items);
             }
         }
         view.active_slices = slices;
     }
     if let Some(id) = current.as_ref().filter(|_| settings.require_endpoints && current != active) {
-        view.candidate_slices = read.list(&Query::within(namespace).by(SLICES_OF_VECTOR, id)).await?.items;
+        view.candidate_slices = read.list(&slices_by(SLICES_OF_VECTOR, id)).await?.items;
     }
-    for id in view.versions.keys().filter(|id| ![&current, &active].contains(&&Some((*id).clone()))) {
-        view.deployments.insert(id.clone(), read.get(&Key::new(namespace, id)).await?);
-    }
-    for id in current.into_iter().chain(active).collect::<BTreeSet<_>>() {
-        view.versions.insert(id.clone(), read.get(&Key::new(namespace, &id)).await?);
-        view.deployments.insert(id.clone(), read.get(&Key::new(namespace, &id)).await?);
-        view.activations.insert(id.clone(), read.get(&Key::new(namespace, &id)).await?);
-    }
-
     view.hosts = claims::load(read, &view).await?;
     if !matches!(view.route, Seen::NotServed) {
         let attached = view.own_route().and_then(|route| route.gateways().next());
@@ -149,6 +153,17 @@ async fn stage_view(read: &Read<'_>, settings: Settings, stage: Arc<DeliveredSta
         }
     }
     Ok(view)
+}
+
+/// Returns the namespace in the record, or else the one that the deployer of the vector `current` has published.
+///
+/// A tenant can write any namespace into a DeploymentTarget, so that is never read here (D206).
+fn shared_namespace(view: &StageView, current: Option<&String>) -> Option<String> {
+    if let Some(record) = view.record() {
+        return record.application_namespace.clone();
+    }
+    let deployment = view.deployments.get(current?)?.found().filter(|_| application_target(&view.targets).is_some())?;
+    deployment.status.as_ref()?.application_namespace.clone()
 }
 
 /// Returns the objects whose names are vector ids of `stage`, whoever owns them.
@@ -207,11 +222,12 @@ pub(super) async fn complete(read: &Read<'_>, snapshot: &mut Snapshot, check: &C
 async fn complete_stage(read: &Read<'_>, view: &mut StageView, check: &Check) -> Result<(), StoreError> {
     let stage = Key::of(&*view.stage);
     let id = view.current().map(|current| current.id).unwrap_or_default();
+    let of_services = view.namespace_of_services().to_owned();
     let (namespace, live) = (stage.namespace(), &mut view.live);
     match check {
-        Check::Service(name) => _ = live.services.insert(name.clone(), read.get(&Key::new(namespace, name)).await?),
+        Check::Service(name) => _ = live.services.insert(name.clone(), read.get(&Key::new(&of_services, name)).await?),
         Check::Endpoints(name) => {
-            let slices = read.list(&Query::within(namespace).by(SLICES_OF_SERVICE, name)).await?;
+            let slices = read.list(&Query::within(&of_services).by(SLICES_OF_SERVICE, name)).await?;
             let foreign = foreign_pod(read, &Key::new(namespace, name), &id, &slices.items).await?;
             live.foreign_pods.extend(foreign.map(|pod| (name.clone(), pod)));
             live.slices.insert(name.clone(), slices.items);

@@ -44,6 +44,8 @@ pub(super) struct StageView {
     pub(super) settings: Settings,
     pub(super) stage: Arc<DeliveredStage>,
     pub(super) namespace: Seen<Namespace>,
+    /// The other namespace in which its application runs, as its deployer has published it (D206).
+    pub(super) shared_namespace: Option<String>,
     pub(super) versions: BTreeMap<String, Seen<StageVersion>>,
     pub(super) deployments: BTreeMap<String, Seen<VectorDeployment>>,
     pub(super) activations: BTreeMap<String, Seen<VectorActivation>>,
@@ -200,6 +202,10 @@ impl StageView {
 
     pub(super) fn namespace_name(&self) -> &str {
         self.stage.metadata.namespace.as_deref().unwrap_or_default()
+    }
+
+    pub(super) fn namespace_of_services(&self) -> &str {
+        self.shared_namespace.as_deref().unwrap_or(self.namespace_name())
     }
 
     pub(super) fn generation(&self) -> i64 {

@@ -82,6 +82,9 @@ pub struct VectorDeploymentStatus {
     /// Of an application's active vector: another vector that its own Services and workers have been given. Absent: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub displaced_by: Option<String>,
+    /// The namespace of a pushed application's Services, once its deployer has proved its rights there. Absent: this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application_namespace: Option<String>,
 }
 
 fn results(generator: &mut SchemaGenerator) -> Schema {

@@ -97,6 +97,8 @@ pub mod condition_type {
     pub const RETURN_INCOMPLETE: &str = "ReturnIncomplete";
     /// Stage and VectorDeployment: what else a user should know about the application, such as a missing right.
     pub const REMARKS: &str = "Remarks";
+    /// Stage: its application runs in another namespace. The message is the name of that namespace (D204).
+    pub const SHARED_NAMESPACE: &str = "SharedNamespace";
     /// Stage: whether the application has returned to its active vector, after another one had replaced that (D95).
     pub const RETURNED: &str = "Returned";
     /// Stage: the active vector of its application does not answer alone. The message is no sentence, but the vectors that may

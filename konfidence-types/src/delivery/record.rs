@@ -58,6 +58,9 @@ pub struct ActiveVector {
     /// The previous vector, while `keepPrevious` keeps it running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept: Option<KeptVector>,
+    /// The namespace of the Services that the rules name. Absent: that of the Stage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application_namespace: Option<String>,
 }
 
 /// A vector that still runs, and the rules that would give it the traffic back.

@@ -41,6 +41,11 @@ const DNS_NAME: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-
 )]
 #[cfg_attr(feature = "cel", kube(cel))]
 #[schemars(transform = schema::absent_not_null)]
+#[x_kube(validation = (
+    "has(self.applicationNamespace) == has(oldSelf.applicationNamespace) && \
+     (!has(self.applicationNamespace) || self.applicationNamespace == oldSelf.applicationNamespace)",
+    "applicationNamespace cannot change: to move the stage, run `konfidence detach`, and delete this DeploymentTarget"
+))]
 #[non_exhaustive]
 pub struct DeploymentTargetSpec {
     /// The kind of deployer, as `<domain>/<name>`. With `konfidence.cloud/services`, Konfidence finds the results among
@@ -75,6 +80,12 @@ pub struct DeploymentTargetSpec {
     #[serde(rename = "sopsSecret", default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253), regex(pattern = DNS_NAME))]
     pub sops_secret: Option<String>,
+    /// The namespace in which the application runs, if that is not the target's own. It counts only once the account
+    /// `konfidence-deployer` has rights there, and it cannot change. It is read only from a target of the type
+    /// `konfidence.cloud/application`.
+    #[serde(rename = "applicationNamespace", default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63), regex(pattern = DNS_LABEL))]
+    pub application_namespace: Option<String>,
 }
 
 /// A login to a cloud's registry by workload identity, which does not expire.
@@ -132,6 +143,7 @@ impl DeploymentTargetSpec {
             registry_ca_secret: None,
             registry_login: None,
             sops_secret: None,
+            application_namespace: None,
         }
     }
 }

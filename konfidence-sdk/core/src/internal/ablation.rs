@@ -225,6 +225,8 @@ mod enabled {
         ScalingDeletesClaims,
         /// D160 of applications: every object is ours.
         AnyObjectIsOurs,
+        /// D208 of applications: in a shared namespace, an object without an owner is ours.
+        UnownedIsOurs,
         /// D167 of applications: a way back generates new values.
         RegeneratesOnReturn,
         /// D168 of applications: any number of copies runs.

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use konfidence_types::cluster::CLUSTER;
+use konfidence_types::delivery::condition_type::SHARED_NAMESPACE;
 use konfidence_types::delivery::{APPLICATION_TYPE, ASSISTED_TYPE, DeploymentTarget};
 use konfidence_types::{Landscape, ServingReason, Stage, condition, condition_type, label};
 use kube::ResourceExt;
@@ -102,6 +103,21 @@ pub async fn namespace_of<S: ObjectStore<Landscape> + ObjectStore<Namespace> + ?
     let found = read.not_live().get(&Key::<Landscape>::new(project, landscape)).await?;
     let Some(name) = found.present().and_then(|it| recorded_namespace(it)) else { return Ok(None) };
     Ok(is_labelled_for(&read.not_live().get(&Key::cluster(name)).await?, project, landscape).then(|| name.to_owned()))
+}
+
+/// The labels in which Flux names the namespace of the `HelmRelease` or the `Kustomization` that has applied an object.
+pub const APPLIED_FROM: [&str; 2] = ["helm.toolkit.fluxcd.io/namespace", "kustomize.toolkit.fluxcd.io/namespace"];
+
+/// Returns the namespaces that those labels name. For an object in a shared namespace, that is its landscape's.
+#[allow(dead_code, reason = "all domains that use it are features")]
+pub fn applied_from(object: &impl ResourceExt) -> impl Iterator<Item = &str> {
+    APPLIED_FROM.iter().filter_map(|name| object.labels().get(*name)).map(String::as_str)
+}
+
+/// Returns the namespace of a Stage's Services: the one that its deployer has published, or else its own (D206).
+pub fn namespace_of_services(stage: &Stage) -> String {
+    let shared = stage.status.as_ref().and_then(|status| condition(&status.conditions, SHARED_NAMESPACE));
+    shared.map(|shared| shared.message.clone()).or_else(|| stage.namespace()).unwrap_or_default()
 }
 
 /// The label of an application's Service that has to have pods. Kubernetes copies it to the endpoints, which delivery watches.

@@ -98,7 +98,7 @@ impl StageView {
             vector: self.active_vector()?.vector.clone(),
             id: request.id,
             stage: self.name.name.clone(),
-            namespace: self.stage.namespace()?,
+            namespace: crate::internal::stages::namespace_of_services(&self.stage),
             host: self.host.clone(),
             slows_down: request.is_return,
             ..Run::default()

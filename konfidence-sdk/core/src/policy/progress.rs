@@ -179,8 +179,8 @@ impl StageView {
             preview: None,
             host: self.host.clone(),
             destinations: vec!["[0-9]+".into()],
-            owner: (namespace.clone(), controller_reference(&*self.stage)),
-            namespace,
+            owner: (namespace, controller_reference(&*self.stage)),
+            namespace: crate::internal::stages::namespace_of_services(&self.stage),
             slows_down: false,
         }
     }

@@ -145,7 +145,7 @@ impl<'a> Rules<'a> {
             return Ok(self.draft.propose([], step));
         }
         let results = deployment.status.as_ref().and_then(|status| status.deployment_results.as_ref());
-        let plan = match content::rules(results, self.view.namespace_name()) {
+        let plan = match content::rules(results, self.view.namespace_of_services()) {
             Ok(rules) => planned(rules, content::options(results)),
             Err(error) => {
                 let message = format!("{}; promote a corrected vector", error.message);

@@ -7,7 +7,7 @@ use konfidence_types::ServingReason::{
     self, BackendNotReady, CheckFailing, InPlace, NeverActivated, ReturnFailed, SideBySide, Updating,
 };
 use konfidence_types::delivery::condition_type::{
-    IMPACT, IN_PLACE, REMARKS, RETURN_INCOMPLETE, SIDE_BY_SIDE, VECTOR_DEPLOYED,
+    IMPACT, IN_PLACE, REMARKS, RETURN_INCOMPLETE, SHARED_NAMESPACE, SIDE_BY_SIDE, VECTOR_DEPLOYED,
 };
 use konfidence_types::delivery::{ActiveVector, ReturnReason};
 use konfidence_types::deployer::DeployerReason;
@@ -34,6 +34,10 @@ impl Rules<'_> {
 
     /// Sets or removes the conditions by which policies and users know how the Stage is updated.
     pub(super) fn note_application(&self, notes: &mut Notes, record: Option<&ActiveVector>) {
+        match &self.view.shared_namespace {
+            Some(namespace) => _ = notes.set(SHARED_NAMESPACE, true, SHARED_NAMESPACE, namespace),
+            None => notes.remove(SHARED_NAMESPACE),
+        }
         if let Some((step, message)) = self.release_step(record) {
             notes.set(IN_PLACE, false, SIDE_BY_SIDE, message);
             notes.set(SIDE_BY_SIDE, true, step, message);

@@ -45,7 +45,7 @@ impl<'a> Rules<'a> {
     pub(super) fn frame(&self) -> Frame<'a> {
         let (view, hosts) = (self.view, self.hosts());
         let positions = view.own_route().map(positions).unwrap_or_default();
-        Frame { stage: view.name(), namespace: view.namespace_name(), hosts, positions }
+        Frame { stage: view.name(), namespace: view.namespace_of_services(), hosts, positions }
     }
 
     pub(super) fn route_of_record<'r>(&self, record: &'r ActiveVector) -> Wanted<'r>

@@ -42,7 +42,7 @@ impl Rules<'_> {
     /// R97. A deployer does not see every failure: Flux passes a `StatefulSet` with `OnDelete` whatever its pods do.
     fn inner_service_down(&self, plan: &ActivationPlan) -> Option<Wait> {
         let name = inner_outage(&self.view.candidate_slices, &plan.rules)?;
-        let service = ObjectRef::named(&Key::<Service>::new(self.view.namespace_name(), name));
+        let service = ObjectRef::named(&Key::<Service>::new(self.view.namespace_of_services(), name));
         Some(Wait::new(BackendNotReady, format!("{service} has no ready endpoint; check its pods")).on(service))
     }
 
@@ -139,7 +139,7 @@ impl Rules<'_> {
     /// Returns the first backend of `rules` that could not take requests (R45), or would pass them to another vector (R96).
     pub(super) fn backend_obstacle(&self, rules: &[RouteRule]) -> Checked<Option<Wait>> {
         let service =
-            |rule: &RouteRule| ObjectRef::named(&Key::<Service>::new(self.view.namespace_name(), &rule.service));
+            |rule: &RouteRule| ObjectRef::named(&Key::<Service>::new(self.view.namespace_of_services(), &rule.service));
         self.draft.read(rules.iter().map(|rule| Check::Service(rule.service.clone())))?;
         for rule in rules {
             if let Some(why) = self.missing_backend((&rule.service, rule.port)) {

@@ -124,6 +124,7 @@ impl Rules<'_> {
         record.gateway = gateway.filter(|_| !plan.rules.is_empty());
         record.hosts = if record.gateway.is_some() { hosts } else { Vec::new() };
         record.activated_at = stamp(self.draft.now());
+        record.application_namespace.clone_from(&self.view.shared_namespace);
         record.guarded = self.view.stage.has(&MARK);
         record
     }

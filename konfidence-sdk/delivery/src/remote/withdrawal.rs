@@ -28,8 +28,8 @@ pub(super) fn merge(anchor: &Anchor, route: &HttpRoute, now: Timestamp) -> Optio
         anchor.spec.committing.as_ref().is_some_and(|id| Some(id) == named(annotation::ACTIVE_DEPLOYMENT));
     // A rollback has taken the users away from the active vector (G48).
     let is_rolled_back = record.kept.as_ref().is_some_and(|kept| Some(&kept.vector) == named(annotation::VECTOR));
-    let (stage, namespace) =
-        (DeliveredStage::new(&anchor.spec.stage, DeliveredStageSpec::default()), anchor.namespace()?);
+    let stage = DeliveredStage::new(&anchor.spec.stage, DeliveredStageSpec::default());
+    let namespace = record.application_namespace.clone().or_else(|| anchor.namespace())?;
     let hosts = route.spec.hostnames.clone();
     let frame = Frame { stage: &anchor.spec.stage, namespace: &namespace, hosts, positions: positions(route) };
     let wanted = Wanted::of_record(&stage, frame, record);

@@ -26,6 +26,7 @@ impl<'a> Side<'a> {
 #[derive(Clone)]
 pub(crate) struct Frame<'a> {
     pub(crate) stage: &'a str,
+    /// That of the backends.
     pub(crate) namespace: &'a str,
     /// Empty: the stage header selects the stage.
     pub(crate) hosts: Vec<String>,

@@ -16,7 +16,7 @@ use super::split::Split;
 use super::stored::{ids, rules_with_defaults};
 use crate::MANAGER;
 
-/// A port of a Service in the Stage's namespace.
+/// A port of a Service in the namespace of the frame.
 pub(crate) type Backend<'a> = (&'a str, i32);
 
 /// The route of one vector.

@@ -141,6 +141,7 @@ pub(super) struct Run {
     pub(super) vector: String,
     pub(super) id: String,
     pub(super) stage: String,
+    /// That of the Services and the pods.
     pub(super) namespace: String,
     /// The exposed Services. `None` in a pipeline, and for an application without a route.
     pub(super) services: Option<Vec<String>>,

@@ -16,7 +16,8 @@ struct Metrics {
     durations: (&'static str, u32),
     /// Its highest bucket by default, in seconds.
     top_bucket: f64,
-    /// The label that tells destinations apart, and its pattern, in which `(*)` stands for those of one vector.
+    /// The label that tells destinations apart, and its pattern, in which `(*)` stands for those of one vector, and
+    /// `(landscape)` for the namespace of the route.
     destination: (&'static str, &'static str),
     /// Further matchers of every series.
     scope: &'static str,
@@ -56,7 +57,7 @@ const ENVOY: Metrics = Metrics {
     requests: "envoy_cluster_upstream_rq_xx",
     durations: ("envoy_cluster_upstream_rq_time", 1000),
     top_bucket: 3600.0,
-    destination: ("envoy_cluster_name", "httproute/${namespace}/konfidence-stage-${stage}/rule/(*)(/backend/[0-9]+)?"),
+    destination: ("envoy_cluster_name", "httproute/(landscape)/konfidence-stage-${stage}/rule/(*)(/backend/[0-9]+)?"),
     scope: "",
     server_errors: r#",envoy_response_code_class="5""#,
     client_errors: r#",envoy_response_code_class="4""#,
@@ -97,7 +98,8 @@ impl<'a> Queries<'a> {
     }
 
     fn label(&self, destinations: &str) -> String {
-        self.metrics.destination.1.replace("(*)", &format!("({destinations})"))
+        let pattern = self.metrics.destination.1.replace("(landscape)", &self.run.owner.0);
+        pattern.replace("(*)", &format!("({destinations})"))
     }
 
     fn series(&self, name: &str, destinations: &str, codes: &str) -> String {

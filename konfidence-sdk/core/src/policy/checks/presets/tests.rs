@@ -36,8 +36,10 @@ fn durations(all: &[(f64, f64)]) -> Vec<Value> {
 
 #[test]
 fn g65_the_presets_measure_what_they_say() {
+    use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
     let run = Run {
         namespace: "shop".into(),
+        owner: ("shop".into(), OwnerReference::default()),
         services: Some(vec!["new".into()]),
         previous: vec!["old".into()],
         stage: "dev".into(),
