@@ -16,6 +16,8 @@ domains:
     enabled: false
     # Where applications are pushed, such as "registry.example/{project}": one prefix, or a list.
     registry: []
+    # The shared namespaces in which applications run, such as default. The NetworkPolicy lets checks call their Services.
+    sharedNamespaces: []
   promotion:
     enabled: true
   landscape:

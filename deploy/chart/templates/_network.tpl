@@ -19,6 +19,13 @@ What one process needs because of its domains' `flags`, `switches`, `reaches`, `
     {{- end }}
     {{- range .switches }}{{ $arguments = append $arguments . }}{{ end }}
     {{- with .reaches }}{{ $_ := set $network "outgoing" (concat ($network.outgoing | default list) .) }}{{ end }}
+    {{- if has "--check-services" (.switches | default list) }}
+      {{- with (first $).Values.domains.application.sharedNamespaces }}
+        {{- $named := dict "key" "kubernetes.io/metadata.name" "operator" "In" "values" . }}
+        {{- $rule := dict "to" (list (dict "namespaceSelector" (dict "matchExpressions" (list $named)))) }}
+        {{- $_ := set $network "outgoing" (append $network.outgoing $rule) }}
+      {{- end }}
+    {{- end }}
     {{- /* With --reuse-values, a release has none of the newer defaults. */}}
     {{- if .usesRegistries }}{{ $_ := set $network "registries" (merge dict ((first $).Values.registries | default dict) (dict "ports" (list 443))) }}{{ end }}
     {{- if or .servers .hosts .hubGroup }}{{ $_ := set $network "outgoing" (append ($network.outgoing | default list) (.egress | default dict)) }}{{ end }}

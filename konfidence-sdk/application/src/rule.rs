@@ -145,6 +145,8 @@ rules! {
     StoreLeftRunning = "store-left-running",
     /// Helm deletes a claim if a first installation fails.
     FailedInstallation = "failed-installation",
+    /// In a shared namespace, a selector newly fits the pods of another application.
+    SharedSelector = "shared-selector",
 }
 
 impl Rule {

@@ -7,7 +7,7 @@ use konfidence_sdk_core::registry::Artifact;
 use serde_json::Value;
 
 use crate::config::{Config, Route};
-use crate::format::layout::CopyLayout;
+use crate::format::layout::{CopyLayout, ID_LENGTH};
 use crate::format::{Patch, StagePlan};
 use crate::object::{Edit, Kind, Object};
 
@@ -67,7 +67,10 @@ impl RenderedStage {
             cluster: entry.cluster.clone(),
             installation: config.installation_of(entry).to_owned(),
             route: entry.route.clone(),
-            plan: StagePlan::new(config.namespace(name, entry), config.timeout()),
+            plan: StagePlan {
+                landscape_namespace: entry.landscape_namespace.clone(),
+                ..StagePlan::new(config.namespace(name, entry), config.timeout())
+            },
             objects: Vec::new(),
             first_objects: Vec::new(),
             needed_early: config.needed_early.clone(),
@@ -95,6 +98,29 @@ impl RenderedStage {
     /// Returns the namespace in which it runs.
     pub fn namespace(&self) -> &str {
         &self.plan.namespace
+    }
+
+    /// Returns the namespace of its Stage, of Flux's objects and of their account.
+    pub fn landscape_namespace(&self) -> &str {
+        self.plan.landscape()
+    }
+
+    /// Returns whether those two namespaces differ, so that it may have neighbours.
+    pub fn is_shared(&self) -> bool {
+        self.plan.is_shared()
+    }
+
+    /// Returns whether a live `pod` belongs to one of its workloads or Jobs, and not to a neighbour.
+    pub fn has_pod(&self, pod: &Object) -> bool {
+        let owner = pod.pod_owner().unwrap_or_default();
+        // A copy and a migration have a suffix, which a neighbour's with the same name has too.
+        let stem = owner.rsplit_once('-').filter(|(_, suffix)| suffix.len() == ID_LENGTH).map(|(stem, _)| stem);
+        let has_image = |own: &Object| {
+            let pinned = |image: &String| self.plan.images.iter().find(|pin| pin.from == *image).map(|pin| &pin.to);
+            own.images.iter().any(|image| pod.images.contains(pinned(image).unwrap_or(image)))
+        };
+        let is_owner = |own: &Object| own.title() == owner || (stem == Some(&own.title()) && has_image(own));
+        !self.is_shared() || self.objects_of_any_release().any(is_owner)
     }
 
     /// Returns the cluster whose agent runs it, or `None` for that of Konfidence's controllers.

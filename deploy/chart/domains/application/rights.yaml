@@ -17,6 +17,12 @@ policies:
       deployer: >-
         request.operation != 'DELETE'
         && object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind in ['VectorDeployment', 'Anchor'])
+    variables:
+    - {name: target, expression: "variables.new.?spec.?targetNamespace.orValue(request.namespace)"}
+    - name: storage
+      expression: >-
+        request.resource.resource != 'helmreleases' ? variables.target
+        : variables.new.?spec.?storageNamespace.orValue(request.namespace)
     rules:
     - expression: >-
         namespaceObject.metadata.?labels[?'konfidence.cloud/type'].orValue('') == 'landscape'
@@ -32,9 +38,21 @@ policies:
         || request.resource.resource == 'ocirepositories' && !has(object.spec.serviceAccountName)
         && object.spec.?provider.orValue('generic') != 'generic')
         && !has(object.spec.kubeConfig) && size(object.metadata.?ownerReferences.orValue([])) == 0
-        && [object.spec.?targetNamespace, object.spec.?storageNamespace, object.spec.?sourceRef.?namespace,
-        object.spec.?chartRef.?namespace].all(it, it.orValue(request.namespace) == request.namespace)
+        && [object.spec.?sourceRef.?namespace, object.spec.?chartRef.?namespace]
+        .all(it, it.orValue(request.namespace) == request.namespace)
       message: an application is applied as the account konfidence-deployer, in its own namespace, by objects without an owner
+    # A DeploymentTarget is no consent to another namespace, because a tenant can write it. The account's right there is (D204).
+    - expression: >-
+        request.operation != 'CREATE' || variables.storage == variables.target && (variables.target == request.namespace
+        || authorizer.serviceAccount(request.namespace, 'konfidence-deployer').group('').resource('services')
+        .namespace(variables.target).check('create').allowed())
+      message: an application is applied in its own namespace, or in one in which the account konfidence-deployer has rights
+    # Flux uninstalls a release when one of these changes (D205).
+    - expression: >-
+        request.operation != 'UPDATE' || object.spec.?releaseName == oldObject.spec.?releaseName
+        && object.spec.?targetNamespace.orValue(request.namespace) == oldObject.spec.?targetNamespace.orValue(request.namespace)
+        && object.spec.?storageNamespace.orValue(request.namespace) == oldObject.spec.?storageNamespace.orValue(request.namespace)
+      message: an application stays in its own namespace and its Helm release until `konfidence detach`
 
   # Of two routes with one host the older wins, so a push to one stage could take the users of another (D122).
   bound-hosts:

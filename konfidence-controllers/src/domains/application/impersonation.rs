@@ -9,7 +9,7 @@ use konfidence_sdk::BoxFuture;
 use konfidence_sdk::application::{LiveError, LiveObjects, LiveRequest, LiveVerb};
 use konfidence_sdk::types::deployer::APPLICATION_ACCOUNT;
 use kube::Client;
-use kube::api::{DeleteParams, DynamicObject, GetParams, ListParams, Patch, PatchParams, Preconditions};
+use kube::api::{DeleteParams, DynamicObject, GetParams, ListParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::core::{Request, Resource};
 use serde_json::Value;
 
@@ -52,7 +52,7 @@ impl LiveObjects for Impersonation {
 }
 
 fn encode(live: &LiveRequest) -> Result<http::Request<Vec<u8>>, String> {
-    let LiveRequest { namespace, resource, name, .. } = live;
+    let LiveRequest { namespace, landscape_namespace, resource, name, .. } = live;
     // A vector names these, and must not reach another path by them.
     let parts = [&resource.group, &resource.version, &resource.plural, name];
     if parts.iter().any(|part| *part == ".." || part.contains(['/', '%', '?', '#'])) {
@@ -76,10 +76,11 @@ fn encode(live: &LiveRequest) -> Result<http::Request<Vec<u8>>, String> {
         LiveVerb::Try(object, manager) => {
             url.patch(name, &PatchParams::apply(manager).force().dry_run(), &Patch::Apply(object))
         }
+        LiveVerb::Review(review) => url.create(&PostParams::default(), review.to_string().into_bytes()),
         other => return Err(format!("{other:?} is not supported")),
     };
     let mut request = request.map_err(|error| error.to_string())?;
-    let account = HeaderValue::try_from(format!("system:serviceaccount:{namespace}:{APPLICATION_ACCOUNT}"));
+    let account = HeaderValue::try_from(format!("system:serviceaccount:{landscape_namespace}:{APPLICATION_ACCOUNT}"));
     request.headers_mut().insert("impersonate-user", account.map_err(|error| error.to_string())?);
     Ok(request)
 }

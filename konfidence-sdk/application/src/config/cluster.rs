@@ -101,7 +101,7 @@ impl Config {
         }
         // A vector could create an account there, under the name that the set-up file trusts.
         let (home, _) = self.installation_of(stage).split_once('/').unwrap_or_default();
-        if self.namespace(name, stage) == home {
+        if self.namespace(name, stage) == home || self.landscape_namespace(name, stage) == home {
             return Err(format!("stage {name} has the namespace {home}, in which Konfidence runs: give it another"));
         }
         Ok(())

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod forms;
+mod namespaces;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -130,6 +131,9 @@ pub struct Stage {
     /// The namespace in which it runs. Absent: `PROJECT-STAGE`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
+    /// A namespace for its Stage, its route and Flux's objects. With it, other applications can share `namespace`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub landscape_namespace: Option<String>,
     /// The cluster in which it runs, by the name under which that has joined. Absent: that of Konfidence's controllers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
@@ -223,14 +227,12 @@ impl Config {
         {
             return Err(format!("`stages` has {twice} twice: remove one").into());
         }
-        let mut owners = BTreeMap::from([(self.project.clone(), "the project".to_owned())]);
         for (name, stage) in &self.stages {
             check_name("the stage", name, MAX_LANDSCAPE_NAME)?;
-            claim_namespace(&mut owners, name, self.namespace(name, stage))?;
             stage.check(name, self.chart.is_some())?;
             self.check_cluster_of(name, stage)?;
         }
-        Ok(())
+        Ok(self.check_namespaces()?)
     }
 
     /// Returns the repository `name` below the registry.
@@ -265,16 +267,6 @@ impl Config {
         Some(self.chart.as_ref()?.release.as_ref().unwrap_or(&self.project))
     }
 
-    /// Returns the namespace of the `stage` with this `name`.
-    pub fn namespace(&self, name: &str, stage: &Stage) -> String {
-        stage.namespace.clone().unwrap_or_else(|| format!("{}-{name}", self.project))
-    }
-
-    /// Returns the name that `init` makes up for the namespace of a stage, also if the project has made room for another.
-    pub(crate) fn default_namespace(&self, stage: &str) -> String {
-        format!("{}-{stage}", self.project.strip_suffix("-releases").unwrap_or(&self.project))
-    }
-
     /// Returns whether the objects outside of a stage's namespace are left to the set-up files.
     pub(crate) fn leaves_to_admin(&self) -> bool {
         self.cluster_objects == Some(ClusterObjects::Setup)
@@ -290,20 +282,6 @@ fn check_name(field: &str, name: &str, limit: usize) -> Result<(), String> {
     if name.len() > limit {
         return Err(format!("{field} {name:?} has more than {limit} characters: shorten it"));
     }
-    Ok(())
-}
-
-/// Enters a stage as the owner of its namespace, which it cannot share.
-fn claim_namespace(owners: &mut BTreeMap<String, String>, stage: &str, namespace: String) -> Result<(), String> {
-    check_name("the namespace", &namespace, MAX_NAMESPACE_NAME)?;
-    let remedy = format!("give the stage another (stages.{stage}.namespace, or `init --namespace {stage}=NAME`)");
-    if namespace == "default" || namespace.starts_with("kube-") {
-        return Err(format!("the namespace {namespace} belongs to Kubernetes: {remedy}"));
-    }
-    if let Some(other) = owners.get(&namespace) {
-        return Err(format!("stage {stage} and {other} both have the namespace {namespace}: {remedy}"));
-    }
-    owners.insert(namespace, format!("stage {stage}"));
     Ok(())
 }
 

@@ -3,7 +3,7 @@
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk_core::internal::deployers::workload::Tool;
-use konfidence_sdk_core::internal::stages::application_target;
+use konfidence_sdk_core::internal::stages::{APPLIED_FROM, application_target, applied_from};
 use konfidence_sdk_core::kernel::ApiVerb::{Create, Delete, Get, Patch};
 use konfidence_sdk_core::kernel::{self, CacheScope, Changed, KindUse, KindVisitor};
 use konfidence_sdk_core::store::{Key, Namespace, Object, Query, StoreError};
@@ -42,7 +42,7 @@ pub(super) fn kinds(kinds: &mut impl KindVisitor<Applications>) {
 }
 
 fn of_copies<K: Object>() -> Row<K> {
-    Row::<K>::watched(by_neighbour)
+    Row::<K>::watched(|read, it| Box::pin(by_applied(read, it)))
         .scoped(|_| CacheScope::Labels(Expression::Exists(COPY_LABEL.into()).into()))
         .skipping_noise()
 }
@@ -57,8 +57,11 @@ fn keep_restart(deployment: &mut Deployment) {
 
 fn keep_ours(metadata: &mut ObjectMeta) {
     metadata.managed_fields = None;
+    let own = metadata.namespace.clone().unwrap_or_default();
     for texts in [&mut metadata.labels, &mut metadata.annotations].into_iter().flatten() {
-        texts.retain(|name, _| name.starts_with("konfidence.cloud/"));
+        texts.retain(|name, text| {
+            name.starts_with("konfidence.cloud/") || (APPLIED_FROM.contains(&&**name) && *text != own)
+        });
     }
 }
 
@@ -87,6 +90,16 @@ async fn by_stage(read: &Read<'_>, changed: &Changed<DeliveredStage>) -> Found {
 
 fn by_neighbour<'a, K>(read: &'a Read<'a>, changed: &'a Changed<K>) -> BoxFuture<'a, Found> {
     Box::pin(stages_in(read, changed.key.namespace()))
+}
+
+/// An object in a shared namespace wakes only the stage that has applied it, however many neighbours that has.
+async fn by_applied<K: Object>(read: &Read<'_>, changed: &Changed<K>) -> Found {
+    let mut stages = stages_in(read, changed.key.namespace()).await?;
+    let landscapes: Vec<_> = changed.readable().into_iter().flat_map(|object| applied_from(&**object)).collect();
+    for landscape in landscapes {
+        stages.extend(stages_in(read, landscape).await?);
+    }
+    Ok(stages)
 }
 
 async fn by_record(read: &Read<'_>, changed: &Changed<ConfigMap>) -> Found {

@@ -72,16 +72,16 @@ impl Domain for Applications {
                 let job = RetriedJob::start(&self.background, inspect.stage.clone(), before, work);
                 memory.inspecting = Some((inspect.attempt.clone(), job));
             }
-            Effect::Look(stage, looks, now) => {
+            Effect::Look(stage, place, looks, now) => {
                 let mut survey = memory.used_survey.take().unwrap_or_default();
                 if let Some(live) = &self.live {
-                    survey.take(&**live, stage.namespace(), looks).await.map_err(|error| store_error(stage, error))?;
+                    survey.take(&**live, place, looks).await.map_err(|error| store_error(stage, error))?;
                 }
                 memory.survey = Some(Survey { asked_at: Some(*now), ..survey });
             }
-            Effect::Change(stage, change) => {
+            Effect::Change(stage, place, change) => {
                 if let Some(live) = &self.live {
-                    live.send(&change.request(stage.namespace())).await.map_err(|error| failure(stage, error))?;
+                    live.send(&change.request(place)).await.map_err(|error| failure(stage, error))?;
                 }
             }
         }
@@ -105,7 +105,7 @@ impl Domain for Applications {
         // A refusal is reported by the condition of the vector.
         match &report.step.task {
             Task::Write(write) => _ = memory.refused.note(write_id(write), report),
-            Task::Effect(Effect::Change(_, change)) => _ = memory.refused_changes.note(change.id(), report),
+            Task::Effect(Effect::Change(.., change)) => _ = memory.refused_changes.note(change.id(), report),
             _ => {}
         }
         Vec::new()

@@ -9,10 +9,10 @@ use konfidence_sdk_core::internal::deployers::Settings;
 use konfidence_sdk_core::internal::deployers::workload::{self, WorkloadKind};
 use konfidence_sdk_core::internal::marks::{Abort, Marked};
 use konfidence_sdk_core::internal::retried::{JobAttempt, RetriedJob};
-use konfidence_sdk_core::internal::stages::application_target;
+use konfidence_sdk_core::internal::stages::{application_target, applied_from};
 use konfidence_sdk_core::internal::{split_vector_id, vector_id};
 use konfidence_sdk_core::kernel::{Reader, controller_of};
-use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError};
+use konfidence_sdk_core::store::{Key, Namespace, Object, ObjectStore, Query, StoreError};
 use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::label::DEPLOYMENT_NAME;
 use konfidence_types::delivery::{DeliveredStage, Service, VectorActivation, VectorDeployment};
@@ -22,7 +22,7 @@ use kube::core::ResourceExt;
 
 use super::flux::{FluxObjects, Role, Slot, is_ours, name_of};
 use super::inspection::Inspection;
-use super::live::Survey;
+use super::live::{Place, Survey};
 use super::memory::Memory;
 use super::read::Found;
 use super::record::Record;
@@ -56,6 +56,11 @@ pub(super) struct Stored {
 pub(super) struct View {
     pub(super) stage: Arc<DeliveredStage>,
     pub(super) project: String,
+    /// Where the live objects are, as the stored record says.
+    pub(super) place: Place,
+    /// The namespace that the DeploymentTarget names for the application, and whether that is Konfidence's or a landscape's.
+    pub(super) wanted_namespace: String,
+    pub(super) is_wanted_reserved: bool,
     /// Why nothing may be written for this Stage, apart from the reports.
     pub(super) hindrance: Option<String>,
     pub(super) stored: Stored,
@@ -170,7 +175,12 @@ async fn subject(
     let inspected = record.attempt.as_ref().filter(|attempt| !attempt.has_begun());
     let created = stored.map.as_ref().and_then(|map| map.creation_timestamp());
     let is_newer = created.is_some() && created < landscape.present().and_then(|it| it.creation_timestamp());
+    let shared = target.spec.application_namespace.as_ref();
+    let of_application = record.shared_namespace.as_deref().unwrap_or(namespace);
     let mut view = View {
+        place: Place { landscape: namespace.into(), namespace: of_application.into() },
+        wanted_namespace: shared.map_or(namespace, String::as_str).into(),
+        is_wanted_reserved: is_reserved(read, settings, shared).await?,
         inspection: inspected.and_then(|it| memory.inspection_of(&record.name_of(it))).map(RetriedJob::attempt),
         survey: memory.survey.clone().unwrap_or_default(),
         is_record_outlived: is_newer && stored.objects.is_empty(),
@@ -186,7 +196,7 @@ async fn subject(
         addresses: BTreeMap::new(),
         reading: None,
     };
-    for deployment in read.list(&Query::<Deployment>::within(namespace)).await?.items {
+    for deployment in applied::<Deployment>(read, &view.place).await? {
         view.pods.insert(deployment.name_any(), deployment);
     }
     if !view.stored.record.copies.is_empty() {
@@ -197,6 +207,23 @@ async fn subject(
         view.reading = memory.read_of(&view.stage.spec.vector).map(RetriedJob::attempt);
     }
     Ok(Subject::Stage(Box::new(view)))
+}
+
+/// Returns whether a `shared` namespace has Secrets and accounts that no application may reach (D200).
+async fn is_reserved(read: &Read<'_>, settings: &Settings, shared: Option<&String>) -> Result<bool, StoreError> {
+    let Some(name) = shared else { return Ok(false) };
+    let namespace = read.get(&Key::<Namespace>::cluster(name)).await?;
+    Ok(*name == settings.namespace || namespace.found().is_some_and(|it| it.labels().contains_key(label::TYPE)))
+}
+
+/// Returns the watched objects of the application, without those of its neighbours.
+async fn applied<K: Object>(read: &Read<'_>, place: &Place) -> Result<Vec<Arc<K>>, StoreError>
+where
+    dyn ApplicationStore: ObjectStore<K>,
+{
+    let mut objects = read.list(&Query::<K>::within(&place.namespace)).await?.items;
+    objects.retain(|it| place.namespace == place.landscape || applied_from(&**it).any(|from| from == place.landscape));
+    Ok(objects)
 }
 
 /// Returns what is stored for a landscape.
@@ -272,7 +299,7 @@ async fn deployments(read: &Read<'_>, key: &Key<DeliveredStage>) -> Result<Vec<A
 /// Reads what shows how far the copies are.
 async fn load_copies(read: &Read<'_>, namespace: &str, view: &mut View) -> Result<(), StoreError> {
     view.activations = read.list(&Query::<VectorActivation>::within(namespace)).await?.items;
-    for service in read.list(&Query::<Service>::within(namespace)).await?.items {
+    for service in applied::<Service>(read, &view.place).await? {
         if let Some(address) = service.spec.cluster_ip.as_ref().filter(|address| address.parse::<IpAddr>().is_ok()) {
             view.addresses.insert(service.name_any(), address.clone());
         }

@@ -22,8 +22,11 @@ pub struct ReadApplication {
     pub(super) vector: String,
     pub(super) stage: Key<DeliveredStage>,
     pub(super) project: String,
+    /// The namespace that the DeploymentTarget names for the application.
+    pub(super) namespace: String,
 }
 
+pub(super) const KEEP_NAMESPACES: &str = "neither can change, so restore them in konfidence.yaml and push, or to move the stage run `konfidence detach` first";
 const NOT_PUSHED: &str = "the vector has no application, or several; make one with `konfidence push`";
 
 impl ReadApplication {
@@ -60,7 +63,17 @@ impl ReadApplication {
             let stages = list(&application.stages.keys().collect::<Vec<_>>(), ", ");
             return Err(format!("the vector has no stage {stage}, only {stages}; add it to konfidence.yaml and push"));
         };
-        if plan.namespace != namespace {
+        let is_shared = plan.is_shared() || self.namespace != namespace;
+        if is_shared && (plan.namespace != self.namespace || plan.landscape() != namespace) {
+            return Err(format!(
+                "the vector was rendered for the namespace {} with its Stage in {}, and this stage runs in {} with its Stage in \
+                 {namespace}; {KEEP_NAMESPACES}",
+                plan.namespace,
+                plan.landscape(),
+                self.namespace
+            ));
+        }
+        if plan.landscape() != namespace {
             return Err(format!(
                 "the vector was rendered for the namespace {}, and the Stage is in {namespace}; correct \
                  stages.{stage}.namespace in konfidence.yaml and push",

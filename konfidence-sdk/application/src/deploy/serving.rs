@@ -10,7 +10,7 @@ use konfidence_types::deployer::COPY_LABEL;
 use serde_json::Value;
 
 use super::progress::Progress;
-use crate::object::json::{items, text};
+use crate::object::json::text;
 use crate::object::{Kind, Object};
 
 /// How long a pod that is being deleted may still get requests, because the nodes learn of that one by one.
@@ -76,7 +76,7 @@ pub(super) fn observe<'a>(live: &Live<'a>, expected: &Expected<'_>) -> Observati
         verdicts.extend(draining.map(|_| Progress::Working(format!("{title} may still lead to a pod that is ending"))));
         let mut is_ready = None;
         for pod in selected {
-            let owner = owner_of(pod).unwrap_or_default();
+            let owner = pod.pod_owner().unwrap_or_default();
             let workload = workloads.get(&owner).copied().filter(|workload| workload.is_workload());
             let is_intruder = workload.is_some_and(|it| !is_of_vector(it) && copy.is_none_or(|id| !is_copy(it, id)));
             let is_orphan = ["Deployment ", "StatefulSet "].iter().any(|kind| owner.starts_with(kind));
@@ -121,14 +121,6 @@ fn endpoints(service: &str, backend: &str, is_ready: Option<bool>) -> Progress {
     }
 }
 
-/// Returns what a pod belongs to, as `KIND NAME`. That of a `ReplicaSet` belongs to its Deployment.
-pub(super) fn owner_of(pod: &Object) -> Option<String> {
-    let owner = items(&pod.json()["metadata"]["ownerReferences"]).iter().find(|owner| owner["controller"] == true)?;
-    let name = text(&owner["name"]);
-    let deployment = pod.label("pod-template-hash").and_then(|hash| name.strip_suffix(hash)?.strip_suffix('-'));
-    Some(deployment.map_or_else(|| format!("{} {name}", text(&owner["kind"])), |name| format!("Deployment {name}")))
-}
-
 /// Returns why the first of `pods` that fails does not run.
 pub(super) fn failure_among<'a>(pods: impl IntoIterator<Item = &'a Object>) -> Option<String> {
     let mut present = pods.into_iter().filter(|pod| !pod.is_being_deleted());
@@ -146,7 +138,7 @@ fn wanted_pods(workload: &Object) -> i64 {
 pub(super) fn readiness(object: &Object, pods: &[Object]) -> Progress {
     ablate!(TrustsTheApply => return Progress::Ready);
     let title = object.title();
-    let failing_pod = || failure_among(pods.iter().filter(|pod| owner_of(pod).as_ref() == Some(&title)));
+    let failing_pod = || failure_among(pods.iter().filter(|pod| pod.pod_owner().as_ref() == Some(&title)));
     let says = |text: &str| failing_pod().map_or(format!("{title} {text}"), |pod| format!("{title} {text}, and {pod}"));
     let quote = |condition: &Value| foreign(condition["message"].as_str().unwrap_or(text(&condition["reason"])));
     let failure = ["Failed", "Stalled"].iter().find_map(|type_| object.condition(type_, "True"));

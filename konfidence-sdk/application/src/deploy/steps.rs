@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::Applications;
 use super::inspection::Inspect;
-use super::live::{Change, Look};
+use super::live::{Change, Look, Place};
 use super::load::Stored;
 use super::read::ReadApplication;
 use super::record::Record;
@@ -47,9 +47,8 @@ pub enum Action {
 pub enum Effect {
     Read(ReadApplication),
     Inspect(Box<Inspect>),
-    /// These two are in the namespace of this Stage.
-    Look(Key<DeliveredStage>, BTreeSet<Look>, Timestamp),
-    Change(Key<DeliveredStage>, Change),
+    Look(Key<DeliveredStage>, Place, BTreeSet<Look>, Timestamp),
+    Change(Key<DeliveredStage>, Place, Change),
 }
 
 /// Formats as what the controller does next.
@@ -80,8 +79,9 @@ pub(super) fn write(action: Action, write: Write) -> Step {
 }
 
 /// Returns the step of a write to a live object.
-pub(super) fn change(stage: &Key<DeliveredStage>, change: Change) -> Step {
-    Step::effect(Action::ChangeLiveObject, Effect::Change(stage.clone(), change)).on_failure(REPORT_REFUSAL)
+pub(super) fn change(stage: &Key<DeliveredStage>, place: &Place, change: Change) -> Step {
+    Step::effect(Action::ChangeLiveObject, Effect::Change(stage.clone(), place.clone(), change))
+        .on_failure(REPORT_REFUSAL)
 }
 
 pub(super) fn write_record(stored: &Stored, record: &Record) -> Step {

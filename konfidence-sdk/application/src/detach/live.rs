@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::ownership::{self, Heir, ORIGINS};
 use super::{IN_PLACE, Installation, Read, Source};
 use crate::object::json::{items, text};
-use crate::object::{DETACHING, Kind, Object, Property, kinds_with};
+use crate::object::{DETACHING, Kind, Object, Owner, Property, kinds_with};
 
 /// How long pods that have lost their users go on running, unless the Stage names a time.
 const DRAIN: Duration = Duration::from_secs(30);
@@ -29,6 +29,7 @@ impl Installation {
     /// Returns what has to be read. Flux's objects name further kinds, so this grows once they are [observed](Self::observe).
     pub fn reads(&self) -> Vec<Read> {
         let all_of = |resource| Read { resource, namespace: self.namespace.clone(), name: None };
+        let of_application = self.application_namespace();
         let mut reads = vec![
             all_of(ApiResource::erase::<HelmRelease>(&())),
             all_of(ApiResource::erase::<Kustomization>(&())),
@@ -41,10 +42,13 @@ impl Installation {
         // Hooks, and objects that an earlier vector has left behind, are in no inventory.
         for (group, kinds) in kinds_with(Property::Granted) {
             let version = if group == "autoscaling" { "v2" } else { "v1" };
-            wanted.extend(kinds.into_iter().map(|kind| all_of(resource(group, version, kind))));
+            let in_application =
+                |kind| Read { namespace: of_application.into(), ..all_of(resource(group, version, kind)) };
+            wanted.extend(kinds.into_iter().map(in_application));
         }
+        wanted.push(all_of(resource("gateway.networking.k8s.io", "v1", "HTTPRoute")));
         for mut read in wanted {
-            if read.namespace == self.namespace {
+            if read.namespace == of_application {
                 read.name = None;
             }
             if !reads.iter().any(|other| reads_the_same(other, &read)) {
@@ -52,6 +56,16 @@ impl Installation {
             }
         }
         reads
+    }
+
+    /// Returns the namespace in which the application runs, once Flux's objects are observed.
+    pub fn application_namespace(&self) -> &str {
+        self.application().and_then(|it| it.json()["spec"]["targetNamespace"].as_str()).unwrap_or(&self.namespace)
+    }
+
+    /// Returns the namespace of the landscape, if the application runs in another.
+    pub(super) fn separate_landscape(&self) -> Option<&str> {
+        Some(self.namespace.as_str()).filter(|landscape| *landscape != self.application_namespace())
     }
 
     /// Returns whether Konfidence has an application here, or a part of its handover is still to be done.
@@ -67,7 +81,7 @@ impl Installation {
             return serde_json::from_str(mark).ok();
         }
         if let Some(id) = self.selected_copies().first() {
-            return self.source_of_copy(self.find("Kustomization", &format!("{COPY_PREFIX}{id}"))?);
+            return self.source_of_copy(self.in_landscape("Kustomization", &format!("{COPY_PREFIX}{id}"))?);
         }
         let copies = self.flux().filter(|object| object.name().starts_with(COPY_PREFIX));
         let newest = copies.max_by_key(|copy| text(&copy.json()["metadata"]["creationTimestamp"]));
@@ -87,7 +101,7 @@ impl Installation {
     }
 
     fn source_of_copy(&self, copy: &Object) -> Option<Source> {
-        let source = self.find("OCIRepository", text(&copy.json()["spec"]["sourceRef"]["name"]))?;
+        let source = self.in_landscape("OCIRepository", text(&copy.json()["spec"]["sourceRef"]["name"]))?;
         let spec = &source.json()["spec"];
         let scheme = if spec["insecure"] == true { "http://" } else { "" };
         let repository = text(&spec["url"]).strip_prefix("oci://")?;
@@ -99,8 +113,22 @@ impl Installation {
         Some(&active.get().ok()?.vector)
     }
 
+    /// Returns an object in the application's namespace.
     pub(super) fn find(&self, kind: &str, name: &str) -> Option<&Object> {
-        let mut own = self.objects.iter().filter(|object| object.namespace() == Some(&self.namespace));
+        self.find_in(self.application_namespace(), kind, name)
+    }
+
+    fn in_landscape(&self, kind: &str, name: &str) -> Option<&Object> {
+        self.find_in(&self.namespace, kind, name)
+    }
+
+    /// Returns the live object with the namespace, the kind and the name of `wanted`.
+    pub(super) fn counterpart(&self, wanted: &Object) -> Option<&Object> {
+        self.find_in(wanted.namespace()?, wanted.kind_name(), wanted.name())
+    }
+
+    fn find_in(&self, namespace: &str, kind: &str, name: &str) -> Option<&Object> {
+        let mut own = self.objects.iter().filter(|object| object.namespace() == Some(namespace));
         own.find(|object| object.kind_name() == kind && object.name() == name)
     }
 
@@ -126,11 +154,11 @@ impl Installation {
     }
 
     pub(super) fn route(&self) -> Option<&Object> {
-        self.find("HTTPRoute", &format!("konfidence-stage-{}", self.name))
+        self.in_landscape("HTTPRoute", &format!("konfidence-stage-{}", self.name))
     }
 
     pub(super) fn anchor(&self) -> Option<&Object> {
-        self.find("Anchor", &format!("stage.{}", self.name))
+        self.in_landscape("Anchor", &format!("stage.{}", self.name))
     }
 
     /// Returns the name of our object of Flux that has applied `object`.
@@ -162,10 +190,28 @@ impl Installation {
     /// Returns the application's own objects that have not been handed over.
     pub(super) fn own(&self) -> impl Iterator<Item = &Object> {
         self.objects.iter().filter(|object| match self.origin(object) {
+            Some(_) if self.is_given_away(object) => false,
             Some(MIGRATION) => !is_for_one_migration(object),
             Some(origin) => !origin.starts_with(COPY_PREFIX),
-            None => ownership::is_managed_by_detach(object) && !object.group().ends_with(".toolkit.fluxcd.io"),
+            None => self.is_restored(object),
         })
+    }
+
+    /// Returns whether a neighbour's Helm release has taken over an object that Flux has applied (D160).
+    fn is_given_away(&self, object: &Object) -> bool {
+        matches!(
+            object.owner_for(&self.namespace, self.application_namespace(), self.helm_release()),
+            Owner::Foreign(_)
+        )
+    }
+
+    /// Returns whether this handover has created `object`. A neighbour's may run at the same time, as the same field manager.
+    fn is_restored(&self, object: &Object) -> bool {
+        let is_ours = || {
+            let is_in_landscape = self.separate_landscape().is_none() || object.namespace() == Some(&self.namespace);
+            is_in_landscape || self.stored.iter().any(|stored| stored.title() == object.title())
+        };
+        ownership::is_managed_by_detach(object) && !object.group().ends_with(".toolkit.fluxcd.io") && is_ours()
     }
 
     /// Returns whether the installed vector has `object`, which is one of the application's own.

@@ -45,6 +45,7 @@ const IN_PLACE: &str = "in-place";
 /// What runs for one stage, as it was read at one moment.
 #[derive(Clone, Debug)]
 pub struct Installation {
+    /// That of the Stage and of Flux's objects.
     namespace: String,
     name: String,
     stage: Option<DeliveredStage>,

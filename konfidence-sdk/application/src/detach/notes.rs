@@ -40,6 +40,15 @@ impl Installation {
         if application.annotation(DETACHING).is_some() {
             return None;
         }
+        let is_taken = |wanted: &&Object| {
+            self.counterpart(wanted).is_some_and(|live| !live.is_among(&self.own().collect::<Vec<_>>()))
+        };
+        if let Some(taken) = [self.workloads_in_place(), self.own_routes()].concat().iter().find(is_taken) {
+            return Some(format!(
+                "a neighbour has the name of its {}; release it under another name first",
+                taken.title()
+            ));
+        }
         if let Some(movement) = self.stage.as_ref().and_then(|stage| self.movement(stage)) {
             return Some(movement);
         }
@@ -102,8 +111,11 @@ impl Installation {
             notes.push(format!("the application's own HTTPRoute {name} takes the place of the stage's route"));
         }
         if let Some(successor) = self.successor_of_route() {
+            let advice = self.separate_landscape().map_or("add that to the files".into(), |landscape| {
+                format!("it is in {landscape}, so keep that namespace until the files have a route of their own")
+            });
             notes.push(format!(
-                "the stage's route is the only way in through its Gateway to {}, so {} takes its place; add that to the files",
+                "the stage's route is the only way in through its Gateway to {}, so {} takes its place; {advice}",
                 list(&self.hosts_without_own_route(), ", "),
                 successor.title()
             ));

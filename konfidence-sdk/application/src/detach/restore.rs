@@ -53,6 +53,9 @@ impl Installation {
         for (prefix, (service, port)) in &self.layout.paths {
             let path = json!({"type": "PathPrefix", "value": prefix});
             let mut rule = json!({"matches": [{"path": path}], "backendRefs": [{"name": service, "port": port}]});
+            if self.separate_landscape().is_some() {
+                rule["backendRefs"][0]["namespace"] = self.application_namespace().into();
+            }
             if let Some(PathOptions { strips, rule: options }) = self.layout.path_options.get(prefix).cloned() {
                 let headers = options.headers.iter().map(|(name, value)| json!({"name": name, "value": value}));
                 let setting = json!({"type": "RequestHeaderModifier", "requestHeaderModifier": {"set": headers.collect::<Value>()}});
@@ -66,12 +69,18 @@ impl Installation {
             }
             rules.push(rule);
         }
-        Some(self.as_installed(json!({
+        let successor = json!({
             "apiVersion": route.api_version(),
             "kind": route.kind_name(),
-            "metadata": {"name": format!("{}-detached", self.name)},
+            "metadata": {"namespace": self.namespace, "name": format!("{}-detached", self.name)},
             "spec": {"parentRefs": route.json()["spec"]["parentRefs"], "hostnames": hosts, "rules": rules},
-        })))
+        });
+        // The Gateway admits the landscape, and need not admit a shared namespace.
+        Some(if self.separate_landscape().is_some() {
+            Object::new(successor, "")
+        } else {
+            self.as_installed(successor)
+        })
     }
 
     /// Returns an object as its tool would have installed it. Helm adopts only what names its release.
@@ -83,11 +92,11 @@ impl Installation {
             json["spec"]["template"]["metadata"]["labels"][COPY_LABEL] = IN_PLACE.into();
         }
         let metadata = &mut json["metadata"];
-        metadata["namespace"] = self.namespace.as_str().into();
+        metadata["namespace"] = self.application_namespace().into();
         if let Some(release) = self.helm_release() {
             metadata["labels"]["app.kubernetes.io/managed-by"] = "Helm".into();
             metadata["annotations"]["meta.helm.sh/release-name"] = release.into();
-            metadata["annotations"]["meta.helm.sh/release-namespace"] = self.namespace.as_str().into();
+            metadata["annotations"]["meta.helm.sh/release-namespace"] = self.application_namespace().into();
         }
         Object::new(json, "")
     }

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::live::{is_being_deleted, selected_value, value_on_pods};
 use super::{IN_PLACE, Installation, Step, Verb, Write, ownership};
 use crate::object::json::items;
-use crate::object::{DETACHED, DETACHING, GENERATED_VALUES, Kind, Object};
+use crate::object::{DETACHED, DETACHING, GENERATED_VALUES, Kind, Object, own_name};
 
 impl Installation {
     /// Returns what is left to do. Only the first step may be performed, and the others show which rights are needed.
@@ -32,7 +32,10 @@ impl Installation {
             writing("correct the manifest that Helm has stored", self.amend_release()),
             deleting("delete the Jobs that have ended", self.migration().chain(self.pinned_jobs())),
             self.hand_over(),
-            deleting("delete the generated values of earlier vectors", self.find("Secret", GENERATED_VALUES)),
+            deleting(
+                "delete the generated values of earlier vectors",
+                self.find("Secret", &own_name(GENERATED_VALUES, self.separate_landscape())),
+            ),
             deleting("delete Flux's other objects", self.flux().filter(|object| !object.is_among(&[application]))),
             deleting(&format!("delete Flux's {}", application.title()), [application]),
         ];
@@ -116,7 +119,7 @@ impl Installation {
         // A Gateway that has never reported on the stage's route will not report on these.
         self.route().filter(|route| has_report(route))?;
         let routes = self.own_routes().into_iter().chain(self.successor_of_route());
-        let live = routes.filter_map(|route| self.find("HTTPRoute", route.name()));
+        let live = routes.filter_map(|route| self.counterpart(&route));
         waiting("the Gateway's report on", live.filter(|route| !has_report(route)))
     }
 
@@ -167,7 +170,7 @@ impl Installation {
     }
 
     fn lacks(&self, wanted: &Object) -> bool {
-        self.find(wanted.kind_name(), wanted.name()).is_none()
+        self.counterpart(wanted).is_none()
     }
 }
 

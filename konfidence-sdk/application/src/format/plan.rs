@@ -16,6 +16,9 @@ use super::layout::{CopyLayout, Layout};
 pub struct StagePlan {
     /// The namespace that it was rendered for.
     pub namespace: String,
+    /// The namespace of its Stage and of Flux's objects, if it shares `namespace` with other applications.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub landscape_namespace: Option<String>,
     /// How long each migration and the update may take.
     pub timeout: GoDuration,
     /// `None`: the rendered objects are applied.
@@ -60,7 +63,7 @@ pub struct Chart {
     pub applies_on_server: bool,
 }
 
-/// One key of a Secret in the namespace of the stage.
+/// One key of a Secret in the namespace of the Stage.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
@@ -101,6 +104,16 @@ impl StagePlan {
     /// Returns one for manifests without pins and migrations.
     pub fn new(namespace: String, timeout: GoDuration) -> Self {
         Self { namespace, timeout, ..Self::default() }
+    }
+
+    /// Returns whether the application runs in a namespace that its landscape does not own.
+    pub(crate) fn is_shared(&self) -> bool {
+        self.landscape_namespace.is_some()
+    }
+
+    /// Returns the namespace of its Stage.
+    pub(crate) fn landscape(&self) -> &str {
+        self.landscape_namespace.as_ref().unwrap_or(&self.namespace)
     }
 
     /// Returns the migrations, and then the hooks that run as migrations.

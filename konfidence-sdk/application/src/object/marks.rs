@@ -12,6 +12,12 @@ pub(crate) const DETACHING: &str = "konfidence.cloud/detaching";
 pub(crate) const DETACHED: &str = "konfidence.cloud/detached";
 /// The Secret with the generated values with which the last vectors have served (D167).
 pub(crate) const GENERATED_VALUES: &str = "konfidence-generated";
+
+/// Returns the name of an object that Konfidence has in an application's namespace. In a shared one, it ends with the `landscape`.
+pub(crate) fn own_name(name: &str, landscape: Option<&str>) -> String {
+    landscape.map_or_else(|| name.into(), |landscape| format!("{name}.{landscape}"))
+}
+
 /// The annotation of a hook's account, which no serving pod uses, and which has to have the new vector's cloud identity.
 pub(crate) const HOOK_ACCOUNT: &str = "konfidence.cloud/hook-account";
 /// The annotations that keep Flux and Helm from deleting an object, each with its value.

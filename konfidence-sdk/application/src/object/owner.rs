@@ -24,7 +24,39 @@ pub(crate) enum Owner {
 impl Object {
     /// Returns whose it is for the stage of `plan`.
     pub(crate) fn owner_in(&self, plan: &StagePlan) -> Owner {
-        self.owner(&plan.namespace, plan.chart.as_ref().map(|chart| chart.release.as_str()))
+        self.owner_for(plan.landscape(), &plan.namespace, plan.chart.as_ref().map(|chart| chart.release.as_str()))
+    }
+
+    /// Returns whether it is foreign, or has no owner in a shared namespace. There, kubectl may have applied it for anybody.
+    pub(crate) fn may_be_neighbours(&self, plan: &StagePlan) -> bool {
+        match self.owner_in(plan) {
+            Owner::Ours => false,
+            Owner::Nobody => {
+                ablate!(UnownedIsOurs => return false);
+                plan.is_shared()
+            }
+            Owner::Foreign(_) => true,
+        }
+    }
+
+    /// Returns the name of the Helm release that its annotation names.
+    pub(crate) fn helm_release(&self) -> Option<&str> {
+        self.annotation("meta.helm.sh/release-name")
+    }
+
+    /// Returns what a pod belongs to, as `KIND NAME`. That of a `ReplicaSet` belongs to its Deployment.
+    pub(crate) fn pod_owner(&self) -> Option<String> {
+        let owner =
+            items(&self.json["metadata"]["ownerReferences"]).iter().find(|owner| owner["controller"] == true)?;
+        let name = text(&owner["name"]);
+        let deployment = self.label("pod-template-hash").and_then(|hash| name.strip_suffix(hash)?.strip_suffix('-'));
+        Some(deployment.map_or_else(|| format!("{} {name}", text(&owner["kind"])), |name| format!("Deployment {name}")))
+    }
+
+    /// Returns whether one of its `ownerReferences` names `other`.
+    pub(crate) fn is_made_by(&self, other: &Self) -> bool {
+        let owners = items(&self.json["metadata"]["ownerReferences"]);
+        owners.iter().any(|owner| owner["kind"] == other.kind_name() && owner["name"] == other.name())
     }
 
     pub(crate) fn is_foreign_to(&self, plan: &StagePlan) -> bool {
@@ -46,9 +78,14 @@ impl Object {
 
     /// Returns whose it is for the stage in `namespace`, whose Helm release has the name `release`.
     pub(crate) fn owner(&self, namespace: &str, release: Option<&str>) -> Owner {
+        self.owner_for(namespace, namespace, release)
+    }
+
+    /// Does the same for a stage whose objects of Flux are in the namespace `landscape`.
+    pub(crate) fn owner_for(&self, landscape: &str, namespace: &str, release: Option<&str>) -> Owner {
         ablate!(AnyObjectIsOurs => return Owner::Ours);
-        let is_applied_by_us = self.is_applied_for(namespace);
-        let helm = self.annotation("meta.helm.sh/release-name");
+        let is_applied_by_us = self.is_applied_for(landscape);
+        let helm = self.helm_release();
         let is_in_our_release = helm.is_some()
             && helm == release
             && self.annotation("meta.helm.sh/release-namespace").is_none_or(|home| home == namespace);
@@ -61,6 +98,9 @@ impl Object {
         let other = self.appliers().find(|(.., name, _)| !is_in_our_release || is_name_of_ours(name));
         match (other, items(&self.json["metadata"]["ownerReferences"]).first()) {
             _ if is_applied_by_us => Owner::Ours,
+            (Some((_, prefix, name, home)), _) if is_name_of_ours(name) && landscape != namespace => {
+                Owner::Foreign(format!("the stage in the landscape {home}, by the label {prefix}/namespace"))
+            }
             (Some((kind, prefix, name, home)), _) => {
                 Owner::Foreign(format!("Flux's {kind} {home}/{name}, by the label {prefix}/name"))
             }

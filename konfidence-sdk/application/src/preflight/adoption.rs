@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::error::ApplicationError;
 use crate::format::{Chart, Patch};
 use crate::object::json::{decoded, fields, leaves, path_of, spelling, text, value_at};
-use crate::object::{Kind, Object};
+use crate::object::{Kind, Object, Owner};
 use crate::stage::RenderedStage;
 
 /// The labels and annotations by which another tool claims an object.
@@ -47,6 +47,11 @@ impl Adoption {
     /// Compares an object of `stage` with the one of the same name that is `running`.
     pub fn compare_object(&mut self, stage: &RenderedStage, wanted: &Object, running: &Object) {
         let title = wanted.title();
+        if let Owner::Foreign(owner) = running.owner_in(&stage.plan)
+            && stage.is_shared()
+        {
+            return self.losses.push(format!("{title} belongs to {owner}, so give yours another name"));
+        }
         self.runs_store |= wanted.is_store();
         if stage.is_autoscaled(wanted) {
             let spec = json!({"replicas": running.pods.replicas});
@@ -89,7 +94,9 @@ impl Adoption {
         let installed = Object::parse_all(text(&release["manifest"]), "the installed release")?;
         let is_wanted = |object: &Object| stage.objects.iter().any(|wanted| wanted.title() == object.title());
         if name != chart.release {
-            if release["chart"]["metadata"]["name"] == stage.chart_name || installed.iter().any(is_wanted) {
+            // Neighbours often install the same chart.
+            let has_same_chart = release["chart"]["metadata"]["name"] == stage.chart_name && !stage.is_shared();
+            if has_same_chart || installed.iter().any(is_wanted) {
                 self.losses.push(format!("it is installed as the release {name}, so write that in chart.release"));
             }
             return Ok(());
@@ -142,6 +149,12 @@ fn keeps_entry(wanted: &Object, key: &str, running: &Value) -> bool {
     }
     let plain = wanted.json()["stringData"][key].as_str();
     stored == running || (plain.is_some() && plain == decoded(text(running)).as_deref())
+}
+
+/// Returns the objects in the manifest of the revision of a Helm release that is `stored` in a Secret.
+pub(crate) fn objects_of_release(stored: &Secret) -> Vec<Object> {
+    let release = read_release(stored).unwrap_or_default();
+    Object::parse_all(text(&release["manifest"]), "").unwrap_or_default()
 }
 
 fn read_release(secret: &Secret) -> Option<Value> {

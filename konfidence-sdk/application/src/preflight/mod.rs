@@ -5,6 +5,7 @@ mod login;
 mod namespace;
 mod quota;
 
+pub(crate) use self::adoption::objects_of_release;
 pub use self::adoption::{Adoption, compared_objects};
 pub use self::login::expiry;
 pub use self::namespace::{openings, refusals};

@@ -24,16 +24,25 @@ fn is_among(host: &str, patterns: &str) -> bool {
 
 /// Returns why the cluster's `namespace` cannot take the objects of `stage`, each with its remedy.
 ///
-/// `setting_up` is the remedy for a set-up file that is outdated.
+/// `setting_up` is the remedy for a set-up file that is outdated. For a stage that shares its namespace, call it with both.
 pub fn refusals(stage: &RenderedStage, namespace: &Value, setting_up: &str) -> Vec<String> {
     let name = stage.namespace();
     let mut refusals = Vec::new();
+    let outdated = fingerprint(stage).filter(|hash| annotation(namespace, CLUSTER_OBJECTS) != Some(hash)).map(|_| {
+        format!("the objects of stage {} outside of its namespace are not as in the files: {setting_up}", stage.name)
+    });
+    if stage.is_shared() && namespace["metadata"]["name"] != name {
+        return Vec::from_iter(outdated);
+    }
     let level = namespace["metadata"]["labels"][ENFORCE].as_str().filter(|level| *level != "privileged");
     if let Some((level, need)) = level.and_then(|level| Some((level, privilege_of(stage)?))) {
+        let remedy = if stage.is_shared() {
+            "have an admin change that level".into()
+        } else {
+            format!("write `podSecurity: privileged` into stage {}, {setting_up}", stage.name)
+        };
         refusals.push(format!(
-            "{need}, and the namespace {name} enforces the level {level} of Pod Security: remove that, or write `podSecurity: \
-             privileged` into stage {}, {setting_up}",
-            stage.name
+            "{need}, and the namespace {name} enforces the level {level} of Pod Security: remove that, or {remedy}"
         ));
     }
     if let Some(bound) = annotation(namespace, BOUND_HOSTS)
@@ -45,12 +54,7 @@ pub fn refusals(stage: &RenderedStage, namespace: &Value, setting_up: &str) -> V
             stage.name
         ));
     }
-    if fingerprint(stage).is_some_and(|hash| annotation(namespace, CLUSTER_OBJECTS) != Some(&hash)) {
-        refusals.push(format!(
-            "the objects of stage {} outside of its namespace are not as in the files: {setting_up}",
-            stage.name
-        ));
-    }
+    refusals.extend(outdated.filter(|_| !stage.is_shared()));
     refusals
 }
 
@@ -66,7 +70,8 @@ pub fn openings(stage: &RenderedStage, namespace: &Value) -> Vec<String> {
             .push(format!("a push can run a privileged pod in {name}, which does not enforce Pod Security: {remedy}"));
     }
     let hosts = Vec::from_iter(hosts(stage).into_iter().chain(stage.hosts.clone()).collect::<BTreeSet<_>>());
-    if !hosts.is_empty() && annotation(namespace, BOUND_HOSTS).is_none() {
+    // That annotation would also bind the neighbours.
+    if !hosts.is_empty() && !stage.is_shared() && annotation(namespace, BOUND_HOSTS).is_none() {
         openings.push(format!(
             "a push can give {name} any host name, also that of another stage: `kubectl annotate namespace {name} \
              '{BOUND_HOSTS}={}'` binds it to its own",

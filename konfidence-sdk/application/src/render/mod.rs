@@ -49,6 +49,7 @@ impl RenderedStage {
     pub fn of_manifests(config: &Config, name: &str, objects: Vec<Object>) -> Result<Self, ApplicationError> {
         let mut stage = Self { objects, ..Self::empty(config, name)? };
         namespace::move_objects(&mut stage)?;
+        namespace::warn_of_default(config, &mut stage);
         Ok(complete(config, stage)?)
     }
 }

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use crate::config::Config;
 use crate::object::Kind;
 use crate::stage::RenderedStage;
 
@@ -29,6 +30,18 @@ pub(super) fn move_objects(stage: &mut RenderedStage) -> Result<(), String> {
     }
     stage.moved_from = Some(from);
     Ok(())
+}
+
+/// Warns if the manifests name `default`, and no stage runs there. What runs there would stay beside a second, empty application.
+pub(super) fn warn_of_default(config: &Config, stage: &mut RenderedStage) {
+    let is_used = config.stages.iter().any(|(name, entry)| config.namespace(name, entry) == "default");
+    if stage.moved_from.as_deref() == Some("default") && !is_used {
+        stage.warnings.push(
+            "the manifests name the namespace default, and no stage runs there, so an application that does is not taken \
+             over; to take it over, give its stage `namespace: default` and a `landscapeNamespace` before its first release"
+                .into(),
+        );
+    }
 }
 
 /// Replaces the namespace of an object, and that of the subjects of a binding.

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::{grants, outside, pod_security, rights};
 use crate::config::{Config, Route, SETUP_FILE};
 use crate::error::ApplicationError;
-use crate::object::{Object, RBAC};
+use crate::object::{Object, RBAC, own_name};
 use crate::render::fingerprint;
 use crate::stage::ENFORCE;
 use crate::stage::RenderedStage;
@@ -105,6 +105,7 @@ impl SetupFile<'_> {
         fields["apiVersion"] = match kind {
             "Namespace" | "Secret" | "ServiceAccount" => "v1".into(),
             "HTTPRoute" => "gateway.networking.k8s.io/v1".into(),
+            "ReferenceGrant" => "gateway.networking.k8s.io/v1beta1".into(),
             "Role" | "RoleBinding" => format!("{RBAC}/v1").into(),
             _ => "konfidence.cloud/v1alpha1".into(),
         };
@@ -117,10 +118,10 @@ impl SetupFile<'_> {
     }
 
     /// Adds a Role in `namespace` for the account of a CI job, and for the users of `pushers`.
-    fn grant_to_pushers(&mut self, namespace: &str, rules: &[Value]) {
+    fn grant_to_pushers(&mut self, namespace: &str, name: &str, rules: &[Value]) {
         let users = self.config.pushers.iter().map(|name| json!({"apiGroup": RBAC, "kind": "User", "name": name}));
         let subjects: Vec<_> = [subject(&self.config.project, PUSHER)].into_iter().chain(users).collect();
-        self.bind(namespace, PUSHER, rules, &subjects);
+        self.bind(namespace, name, rules, &subjects);
     }
 
     /// Adds the application's objects outside of the namespaces of its stages in `cluster`.
@@ -179,7 +180,7 @@ impl SetupFile<'_> {
 
         self.comment("The account for a CI job: it can push and follow a release, and cannot approve one.");
         self.add("ServiceAccount", project, PUSHER, json!({}));
-        self.grant_to_pushers(project, &rights::of_pusher_in_project());
+        self.grant_to_pushers(project, PUSHER, &rights::of_pusher_in_project());
         Ok(())
     }
 
@@ -191,13 +192,17 @@ impl SetupFile<'_> {
         self.comment(&format!(
             "Stage {name}. The label lets the project adopt this namespace, which Konfidence then never deletes."
         ));
-        self.add("Namespace", "", stage.namespace(), namespace);
-        self.add("Landscape", project, name, json!({"spec": {"namespace": stage.namespace()}}));
+        let landscape = stage.landscape_namespace();
+        self.add("Namespace", "", landscape, namespace);
+        self.add("Landscape", project, name, json!({"spec": {"namespace": landscape}}));
         if stage.cluster.is_none() {
             self.deployer(stage);
         }
-        self.grant_to_pushers(stage.namespace(), &rights::of_pusher_in_stage());
-        self.add("DeploymentTarget", stage.namespace(), TEMPLATE, json!({"spec": self.target(stage)}));
+        if stage.cluster.is_none() && stage.is_shared() {
+            self.grant_to_pushers(stage.namespace(), &name_for(stage, PUSHER), &rights::of_pusher_beside_neighbours());
+        }
+        self.grant_to_pushers(landscape, PUSHER, &rights::of_pusher_in_stage());
+        self.add("DeploymentTarget", landscape, TEMPLATE, json!({"spec": self.target(stage)}));
     }
 
     /// Returns the spec of a stage's DeploymentTarget.
@@ -205,6 +210,9 @@ impl SetupFile<'_> {
         let mut target = json!({"type": APPLICATION_TYPE, "connection": {"type": "local"}});
         if let Some(cluster) = &stage.cluster {
             target["connection"] = json!({"type": AGENT_CONNECTION, "cluster": cluster});
+        }
+        if stage.is_shared() {
+            target["applicationNamespace"] = stage.namespace().into();
         }
         if self.authority.is_some() {
             target["registryCaSecret"] = AUTHORITY.into();
@@ -237,13 +245,13 @@ impl SetupFile<'_> {
             "Stage {}. The labels let the agent fill this namespace, which it never deletes.",
             stage.name
         ));
-        self.add("Namespace", "", stage.namespace(), namespace);
+        self.add("Namespace", "", stage.landscape_namespace(), namespace);
         self.deployer(stage);
     }
 
     /// Adds what the cluster in which a stage runs needs besides the namespace.
     fn deployer(&mut self, stage: &RenderedStage) {
-        let namespace = stage.namespace();
+        let namespace = stage.landscape_namespace();
         // Flux ignores a cloud's identity for an account that has a Secret.
         let (fetching, secrets) = match self.config.registry_login {
             Some(_) => ("Flux applies vectors as this account.".to_owned(), json!([])),
@@ -265,7 +273,17 @@ impl SetupFile<'_> {
             self.comment(&format!("Its last rules are those that it hands on with {}", grant.describe()));
             rules.extend(grant.rules);
         }
-        self.bind(namespace, APPLICATION_ACCOUNT, &rules, &[subject(namespace, APPLICATION_ACCOUNT)]);
+        if stage.is_shared() {
+            self.comment(
+                "The namespace is shared, and stays as it is. Applications in one namespace are not isolated:",
+            );
+            self.comment("with these rights, a push can read the neighbours' Secrets, and run pods as their accounts.");
+        }
+        let account = [subject(namespace, APPLICATION_ACCOUNT)];
+        self.bind(stage.namespace(), &name_for(stage, APPLICATION_ACCOUNT), &rules, &account);
+        if stage.is_shared() {
+            self.join_namespaces(stage, &account);
+        }
 
         let (home, release) = stage.installation.split_once('/').unwrap_or_default();
         let controllers = CONTROLLER_ACCOUNTS.map(|account| subject(home, &format!("{release}-{account}")));
@@ -286,6 +304,20 @@ impl SetupFile<'_> {
         }
     }
 
+    /// Adds what lets the stage's route reach the Services in a shared namespace, and its `account` the values in the landscape.
+    fn join_namespaces(&mut self, stage: &RenderedStage, account: &[Value]) {
+        let landscape = stage.landscape_namespace();
+        if stage.route().is_some() {
+            let from = json!({"group": "gateway.networking.k8s.io", "kind": "HTTPRoute", "namespace": landscape});
+            let spec = json!({"from": [from], "to": [{"group": "", "kind": "Service"}]});
+            self.comment(&format!("The stage's route is in {landscape}, so its Gateway has to admit that namespace."));
+            self.add("ReferenceGrant", stage.namespace(), &name_for(stage, "konfidence-route"), json!({"spec": spec}));
+        }
+        if let Some(rule) = rights::of_deployer_in_landscape(stage) {
+            self.bind(landscape, APPLICATION_ACCOUNT, &[rule], account);
+        }
+    }
+
     /// Adds the policy, the Stages and the flows. No vector can move before the flows, which come last.
     fn flows(&mut self, stages: &[RenderedStage]) {
         let project = &self.config.project;
@@ -299,7 +331,7 @@ impl SetupFile<'_> {
         for stage in stages {
             let mut fields = json!({"spec": {}});
             annotate_with_hosts(&mut fields, HOSTS, &stage.hosts);
-            self.add("Stage", stage.namespace(), &stage.name, fields);
+            self.add("Stage", stage.landscape_namespace(), &stage.name, fields);
         }
         let mut source = json!({"kind": "VectorTemplate", "name": TEMPLATE});
         for (index, name) in stages.iter().map(RenderedStage::name).enumerate() {
@@ -326,6 +358,11 @@ impl SetupFile<'_> {
     }
 }
 
+/// Returns the name of an object in the namespace of the application.
+fn name_for(stage: &RenderedStage, name: &str) -> String {
+    own_name(name, stage.plan.landscape_namespace.as_deref())
+}
+
 fn subject(namespace: &str, account: &str) -> Value {
     json!({"kind": "ServiceAccount", "namespace": namespace, "name": account})
 }
@@ -334,7 +371,8 @@ fn subject(namespace: &str, account: &str) -> Value {
 fn namespace_of(stage: &RenderedStage) -> Value {
     let mut namespace = json!({});
     for field in ["labels", "annotations"] {
-        let own = stage.own_namespace.as_ref().and_then(|own| own["metadata"][field].as_object());
+        let own = stage.own_namespace.as_ref().filter(|_| !stage.is_shared());
+        let own = own.and_then(|own| own["metadata"][field].as_object());
         namespace["metadata"][field] = own.cloned().unwrap_or_default().into();
     }
     namespace["metadata"]["annotations"]["helm.sh/resource-policy"] = "keep".into();

@@ -13,11 +13,14 @@ mod survey;
 
 pub use self::files::{LOGIN, TEMPLATE, authority_in, file_of, files, is_own_file};
 pub use self::grants::{Right, rights_handed_on};
-pub use self::neighbours::require_own_namespace;
+pub use self::neighbours::{
+    neighbours, require_own_namespace, require_same_landscape, require_shareable, require_unshared, shared_namespaces,
+};
 pub use self::outside::left_behind;
 pub use self::pod_security::{fit_pod_security, keep_pod_security};
 pub use self::proposal::{
-    has_cluster_objects, propose_databases, propose_migrations, propose_namespaces, propose_side_by_side,
+    has_cluster_objects, propose_databases, propose_landscapes, propose_migrations, propose_namespaces,
+    propose_side_by_side,
 };
 pub use self::summary::summary;
 pub use self::survey::survey;

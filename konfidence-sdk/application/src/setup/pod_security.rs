@@ -21,6 +21,8 @@ pub(super) fn level(config: &Config, stage: &RenderedStage) -> (Option<&'static 
     let own = stage.own_namespace.as_ref().and_then(|own| own["metadata"]["labels"][ENFORCE].as_str());
     let chosen = |level| (Some(level), format!("{level}, as `podSecurity` says"));
     match (entry.pod_security, own) {
+        // This level is that of the landscape, which has only the Jobs of checks.
+        _ if stage.is_shared() => (Some("baseline"), format!("unchanged, because {} is shared", stage.namespace())),
         (Some(PodSecurity::Privileged), _) => chosen("privileged"),
         (Some(PodSecurity::Baseline), _) => chosen("baseline"),
         (Some(PodSecurity::Restricted), _) => chosen("restricted"),
@@ -56,8 +58,9 @@ pub fn keep_pod_security(config: &mut Config, text: &str) {
 ///
 /// A new one gets a level, and one that exists keeps what it has, unless `konfidence.yaml` or the application names a level.
 pub fn fit_pod_security(namespace: &mut Object, live: Option<&Value>, config: &Config, stages: &[RenderedStage]) {
-    let Some(stage) =
-        stages.iter().find(|stage| namespace.is(Kind::Namespace) && stage.namespace() == namespace.name())
+    let Some(stage) = stages
+        .iter()
+        .find(|stage| namespace.is(Kind::Namespace) && !stage.is_shared() && stage.namespace() == namespace.name())
     else {
         return;
     };

@@ -10,15 +10,31 @@ use crate::render::looks_like_database;
 use crate::split::{judge_workloads, looks_like_migration, needs_helm};
 use crate::stage::RenderedStage;
 
-/// Gives each stage without a namespace the one that its manifests name, unless another stage has that.
+/// Gives each stage without a namespace the one that its manifests name, unless another stage of its cluster has that.
 pub fn propose_namespaces(config: &mut Config, stages: &[RenderedStage]) {
     // Where all stages have the same manifests, the application most likely runs as the last stage.
     for stage in stages.iter().rev() {
-        let is_usable = |name: &&String| *name != "default" && check_namespace_name(name).is_ok();
+        let is_usable = |name: &&String| check_namespace_name(name).is_ok();
         let Some(named) = stage.moved_from.as_ref().filter(is_usable) else { continue };
-        let is_free = config.stages.iter().all(|(_, other)| other.namespace.as_ref() != Some(named));
+        let mut others = config.stages.iter().filter(|(_, other)| other.cluster == stage.cluster);
+        let is_free = others.all(|(_, other)| other.namespace.as_ref() != Some(named));
         if let Some((_, entry)) = config.stages.iter_mut().find(|(name, _)| is_free && *name == stage.name) {
             entry.namespace.get_or_insert_with(|| named.clone());
+        }
+    }
+}
+
+/// Gives a landscape of its own to each stage that is among `shared`, runs in `default`, or has the namespace of a stage in
+/// another cluster (D201).
+pub fn propose_landscapes(config: &mut Config, shared: &[&str]) {
+    for index in 0..config.stages.len() {
+        let (name, stage) = &config.stages[index];
+        let namespace = config.namespace(name, stage);
+        let mut elsewhere = config.stages.iter().filter(|(_, other)| other.cluster != stage.cluster);
+        let has_namesake = elsewhere.any(|(other, entry)| config.namespace(other, entry) == namespace);
+        if namespace == "default" || has_namesake || shared.contains(&name.as_str()) {
+            let landscape = config.proposed_landscape(name);
+            config.stages[index].1.landscape_namespace.get_or_insert(landscape);
         }
     }
 }

@@ -48,6 +48,14 @@ pub(super) fn of_deployer(stage: &RenderedStage) -> Vec<Value> {
     rules
 }
 
+/// Returns the rule with which that account compares the secret values of an adopted release with those in the landscape.
+pub(super) fn of_deployer_in_landscape(stage: &RenderedStage) -> Option<Value> {
+    let names: BTreeSet<_> = stage.plan.chart.as_ref()?.secrets.values().map(|secret| &secret.name).collect();
+    let mut reading = rule("", &["secrets"], &["get"]);
+    reading["resourceNames"] = json!(names);
+    (!names.is_empty()).then_some(reading)
+}
+
 /// Returns the rules of Konfidence's controllers in the namespace of a stage: they may act as its account, and as no other.
 pub(super) fn of_controllers() -> Vec<Value> {
     let mut impersonation = rule("", &["serviceaccounts"], &["impersonate"]);
@@ -76,6 +84,14 @@ pub(super) fn of_pusher_in_project() -> Vec<Value> {
     let mut publishing = rule("konfidence.cloud", &["vectortemplates/status"], &["get", "patch"]);
     publishing["resourceNames"] = json!([super::files::TEMPLATE]);
     vec![rule("konfidence.cloud", &followed, &READ), publishing, rule("", &["namespaces"], &["get"])]
+}
+
+/// Returns its rules in a shared namespace, which show it nothing of the neighbours.
+pub(super) fn of_pusher_beside_neighbours() -> Vec<Value> {
+    let is_of_landscape = |rule: &Value| {
+        rule["apiGroups"][0].as_str().is_some_and(|it| it.ends_with("fluxcd.io") || it == "konfidence.cloud")
+    };
+    of_pusher_in_stage().into_iter().filter(|rule| !is_of_landscape(rule)).collect()
 }
 
 /// Returns its rules in the namespace of a stage, with which it checks that a release can work there.

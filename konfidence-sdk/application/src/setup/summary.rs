@@ -17,6 +17,10 @@ pub fn summary(objects: &[Object]) -> Vec<String> {
     let namespaces = objects.iter().filter(|object| object.is(Kind::Namespace)).map(namespace);
     let mut lines = vec![format!("namespaces: {}", first_of(namespaces, usize::MAX, ", "))];
 
+    let shared = first_of(super::shared_namespaces(objects), usize::MAX, ", ");
+    lines.extend((!shared.is_empty()).then(|| {
+        format!("shared, and left as it is: {shared}; a push can read the Secrets of the other applications there")
+    }));
     // The same grant in several namespaces is one line.
     let mut grants = BTreeMap::<(String, String), Vec<&str>>::new();
     for binding in objects.iter().filter(|object| object.kind_name().ends_with("RoleBinding")) {
@@ -109,7 +113,8 @@ fn rights(rules: &[Value], is_ours: bool) -> String {
 
 /// Returns whether the other lines cover an object, or it is one that every set-up has within its own namespaces.
 fn is_described(object: &Object, all: &[Object]) -> bool {
-    let is_within = all.iter().any(|own| own.is(Kind::Namespace) && object.namespace() == Some(own.name()));
+    let is_within = all.iter().any(|own| own.is(Kind::Namespace) && object.namespace() == Some(own.name()))
+        || super::shared_namespaces(all).iter().any(|shared| object.namespace() == Some(shared));
     let is_usual = object.group() == "konfidence.cloud"
         || matches!(object.kind, Kind::Role | Kind::RoleBinding | Kind::ServiceAccount);
     object.is(Kind::Namespace) || (is_within && (is_usual || object.name() == super::files::AUTHORITY))

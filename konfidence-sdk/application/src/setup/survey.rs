@@ -83,6 +83,8 @@ fn summary(stage: &RenderedStage, entry: &config::Stage) -> String {
     let files: Vec<_> = entry.path.iter().chain(&entry.values).flat_map(Paths::all).map(String::as_str).collect();
     let files = if files.is_empty() { String::new() } else { format!(", with {}", files.join(" and ")) };
     let cluster = stage.cluster().map(|name| format!(" of the cluster {name}")).unwrap_or_default();
+    let sharing = stage.is_shared().then(|| format!(", shared, with its Stage in {}", stage.landscape_namespace()));
+    let cluster = format!("{cluster}{}", sharing.unwrap_or_default());
     let count = stage.objects.len();
     format!("stage {}: {count} objects in the namespace {}{cluster}{files}", stage.name, stage.namespace())
 }

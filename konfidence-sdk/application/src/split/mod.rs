@@ -60,6 +60,13 @@ pub(crate) fn lay_out(stage: &mut RenderedStage, side_by_side: &[String]) -> Res
     }
     if let Some(wanted) = &stage.route {
         let route = route::lay_out(&stage.name, wanted, &installed)?;
+        if let Some((policy, _)) = route.attachments.first().filter(|_| stage.is_shared()) {
+            return Err(format!(
+                "{policy} guards requests that the stage's route takes over, and cannot be attached to that route, which is in \
+                 the namespace {}: attach it to the Gateway, or remove `route`",
+                stage.landscape_namespace()
+            ));
+        }
         layout.path_options = route.options;
         layout.paths = route.paths;
         layout.replaced_routes = route.replaced;

@@ -74,7 +74,7 @@ impl<'a> Follower<'a> {
     pub async fn look(&mut self, rendered: &RenderedStage, is_first: bool) -> Result<Standing, StoreError> {
         let name = rendered.name();
         self.notes.clear();
-        let stage = self.pushes.store.get(&Key::<DeliveredStage>::new(rendered.namespace(), name)).await?;
+        let stage = self.pushes.store.get(&Key::<DeliveredStage>::new(rendered.landscape_namespace(), name)).await?;
         let Some(stage) = stage else { return Ok(Standing::Failed(format!("Stage {name} was deleted"))) };
         if let Some(failure) = &self.failure {
             return Ok(way_back(&stage, self.vector, failure));

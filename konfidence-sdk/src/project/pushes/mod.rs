@@ -94,7 +94,7 @@ impl<'a> Pushes<'a> {
         stage: &RenderedStage,
         vector: &str,
     ) -> Result<Option<(String, bool)>, StoreError> {
-        let key = Key::<DeliveredStage>::new(stage.namespace(), stage.name());
+        let key = Key::<DeliveredStage>::new(stage.landscape_namespace(), stage.name());
         let Some(stored) = self.store.get(&key).await? else { return Ok(None) };
         let ready = stored.condition(READY).filter(|it| it.observed_generation == stored.metadata.generation);
         let reason = ready.and_then(|ready| ready.reason.parse().ok());

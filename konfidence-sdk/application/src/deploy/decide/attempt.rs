@@ -6,7 +6,7 @@ use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_types::deployer::DeployerReason::{Deploying, InvalidVector, VectorUnreadable};
 
 use super::pass::{GRACE, Pass};
-use super::{copies, gates, impact, install, migrations, selectors, waits};
+use super::{copies, gates, impact, install, migrations, namespaces, selectors, waits};
 use crate::deploy::progress::Progress;
 use crate::deploy::read::ReadApplication;
 use crate::deploy::record::{Attempt, Phase, Release, Way};
@@ -46,7 +46,8 @@ fn begin(pass: &mut Pass<'_>, id: String) -> bool {
     let due = view.reading.as_ref().map_or(Some(pass.now), |reading| reading.retry_at(RETRIES, pass.now));
     if due.is_some_and(|due| pass.has_come(due)) {
         let stage = pass.draft.facts.key.clone();
-        let read = ReadApplication { vector: view.stage.spec.vector.clone(), stage, project: view.project.clone() };
+        let (project, namespace) = (view.project.clone(), view.wanted_namespace.clone());
+        let read = ReadApplication { vector: view.stage.spec.vector.clone(), stage, project, namespace };
         pass.draft.plan.push(Step::effect(Action::ReadVector, Effect::Read(read)));
     }
     let found = match view.reading.as_ref().and_then(JobAttempt::latest) {
@@ -54,7 +55,7 @@ fn begin(pass: &mut Pass<'_>, id: String) -> bool {
         Some(Err(why)) => Err((VectorUnreadable, why.clone())),
         Some(Ok(found)) => (**found).clone().and_then(|it| fitting(pass, it)).map_err(|why| (InvalidVector, why)),
     };
-    match found {
+    match found.and_then(|release| namespaces::admit(pass, &release).map(|()| release)) {
         Ok(release) => {
             pass.next.stage = pass.draft.facts.key.name().into();
             pass.next.attempts += 1;

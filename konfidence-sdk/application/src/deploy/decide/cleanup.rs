@@ -174,7 +174,7 @@ fn remove(pass: &mut Pass<'_>, name: &ObjectName, release: &Release) -> bool {
         return true;
     }
     pass.next.cleanup.dropped.remove(name);
-    if live.is_none_or(|object| !object.is_foreign_to(&release.plan)) {
+    if live.is_none_or(|object| !object.may_be_neighbours(&release.plan)) {
         pass.next.cleanup.spared.remove(name);
     }
     false
@@ -204,14 +204,15 @@ fn users_of(pass: &Pass<'_>, name: &ObjectName, release: &Release) -> Users {
     let is_retired =
         |user: &Object| user.label(COPY_LABEL).is_some_and(|id| id != IN_PLACE && !pass.next.copies.contains_key(id));
     let workloads = pass.workloads(release);
-    let pods: Vec<_> = pass.live(PODS).iter().filter(|pod| !pod.has_ended()).collect();
+    let pods: Vec<_> = pass.own_pods(release).into_iter().filter(|pod| !pod.has_ended()).collect();
+    let all_pods = pass.live(PODS).iter().filter(|pod| !pod.has_ended());
     // Which pods a right is for cannot be seen, so it stays while any are drained.
     if pods.iter().any(|pod| pod.is_being_deleted() && (is_right || needs(pod)))
         || workloads.iter().any(|it| is_dropped(it) && needs(it))
         || pods.iter().chain(&workloads).any(|user| is_retired(user) && needs(user))
     {
         Users::Ending
-    } else if pods.iter().chain(&workloads).any(|user| needs(user)) {
+    } else if all_pods.chain(workloads).any(needs) {
         Users::Lasting
     } else {
         Users::None
@@ -223,7 +224,7 @@ fn unmark(pass: &mut Pass<'_>, name: &ObjectName, release: &Release) -> bool {
     let live = pass.live_object(name);
     let is_left_out = pass.next.installed.as_ref().is_some_and(|it| it.precautions.left_out.contains(name.title()));
     let is_applied = !is_left_out && release.contents.has(name.title());
-    if !is_applied && live.is_some_and(|object| !object.is_foreign_to(&release.plan)) {
+    if !is_applied && live.is_some_and(|object| !object.may_be_neighbours(&release.plan)) {
         return false;
     }
     let change = if is_applied { Change::unmark } else { Change::give_up };

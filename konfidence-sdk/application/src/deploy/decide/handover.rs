@@ -1,7 +1,7 @@
 //! What has to be done to live objects before Flux is given another vector, in any direction (D78, D83, D160).
 
-use super::pass::{Awaiting, Pass};
-use super::{precautions, secrets, stores};
+use super::pass::{Awaiting, GRANT, Pass};
+use super::{ownership, precautions, secrets, stores};
 use crate::deploy::live::{Change, DEPLOYMENTS, ObjectName, SERVICES};
 use crate::deploy::record::{Precautions, Release, Way};
 use crate::object::{Kind, Object, Owner, Property};
@@ -12,6 +12,14 @@ const MAY_SERVE: [&str; 6] = ["ConfigMap", "Deployment", "Role", "RoleBinding", 
 /// Returns the precautions with which `release` can be installed now, or what that waits for.
 pub(super) fn prepare(pass: &mut Pass<'_>, release: &Release, way: Way) -> Result<Precautions, String> {
     let precautions = precautions::of(pass, release, way);
+    if release.plan.is_shared() && pass.is_blind() {
+        pass.look_again();
+        return Err(format!("the objects of the neighbours cannot be seen, because {GRANT}"));
+    }
+    if let Some(finding) = ownership::other_use_of_release(pass, release) {
+        pass.look_again();
+        return Err(format!("{} {}; {}", finding.object, finding.text, finding.remedy));
+    }
     if !pass.has_access() {
         return stores::require_the_same(pass, release).map(|()| precautions);
     }
@@ -44,8 +52,11 @@ pub(super) fn spare(pass: &mut Pass<'_>, release: &Release, precautions: &Precau
     let mut result = Ok(());
     for object in pass.live_objects(names) {
         let name = ObjectName::of(object);
+        if ownership::is_out_of_reach(pass, release, object) {
+            continue;
+        }
         // Flux would delete these two, so a refusal has to hold the release.
-        let must_stay = precautions.left_out.contains(name.title()) || object.is_foreign_to(&release.plan);
+        let must_stay = precautions.left_out.contains(name.title()) || object.may_be_neighbours(&release.plan);
         let may_serve = object.owner_in(&release.plan) == Owner::Ours
             && object.has(Property::Stateless)
             && MAY_SERVE.contains(&name.kind())

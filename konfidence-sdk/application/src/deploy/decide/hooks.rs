@@ -21,8 +21,10 @@ pub(super) fn tend(pass: &mut Pass<'_>) {
     }
     pass.look_again();
     let is_given_up = pass.view.abort().is_some() && pass.view.current() == Some(installed.id.clone());
-    let waiting =
-        pass.live(JOBS).iter().filter(|job| job.json()["spec"]["suspend"] == true && !job.is_foreign_to(&release.plan));
+    let waiting = pass
+        .live(JOBS)
+        .iter()
+        .filter(|job| job.json()["spec"]["suspend"] == true && !job.may_be_neighbours(&release.plan));
     for (job, awaited) in waiting.filter_map(|job| Some((job, job.annotation(AWAITS)?))) {
         // A hook may also run before an upgrade, and no workload has the vector's label then.
         let is_before_update = pass.all_workloads().all(|workload| vector_of(workload) != Some(&installed.id));

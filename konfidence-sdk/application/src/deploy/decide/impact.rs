@@ -83,7 +83,8 @@ pub(super) fn lets_pass(pass: &mut Pass<'_>, attempt: &Attempt, release: &Releas
     }
     let accepted = pass.view.stage.value(&ACCEPTED).filter(|it| it.vector == release.vector).map(|it| it.findings);
     let mut findings = inspection.impact.findings.clone();
-    if accepted.as_deref() != Some(Acceptance::ADOPTION) {
+    // In a shared namespace, only an acceptance of the very objects counts (D207).
+    if accepted.as_deref() != Some(Acceptance::ADOPTION) || release.plan.is_shared() {
         findings.extend(inspection.losses.iter().cloned());
     }
     if pass.way_of(release) != Way::Again {
@@ -93,6 +94,17 @@ pub(super) fn lets_pass(pass: &mut Pass<'_>, attempt: &Attempt, release: &Releas
     // The stored vectors cannot show that a user has followed a remedy, so only the live objects refuse for good.
     let mut is_refused = inspection.access == Access::Granted && findings.iter().any(|it| it.effect == Effect::Refused);
     if matches!(inspection.access, Access::Denied | Access::NotOffered) {
+        if release.plan.is_shared() {
+            let namespace = format!("Namespace {}", release.plan.namespace);
+            findings.push(Finding::new(
+                Effect::Refused,
+                &namespace,
+                "",
+                "is shared, and its objects cannot be seen",
+                GRANT,
+            ));
+            is_refused = true;
+        }
         for store in &inspection.successors {
             findings.push(Finding::new(
                 Effect::Refused,

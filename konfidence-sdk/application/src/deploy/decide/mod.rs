@@ -28,7 +28,7 @@
 //! | `waits` `impact` `install` `hooks` | what a phase waits for; whether findings stop it; what Flux is given; when hooks start |
 //! | `handover` `cleanup` `copies` | the changes of live objects before an installation, and after it; the life of a copy |
 //! | `precautions` `restarts` `migrations` `gates` | what stays as it runs; what restarts a copy; which Jobs run; what policies allow |
-//! | `stores` `secrets` `ownership` `observation` `selectors` | the order of stores; generated values; neighbours; what serves; where Services lead |
+//! | `stores` `secrets` `ownership` `namespaces` `observation` `selectors` | the order of stores; generated values; neighbours; where a vector may run; what serves; where Services lead |
 //! | `objects` | the writes that make the objects of Flux what the stored record says |
 //! | `pass` | what all rules share: the next record, the time, and the live objects |
 
@@ -41,6 +41,7 @@ mod hooks;
 mod impact;
 mod install;
 mod migrations;
+mod namespaces;
 mod objects;
 mod observation;
 mod ownership;
@@ -86,7 +87,8 @@ pub(super) fn decide(facts: &Facts<'_, Applications>) -> Plan<Applications> {
             plan(&mut pass);
             let missing = pass.missing.take();
             if !missing.is_empty() {
-                let look = Step::effect(Action::Look, Effect::Look(facts.key.clone(), missing, facts.now));
+                let look =
+                    Step::effect(Action::Look, Effect::Look(facts.key.clone(), view.place.clone(), missing, facts.now));
                 return Plan { steps: vec![look], ..Plan::default() };
             }
             draft = pass.draft;

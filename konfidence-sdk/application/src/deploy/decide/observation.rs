@@ -10,6 +10,7 @@ use crate::deploy::live::{DEPLOYMENTS, JOBS, ObjectName, PODS, SERVICES};
 use crate::deploy::progress::Progress;
 use crate::deploy::record::{Installed, Release, Supervision, Way};
 use crate::deploy::serving::{self, Expected, Live, Observation};
+use crate::format::layout::Service;
 use crate::object::{Object, Owner};
 
 /// Observes the installed vector, unless Flux waits for it.
@@ -94,15 +95,17 @@ pub(super) fn outage(pass: &Pass<'_>) -> Option<String> {
 /// Returns the workloads whose pods each Service of `release` should have.
 ///
 /// A Service that no longer selects any workload should still have them if they are there, or if a new one may be their successor.
-/// That is one without a Service, or one to which another Service has moved from the same workloads.
+/// That is one without a Service, or with one that has the earlier selector or had the earlier workloads.
 pub(super) fn backends(pass: &Pass<'_>, release: &Release, way: Way) -> BTreeMap<String, BTreeSet<String>> {
     let services = &release.plan.layout.services;
     let mut backends: BTreeMap<_, _> = services.iter().map(|(name, it)| (name.clone(), it.workloads.clone())).collect();
     let Some(active) = pass.next.active_release().filter(|_| way == Way::Forward) else { return backends };
-    let may_succeed = |title: &String, earlier: &BTreeSet<String>| {
+    let may_succeed = |title: &String, earlier: &Service| {
         let mut selecting = services.iter().filter(|(_, service)| service.workloads.contains(title)).peekable();
-        let had_same = |name| active.plan.layout.services.get(name).is_some_and(|it| !it.workloads.is_disjoint(earlier));
-        selecting.peek().is_none() || selecting.any(|(name, _)| had_same(name))
+        let before = |name| active.plan.layout.services.get(name);
+        let had_same = |name| before(name).is_some_and(|other| !other.workloads.is_disjoint(&earlier.workloads));
+        selecting.peek().is_none()
+            || selecting.any(|(name, other)| other.selector == earlier.selector || had_same(name))
     };
     let workloads =
         release.contents.objects().filter(|name| name.blank().is_workload()).map(|name| name.title().to_owned());
@@ -110,7 +113,7 @@ pub(super) fn backends(pass: &Pass<'_>, release: &Release, way: Way) -> BTreeMap
     for (name, earlier) in &active.plan.layout.services {
         let still_there: BTreeSet<_> =
             earlier.workloads.iter().filter(|title| release.contents.has(title)).cloned().collect();
-        let successors = new.iter().filter(|title| may_succeed(title, &earlier.workloads)).cloned();
+        let successors = new.iter().filter(|title| may_succeed(title, earlier)).cloned();
         let expected = if still_there.is_empty() { successors.collect() } else { still_there };
         if release.contents.has(&format!("Service {name}")) && !expected.is_empty() {
             backends.entry(name.clone()).or_insert(expected);
@@ -123,6 +126,6 @@ pub(super) fn backends(pass: &Pass<'_>, release: &Release, way: Way) -> BTreeMap
 pub(super) fn suspension(pass: &Pass<'_>) -> Option<String> {
     let suspended = pass.view.slot(Role::Application).filter(|slot| slot.is_suspended())?;
     let kind = if suspended.wanted.kind == WorkloadKind::HelmRelease { "helmrelease" } else { "kustomization" };
-    let command = format!("flux -n {} resume {kind} {}", pass.namespace(), suspended.name());
+    let command = format!("flux -n {} resume {kind} {}", pass.landscape(), suspended.name());
     Some(format!("{} is suspended; run `{command}`", suspended.title()))
 }

@@ -1,39 +1,108 @@
-//! The objects of a vector that are a neighbour's, or nobody's (D160).
+//! The objects of a vector that are a neighbour's, or nobody's (D160, D207, D208).
+
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+
+use konfidence_sdk_core::internal::first_of;
 
 use super::pass::Pass;
-use crate::deploy::record::{Contents, Release};
+use crate::deploy::live::{JOBS, ObjectName, SERVICES};
+use crate::deploy::record::{Contents, Release, Way};
 use crate::impact::{Effect, Finding, Rule, Store};
 use crate::object::{Object, Owner};
 
+/// Maximum number of objects that one finding lists.
+const MAX_LISTED: usize = 60;
+
+/// Returns the objects that `release` writes under their own names, apart from those that the stages of a cluster may share.
+fn written<'r>(release: &'r Release, contents: &'r Contents) -> impl Iterator<Item = ObjectName> + 'r {
+    let jobs = release.plan.migrations.iter().chain(release.plan.later_jobs());
+    let with_suffix: Vec<_> = jobs.map(|job| ObjectName::new(JOBS, job)).collect();
+    let passing = contents.passing.iter().filter(move |name| !with_suffix.contains(name)).cloned();
+    contents.objects().chain(passing).filter(|name| !name.blank().is_cluster_wide())
+}
+
+/// Compares the age of a live object with that of Flux's object of the application.
+fn age_beside_ours(pass: &Pass<'_>, object: &Object) -> Option<Ordering> {
+    let (_, ours) = pass.view.stored.applications().next()?;
+    Some(ours.metadata.creation_timestamp.as_ref()?.0.cmp(&object.created()?))
+}
+
+/// Returns whether an earlier release has taken an object over, although that has none of Flux's labels.
+///
+/// A hook that has not run since keeps the labels that it had. One that is younger than our first release is another's.
+fn was_taken_over(pass: &Pass<'_>, object: &Object) -> bool {
+    let title = object.title();
+    let is_older = || age_beside_ours(pass, object).is_some_and(Ordering::is_ge);
+    pass.next
+        .installed_release()
+        .is_some_and(|it| it.contents.has(&title) || (it.contents.passes(&title) && is_older()))
+}
+
 /// Returns the live objects that `release` would write, and that have another owner.
-pub(super) fn foreign<'a>(pass: &Pass<'a>, release: &Release) -> Vec<&'a Object> {
-    let mut objects = pass.live_objects(release.contents.objects().filter(|name| !name.blank().is_cluster_wide()));
-    objects.retain(|object| object.is_foreign_to(&release.plan));
+///
+/// Nobody accepts anything on a way back, so in a shared namespace that also leaves an object without an owner alone.
+pub(super) fn foreign<'a>(pass: &Pass<'a>, release: &Release, way: Way) -> Vec<&'a Object> {
+    let contents = &release.contents;
+    let is_written = |name: &ObjectName| contents.has(name.title()) || contents.config_hooks.contains(name.title());
+    let mut objects = pass.live_objects(written(release, contents).filter(is_written));
+    objects.retain(|object| {
+        let is_unknown = way.goes_back() && object.may_be_neighbours(&release.plan) && !was_taken_over(pass, object);
+        is_unknown || object.is_foreign_to(&release.plan)
+    });
     objects
+}
+
+/// Returns whether the next apply cannot delete a neighbour's object, which therefore needs no mark.
+pub(super) fn is_out_of_reach(pass: &Pass<'_>, release: &Release, object: &Object) -> bool {
+    let is_in_last_revision = || {
+        let installed = pass.next.installation().filter(|(installed, _)| installed.is_ready());
+        installed.is_none_or(|(it, release)| {
+            release.contents.has(&object.title()) && !it.precautions.foreign.contains(&object.title())
+        })
+    };
+    // Flux prunes only what has its labels, and Helm deletes all that its last revision has.
+    let is_deleted =
+        if release.plan.chart.is_some() { is_in_last_revision() } else { object.is_applied_for(pass.landscape()) };
+    release.plan.is_shared() && object.may_be_neighbours(&release.plan) && !is_deleted
+}
+
+/// Refuses a Helm release under whose name somebody has installed other objects since. The next upgrade would delete them.
+pub(super) fn other_use_of_release(pass: &Pass<'_>, release: &Release) -> Option<Finding> {
+    let name = release.helm_name().filter(|_| release.plan.is_shared())?;
+    let installed = pass.next.installed_release()?;
+    let is_added = |object: &&Object| {
+        object.helm_release() == Some(name)
+            && !object.is_applied_for(pass.landscape())
+            && [installed, release].iter().all(|it| !it.contents.has(&object.title()))
+            && age_beside_ours(pass, object) == Some(Ordering::Less)
+    };
+    let added = pass.all_workloads().chain(pass.live(SERVICES)).find(is_added)?;
+    let text = format!("also has {}, which Konfidence has not installed, and which Helm would delete", added.title());
+    let remedy = "have its owner install it under another name";
+    Some(Finding::new(Effect::Refused, &format!("Helm release {name}"), "", &text, remedy).by(Rule::ForeignObject))
 }
 
 /// Returns what a new vector with these `contents` would take from others.
 pub(super) fn findings(pass: &Pass<'_>, release: &Release, contents: &Contents) -> Vec<Finding> {
-    // The stages of one cluster may share such an object.
-    let names =
-        contents.objects().chain(contents.passing.iter().cloned()).filter(|name| !name.blank().is_cluster_wide());
-    let mut findings = Vec::new();
-    for object in pass.live_objects(names) {
+    let mut findings = on_claims_of_others(pass, release, contents);
+    findings.extend(other_use_of_release(pass, &Release { contents: contents.clone(), ..release.clone() }));
+    // In a shared namespace: the titles of what is taken over, by the Helm release that has it.
+    let mut adopted = BTreeMap::<_, Vec<String>>::new();
+    for object in pass.live_objects(written(release, contents)) {
         let title = object.title();
         // Helm puts no owner on a hook, and a first release is there to take over what runs.
         let is_expected =
             object.hook().is_some() || pass.next.installed_release().is_none_or(|it| it.contents.has(&title));
         match object.owner_in(&release.plan) {
             Owner::Foreign(owner) => {
+                let text = format!("exists, and belongs to {owner}");
                 let remedy = "give yours another name, or remove that mark if the object is yours now";
-                findings.push(Finding::new(
-                    Effect::Refused,
-                    &title,
-                    "",
-                    &format!("exists, and belongs to {owner}"),
-                    remedy,
-                ));
+                findings.push(Finding::new(Effect::Refused, &title, "", &text, remedy));
             }
+            _ if release.plan.is_shared()
+                && (object.is_applied_for(pass.landscape()) || was_taken_over(pass, object)) => {}
+            _ if release.plan.is_shared() => adopted.entry(object.helm_release()).or_default().push(title),
             Owner::Nobody if !is_expected && pass.next.active.is_some() => {
                 let text =
                     "exists, and is no part of this application; the release overwrites it, and an abort may delete it";
@@ -43,10 +112,31 @@ pub(super) fn findings(pass: &Pass<'_>, release: &Release, contents: &Contents) 
             _ => {}
         }
     }
-    let theirs = pass
-        .all_workloads()
-        .filter(|it| it.is_database() && it.is_foreign_to(&release.plan) && it.pods.replicas != Some(0));
-    for theirs in theirs.map(|database| Store::of(database, &[], None)) {
+    findings.extend(adopted.into_iter().map(|(owner, titles)| adoption(release, owner, titles)));
+    findings.into_iter().map(|finding| finding.by(Rule::ForeignObject)).collect()
+}
+
+/// Returns the finding that lists what is taken over from one `owner`, so that an approver accepts just those objects.
+fn adoption(release: &Release, owner: Option<&str>, mut titles: Vec<String>) -> Finding {
+    titles.sort();
+    let owner =
+        owner.map_or("without an owner, as after `kubectl apply`".into(), |name| format!("of the Helm release {name}"));
+    let text =
+        format!("is shared, and this release takes over objects {owner}: {}", first_of(titles, MAX_LISTED, ", "));
+    let remedy = "accept that if all of them are this application's, and otherwise give yours other names";
+    Finding::new(Effect::EndangersData, &format!("Namespace {}", release.plan.namespace), "", &text, remedy)
+}
+
+fn on_claims_of_others(pass: &Pass<'_>, release: &Release, contents: &Contents) -> Vec<Finding> {
+    let runs_for_other = |workload: &&Object| {
+        let is_adopted = contents.has(&workload.title()) && !workload.is_foreign_to(&release.plan);
+        workload.is_database()
+            && workload.may_be_neighbours(&release.plan)
+            && !is_adopted
+            && workload.pods.replicas != Some(0)
+    };
+    let mut findings = Vec::new();
+    for theirs in pass.all_workloads().filter(runs_for_other).map(|database| Store::of(database, &[], None)) {
         for ours in contents.stores.iter().filter(|ours| ours.is_database && ours.title != theirs.title) {
             let text = ours
                 .shared_claim(&theirs)
@@ -55,5 +145,5 @@ pub(super) fn findings(pass: &Pass<'_>, release: &Release, contents: &Contents) 
             findings.extend(text.map(|text| Finding::new(Effect::Refused, &ours.title, "", &text, remedy)));
         }
     }
-    findings.into_iter().map(|finding| finding.by(Rule::ForeignObject)).collect()
+    findings
 }

@@ -20,12 +20,11 @@ use konfidence_types::extension::DRAIN_PERIOD;
 
 use crate::deploy::Applications;
 use crate::deploy::live::{Access, Change, Listed, Look, ObjectName};
-use crate::deploy::live::{DAEMON_SETS, DEPLOYMENTS, PODS, SECRETS, STATEFUL_SETS};
+use crate::deploy::live::{DAEMON_SETS, DEPLOYMENTS, JOBS, PODS, SECRETS, STATEFUL_SETS};
 use crate::deploy::load::View;
 use crate::deploy::record::{Record, Release, Return, Way};
-use crate::deploy::serving::owner_of;
 use crate::deploy::steps::{self, Step};
-use crate::object::Object;
+use crate::object::{Object, Owner};
 
 /// Minimum and maximum time between two looks at live objects that something waits for. No watch reports most of them.
 const PACE: (SignedDuration, SignedDuration) = (SignedDuration::from_millis(400), SignedDuration::from_secs(2));
@@ -115,8 +114,14 @@ impl<'a> Pass<'a> {
         }
     }
 
+    /// Returns the namespace of the application's objects.
     pub(super) fn namespace(&self) -> &'a str {
-        self.draft.facts.key.namespace()
+        &self.view.place.namespace
+    }
+
+    /// Returns the namespace of the Stage and of Flux's objects.
+    pub(super) fn landscape(&self) -> &'a str {
+        &self.view.place.landscape
     }
 
     pub(super) fn event(&self, severity: Severity, reason: DeployerEvent, note: String) -> Event {
@@ -202,17 +207,45 @@ impl<'a> Pass<'a> {
 
     /// Returns the workloads that are not a neighbour's, for the stage of `release`.
     pub(super) fn workloads(&self, release: &Release) -> Vec<&'a Object> {
-        self.all_workloads().filter(|workload| !workload.is_foreign_to(&release.plan)).collect()
+        let is_adopted = |it: &Object| release.contents.has(&it.title()) && !it.is_foreign_to(&release.plan);
+        self.all_workloads()
+            .filter(|workload| !workload.may_be_neighbours(&release.plan) || is_adopted(workload))
+            .collect()
+    }
+
+    /// Returns the pods that are not a neighbour's in a shared namespace.
+    pub(super) fn own_pods(&self, release: &Release) -> Vec<&'a Object> {
+        let mut pods: Vec<_> = self.live(PODS).iter().collect();
+        if release.plan.is_shared() {
+            let runners = self.all_workloads().chain(self.live(JOBS));
+            let others: BTreeSet<_> =
+                runners.filter(|it| it.owner_in(&release.plan) != Owner::Ours).map(Object::title).collect();
+            let is_of_runner = |owner: &str| {
+                ["DaemonSet ", "Deployment ", "Job ", "StatefulSet "].iter().any(|it| owner.starts_with(it))
+            };
+            pods.retain(|pod| pod.pod_owner().is_some_and(|owner| is_of_runner(&owner) && !others.contains(&owner)));
+        }
+        pods
+    }
+
+    /// Returns whether the account may deploy to `namespace`.
+    pub(super) fn has_right_in(&self, namespace: &str) -> bool {
+        self.look(Look::Right(namespace.into())).iter().any(|review| review.status()["allowed"] == true)
     }
 
     /// Returns the pods of the workload or the Job `KIND NAME`, which need not exist any more.
     pub(super) fn pods_of(&self, title: &str) -> Vec<&'a Object> {
-        self.live(PODS).iter().filter(|pod| owner_of(pod).as_deref() == Some(title)).collect()
+        self.live(PODS).iter().filter(|pod| pod.pod_owner().as_deref() == Some(title)).collect()
     }
 
     pub(super) fn has_access(&self) -> bool {
         self.live(STATEFUL_SETS);
         self.view.survey.access == Access::Granted
+    }
+
+    /// Returns whether objects run that it cannot read.
+    pub(super) fn is_blind(&self) -> bool {
+        !self.has_access() && self.view.survey.access != Access::NothingRuns
     }
 
     /// Asks for another pass, after a tenth of the time that the present wait has lasted.
@@ -235,7 +268,7 @@ impl<'a> Pass<'a> {
         // A second write of one object would conflict with the first. It follows in the next decision.
         if self.changed.insert(change.object.clone()) {
             let event = news.map(|note| self.event(Severity::Normal, DeployerEvent::WorkloadStopped, note));
-            self.changes.push(steps::change(self.draft.facts.key, change).with_events(event));
+            self.changes.push(steps::change(self.draft.facts.key, &self.view.place, change).with_events(event));
         }
         Ok(())
     }

@@ -1,5 +1,7 @@
 //! What an installation keeps as it runs: the digest of a database, and on a way back claims and databases (D77, D90, D91).
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use super::pass::Pass;
@@ -12,9 +14,10 @@ use crate::impact::{Store, size_of};
 use crate::object::Object;
 
 pub(super) fn of(pass: &Pass<'_>, release: &Release, way: Way) -> Precautions {
-    let foreign = ownership::foreign(pass, release).into_iter().map(Object::title).collect();
+    let foreign = ownership::foreign(pass, release, way).into_iter().map(Object::title).collect();
     let mut precautions = Precautions { foreign, ..Precautions::default() };
     let running = if release.contents.stores.is_empty() { Vec::new() } else { running_stores(pass, release) };
+    precautions.last_run = last_run(pass, release, &running);
     for wanted in &release.contents.stores {
         let same = running.iter().find(|present| present.title == wanted.title);
         let Some(present) = same.or_else(|| running.iter().find(|present| wanted.shared_claim(present).is_some()))
@@ -28,6 +31,9 @@ pub(super) fn of(pass: &Pass<'_>, release: &Release, way: Way) -> Precautions {
             hold(pass, wanted, present, &mut precautions);
             continue;
         }
+        if way.goes_back() {
+            keep_last_run(wanted, present, &mut precautions);
+        }
         for image in &wanted.images {
             let kept = wanted.kept_image(image, present);
             precautions.fields.extend(kept.map(|kept| kept_field(&wanted.title, &image.pointer, kept)));
@@ -40,8 +46,39 @@ pub(super) fn of(pass: &Pass<'_>, release: &Release, way: Way) -> Precautions {
         hold_operated(pass, release, &mut precautions);
     }
     precautions.left_out.extend(precautions.foreign.clone());
-    precautions.is_delicate = !precautions.left_out.is_empty() || changes_stores(pass, release);
+    let stays_as_it_runs = !precautions.left_out.is_empty() || !precautions.held.is_empty();
+    precautions.is_delicate = stays_as_it_runs || changes_stores(pass, release);
     precautions
+}
+
+/// Returns the images that have last run on the data of each database. A release that follows a failed one may restart a
+/// database, whose pods then no longer show that (D91).
+fn last_run(pass: &Pass<'_>, release: &Release, running: &[Store]) -> BTreeMap<String, BTreeMap<String, String>> {
+    let mut all = pass.next.installed.as_ref().map(|it| it.precautions.last_run.clone()).unwrap_or_default();
+    let active = pass.next.active_release();
+    all.retain(|title, _| active.into_iter().chain([release]).any(|it| it.contents.has(title)));
+    for database in running.iter().filter(|store| store.is_database) {
+        let programs = database.images.iter().filter(|image| database.programs.contains(&image.container));
+        for image in programs.filter(|image| has_started(pass, database, &image.reference)) {
+            all.entry(database.title.clone()).or_default().insert(image.container.clone(), image.reference.clone());
+        }
+    }
+    all
+}
+
+/// Gives a database whose present image has not started the one that has run before, if that is not the one of `wanted`.
+fn keep_last_run(wanted: &Store, present: &Store, precautions: &mut Precautions) {
+    let Some(last) = precautions.last_run.get(&present.title).or(precautions.last_run.get(&wanted.title)) else {
+        return;
+    };
+    let mut as_run = present.clone();
+    for image in &mut as_run.images {
+        image.reference = last.get(&image.container).unwrap_or(&image.reference).clone();
+    }
+    for (own, kept) in wanted.changed_programs(&as_run).filter(|(_, kept)| last.contains_key(&kept.container)) {
+        precautions.held.insert(wanted.title.clone());
+        precautions.fields.push(kept_field(&wanted.title, &own.pointer, &*kept.reference));
+    }
 }
 
 fn kept_field(store: &str, pointer: &str, value: impl Into<Value>) -> KeptField {
@@ -118,7 +155,11 @@ fn running_stores(pass: &Pass<'_>, release: &Release) -> Vec<Store> {
 
 /// Returns whether an `image` of a database has run on its data. One that has only crashed has not.
 fn has_started(pass: &Pass<'_>, database: &Store, image: &str) -> bool {
-    let is_held = pass.next.installed.as_ref().is_some_and(|it| it.precautions.held.contains(&database.title));
+    // A record of an earlier release does not say what has run last.
+    let is_held = pass.next.installed.as_ref().map(|it| &it.precautions).is_some_and(|precautions| {
+        let last = precautions.last_run.get(&database.title);
+        precautions.held.contains(&database.title) && last.is_none_or(|last| last.values().any(|run| run == image))
+    });
     is_held || pass.next.is_installation_ready() || pass.pods_of(&database.title).iter().any(|pod| pod.runs(image))
 }
 

@@ -55,10 +55,11 @@ fn report(pass: &Pass<'_>, deployment: &VectorDeployment, (reason, message): Ver
 
     let mut status = deployment.status.clone().unwrap_or_default();
     status.conditions = notes.conditions;
+    status.application_namespace.clone_from(&pass.next.shared_namespace);
     status.capacity = capacity(pass, &id);
     status.displaced_by = pass.next.displaced_by.clone().filter(|_| pass.next.active.as_ref() == Some(&id));
     if let Some(release) = pass.next.releases.get(&id).filter(|_| is_deployed && status.deployment_results.is_none()) {
-        status.deployment_results = results::of(&release.plan.layout, pass.namespace());
+        status.deployment_results = results::of(&release.plan.layout, &release.plan.namespace);
     }
     if deployment.status.as_ref() == Some(&status) {
         return None;
@@ -176,7 +177,7 @@ fn outage(pass: &Pass<'_>, running: &RunningCopy) -> Option<Verdict> {
     let failure = copies::failure_of(pass, running).map(|why| format!("{why}; remove that cause"));
     let mut services = running.copy().services.iter().map(|name| running.copy().name_of(name));
     if let Some(gone) = services.find(|own| !pass.view.addresses.contains_key(own)) {
-        let namespace = pass.namespace();
+        let namespace = pass.landscape();
         let owner = name_of_copy(&running.copy().id);
         let remedy = format!("`flux -n {namespace} reconcile kustomization {owner}` restores it at once");
         return Some((Deploying, format!("Service {gone} is missing; {}", failure.unwrap_or(remedy))));

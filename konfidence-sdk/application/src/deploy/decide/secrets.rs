@@ -11,13 +11,17 @@ use super::pass::{Awaiting, Pass};
 use crate::deploy::live::{Change, ObjectName, SECRETS};
 use crate::deploy::record::Release;
 use crate::object::json::{decoded, fields, text};
-use crate::object::{GENERATED_VALUES, Object};
+use crate::object::{GENERATED_VALUES, Object, own_name};
 
 /// Number of vectors whose values are kept.
 const MAX_SAVED: usize = 10;
 
 fn key(vector: &str) -> String {
     fnv(vector, 12)
+}
+
+fn name(pass: &Pass<'_>) -> String {
+    own_name(GENERATED_VALUES, Some(pass.landscape()).filter(|landscape| *landscape != pass.namespace()))
 }
 
 fn live<'a>(pass: &Pass<'a>, name: &str) -> Option<&'a Object> {
@@ -39,7 +43,7 @@ pub(super) fn save(pass: &mut Pass<'_>) -> Awaiting {
     let secrets = active.contents.regenerated.iter().filter_map(|name| live(pass, name));
     let values: Value = secrets.map(|secret| (secret.name(), secret.json()["data"].clone())).collect();
 
-    let saved = live(pass, GENERATED_VALUES);
+    let saved = live(pass, &name(pass));
     let before = saved.map_or(&Value::Null, |saved| &saved.json()["data"]);
     let recent: Vec<_> =
         pass.next.done.iter().filter(|it| it.has_run).take(MAX_SAVED).map(|it| key(&it.vector)).collect();
@@ -47,7 +51,7 @@ pub(super) fn save(pass: &mut Pass<'_>) -> Awaiting {
         fields(before).filter(|(key, _)| recent.contains(key)).map(|(k, v)| (k.clone(), v.clone())).collect();
     data.insert(key(&active.vector), STANDARD.encode(values.to_string()).into());
     let data = Value::Object(data);
-    let new = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": GENERATED_VALUES}, "data": data});
+    let new = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name(pass)}, "data": data});
     match saved {
         _ if data == *before => Ok(()),
         Some(saved) => pass.try_change(Change::fill(saved, &data)),
@@ -61,7 +65,7 @@ pub(super) fn saved<'a>(pass: &Pass<'a>, release: &Release) -> Vec<(&'a Object, 
     if release.contents.regenerated.is_empty() {
         return Vec::new();
     }
-    let saved = live(pass, GENERATED_VALUES).and_then(|it| decoded(text(&it.json()["data"][key(&release.vector)])));
+    let saved = live(pass, &name(pass)).and_then(|it| decoded(text(&it.json()["data"][key(&release.vector)])));
     let saved: Value = saved.and_then(|saved| saved.parse().ok()).unwrap_or_default();
     let of_secret = |name: &String| Some((live(pass, name)?, saved.get(name)?.clone()));
     release
@@ -69,7 +73,7 @@ pub(super) fn saved<'a>(pass: &Pass<'a>, release: &Release) -> Vec<(&'a Object, 
         .regenerated
         .iter()
         .filter_map(of_secret)
-        .filter(|(it, _)| !it.is_foreign_to(&release.plan))
+        .filter(|(it, _)| !it.may_be_neighbours(&release.plan))
         .collect()
 }
 

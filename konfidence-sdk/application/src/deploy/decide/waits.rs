@@ -189,7 +189,7 @@ fn failing_pod(pass: &mut Pass<'_>, attempt: &Attempt) -> Option<String> {
     pass.draft.plan.wake_at(after(pass.now, PACE));
     // Times of objects have no fraction of a second.
     let is_new = |pod: &&Object| pod.created().is_some_and(|time| time.as_second() >= attempt.since.as_second());
-    failure_among(pass.live(PODS).iter().filter(is_new))
+    failure_among(pass.own_pods(pass.next.releases.get(&attempt.id)?).into_iter().filter(is_new))
 }
 
 pub(super) fn describe_failure(pass: &Pass<'_>, attempt: &Attempt, release: &Release, why: &str) -> String {

@@ -49,6 +49,7 @@ pub(super) struct Wanted {
 /// All that the objects depend on.
 pub(super) struct FluxObjects<'a> {
     pub(super) record: &'a Record,
+    /// That of the landscape.
     pub(super) namespace: &'a str,
     /// What an admin has set for the landscape: how Flux reaches the registry, and how it decrypts.
     pub(super) target: &'a DeploymentTargetSpec,
@@ -103,7 +104,7 @@ impl FluxObjects<'_> {
         spec["wait"] = Value::Null;
         spec["prune"] = false.into();
         spec["deletionPolicy"] = "Delete".into();
-        spec["patches"] = running.patches(self.namespace).into();
+        spec["patches"] = running.patches(&running.release.plan.namespace).into();
         self.wanted(Kustomization, Role::Copy, name_of_copy(&running.copy().id), running.release.digest, spec)
     }
 
@@ -151,7 +152,7 @@ impl FluxObjects<'_> {
             "timeout": go_seconds(release),
             "sourceRef": {"kind": "OCIRepository", "name": source_name(release.digest)},
             "path": part.folder(&self.record.stage),
-            "targetNamespace": self.namespace,
+            "targetNamespace": release.plan.namespace,
             "wait": true,
             "prune": true,
             "deletionPolicy": "Orphan",
@@ -261,6 +262,10 @@ impl FluxObjects<'_> {
             "postRenderStrategy": "combined",
             "postRenderers": [{"kustomize": {"patches": patches, "images": images(release, &self.unpinned(release, installed))}}],
         });
+        // Without `storageNamespace`, Flux would not find the release that it is to take over.
+        for field in ["targetNamespace", "storageNamespace"].iter().filter(|_| release.plan.is_shared()) {
+            spec[field] = release.plan.namespace.as_str().into();
+        }
         for action in ["install", "upgrade"].iter().filter(|_| !waits) {
             spec[action]["disableWait"] = true.into();
         }

@@ -6,10 +6,10 @@ use k8s_openapi::api::core::v1::Secret;
 use serde::Deserialize;
 
 use crate::config::{Config, Stage};
-use crate::deploy::live::{LiveError, LiveObjects, Look, ObjectName, SECRETS, Survey};
+use crate::deploy::live::{LiveError, LiveObjects, Look, ObjectName, Place, SECRETS, Survey};
 use crate::impact::{Effect, Finding, Rule, StoredStage, has_unknown};
-use crate::object::{Content, Object};
-use crate::preflight::{Adoption, compared_objects};
+use crate::object::{Content, Object, Owner};
+use crate::preflight::{Adoption, compared_objects, objects_of_release};
 use crate::stage::RenderedStage;
 
 const REMEDY: &str = "put into the files what should stay";
@@ -26,7 +26,8 @@ pub(super) async fn losses(
     let mut looks: BTreeSet<_> = config.map(|object| Look::Get(ObjectName::of(object))).collect();
     looks.extend(stage.is_chart().then_some(Look::List(SECRETS)));
     let mut survey = Survey::default();
-    survey.take(port, stage.namespace(), &looks).await?;
+    let place = Place::of(&wanted.plan);
+    survey.take(port, &place, &looks).await?;
 
     let mut losses = Vec::new();
     for object in compared_objects(&stage) {
@@ -35,7 +36,8 @@ pub(super) async fn losses(
         let running = survey
             .all()
             .chain(workloads.iter().copied())
-            .find(|it| it.title() == title && !it.is_applied_for(stage.namespace()));
+            .find(|it| it.title() == title && !it.is_applied_for(&place.landscape))
+            .filter(|it| !(stage.is_shared() && it.is_foreign_to(&wanted.plan)));
         let mut adoption = Adoption::default();
         if let Some(running) = running {
             adoption.compare_object(&stage, object, running);
@@ -44,7 +46,16 @@ pub(super) async fn losses(
     }
     let listed = survey.seen.get(&Look::List(SECRETS)).map_or(&[][..], |secrets| secrets).iter();
     let is_release = |secret: &&Object| secret.label("owner") == Some("helm");
-    let sources: Vec<_> = listed.clone().filter(|secret| !is_release(secret)).filter_map(typed).collect();
+    let sources: Vec<_> = if stage.is_shared() {
+        losses.extend(of_others_in_release(port, wanted, listed.clone().filter(is_release)).await?);
+        let names = wanted.plan.chart.iter().flat_map(|chart| chart.secrets.values());
+        let looks = names.map(|secret| Look::Get(ObjectName::new(SECRETS, &secret.name))).collect();
+        let mut in_landscape = Survey::default();
+        in_landscape.take(port, &Place { namespace: place.landscape.clone(), ..place }, &looks).await?;
+        in_landscape.all().filter_map(typed).collect()
+    } else {
+        listed.clone().filter(|secret| !is_release(secret)).filter_map(typed).collect()
+    };
     for release in listed.filter(is_release).filter(|secret| secret.label("status") == Some("deployed")) {
         let mut adoption = Adoption::default();
         if typed(release).is_some_and(|stored| adoption.compare_release(&stage, &stored, &sources).is_ok()) {
@@ -53,6 +64,32 @@ pub(super) async fn losses(
         }
     }
     Ok(losses)
+}
+
+/// Refuses to take over a Helm release with an object that is another's, because Helm would delete that (D207).
+async fn of_others_in_release(
+    port: &dyn LiveObjects,
+    wanted: &StoredStage,
+    revisions: impl Iterator<Item = &Object>,
+) -> Result<Option<Finding>, LiveError> {
+    let Some(chart) = &wanted.plan.chart else { return Ok(None) };
+    let own = revisions.filter(|revision| revision.label("name") == Some(&chart.release));
+    // The newest revision may have failed, and Helm then compares with the one that is deployed.
+    let own = own.filter(|revision| revision.label("status") != Some("superseded")).filter_map(typed);
+    let stored = own.flat_map(|revision| objects_of_release(&revision));
+    let dropped = stored.filter(|object| wanted.objects.iter().all(|own| own.title() != object.title()));
+    let looks = dropped.filter(|it| !it.is_cluster_wide()).map(|object| Look::Get(ObjectName::of(&object))).collect();
+    let mut survey = Survey::default();
+    survey.take(port, &Place::of(&wanted.plan), &looks).await?;
+    Ok(survey.all().find_map(|object| {
+        let Owner::Foreign(owner) = object.owner_in(&wanted.plan) else { return None };
+        let text = format!("exists, and has {}, which belongs to {owner}", object.title());
+        let release = format!("Helm release {}", chart.release);
+        Some(
+            Finding::new(Effect::Refused, &release, "", &text, "write another name into chart.release")
+                .by(Rule::ForeignObject),
+        )
+    }))
 }
 
 fn typed(secret: &Object) -> Option<Secret> {

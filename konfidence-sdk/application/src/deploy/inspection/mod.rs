@@ -5,6 +5,7 @@
 
 mod adoption;
 mod findings;
+mod selectors;
 mod trial;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +20,8 @@ use konfidence_types::delivery::DeliveredStage;
 use konfidence_types::deployer::COPY_LABEL;
 
 use super::live::{
-    Access, CLAIMS, DAEMON_SETS, DEPLOYMENTS, LiveError, LiveObjects, Look, ObjectName, SERVICES, STATEFUL_SETS, Survey,
+    Access, CLAIMS, DAEMON_SETS, DEPLOYMENTS, LiveError, LiveObjects, Look, ObjectName, Place, SERVICES, STATEFUL_SETS,
+    Survey,
 };
 use super::record::{Contents, Release, id_of_copy};
 use crate::format::{self, Pin, StagePlan};
@@ -108,7 +110,7 @@ impl Inspect {
         let mut survey = Survey::default();
         let looks = [CLAIMS, DAEMON_SETS, DEPLOYMENTS, SERVICES, STATEFUL_SETS].map(Look::List);
         match port {
-            Some(port) => survey.take(port, self.stage.namespace(), &looks.into()).await?,
+            Some(port) => survey.take(port, &Place::of(&self.wanted.plan), &looks.into()).await?,
             None => survey.access = Access::NotOffered,
         }
         Ok(survey)
@@ -145,6 +147,7 @@ impl Inspect {
                 .any(|known| known.object == finding.object && known.effect <= finding.effect && !known.is_waived)
         };
         let mut news: Vec<_> = tried.findings.into_iter().filter(is_news).collect();
+        news.extend(selectors::findings(survey, &live, running, wanted, self.direction));
         waive(&mut news, &wanted.objects);
         inspection.impact = Impact::from_findings([findings, news].concat());
         inspection.of_helm = tried.of_helm;
@@ -171,8 +174,9 @@ pub(super) fn belongs_to(object: &Object, all: &[&Object], plan: &StagePlan, con
     }
     match object.owner_in(plan) {
         Owner::Ours => return true,
-        Owner::Foreign(_) => return false,
-        Owner::Nobody => {}
+        Owner::Nobody if !plan.is_shared() => {}
+        // No acceptance stops a store that may be a neighbour's (D208).
+        Owner::Nobody | Owner::Foreign(_) => return false,
     }
     object.is_database() && {
         let foreign = Store::of(object, all, None);

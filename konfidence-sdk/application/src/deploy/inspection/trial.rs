@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::{StreamExt, stream};
 use serde_json::Value;
 
-use crate::deploy::live::{LiveError, LiveObjects, LiveVerb, ObjectName};
+use crate::deploy::live::{LiveError, LiveObjects, LiveVerb, ObjectName, Place};
 use crate::impact::{Direction, Effect, Finding, IS_FIXED, Rule, StoredStage, has_unknown};
 use crate::object::{Kind, Object};
 
@@ -46,7 +46,7 @@ pub(super) async fn run(
     let mut requests = Vec::new();
     for object in &triable {
         let mut request =
-            ObjectName::of(object).request(&wanted.plan.namespace, LiveVerb::Try(as_applied(object, live), manager));
+            ObjectName::of(object).request(&Place::of(&wanted.plan), LiveVerb::Try(as_applied(object, live), manager));
         request.is_cluster_wide = object.is_cluster_wide();
         requests.push(async move { port.send(&request).await });
     }
@@ -77,7 +77,7 @@ pub(super) async fn is_simulated(port: &dyn LiveObjects, stages: &[&StoredStage]
     let probe = runners.filter(|(_, it)| it.is_workload() || it.is(Kind::Job)).min_by_key(|(_, it)| it.is(Kind::Job));
     let Some((running, workload)) = probe.filter(|_| !live.iter().any(|it| it.is_workload())) else { return false };
     let verb = LiveVerb::Try(workload.json().clone(), "kustomize-controller");
-    let answer = port.send(&ObjectName::of(workload).request(&running.plan.namespace, verb)).await;
+    let answer = port.send(&ObjectName::of(workload).request(&Place::of(&running.plan), verb)).await;
     answer.is_err_and(|error| error.code == NOT_STORED)
 }
 

@@ -4,7 +4,7 @@ use konfidence_sdk_core::internal::stages::EXPECTS_PODS;
 use konfidence_types::delivery::label::DEPLOYMENT_NAME;
 use serde_json::{Value, json};
 
-use super::{LiveRequest, LiveVerb, ObjectName};
+use super::{LiveRequest, LiveVerb, ObjectName, Place};
 use crate::object::json::{fields, items, text, unite};
 use crate::object::{KEPT_BY_US, Object, SPARED, STOPPED};
 
@@ -175,8 +175,8 @@ impl Change {
         Self::patch("take over", object, json!({"metadata": {"managedFields": entries}}))
     }
 
-    pub(in crate::deploy) fn request(&self, namespace: &str) -> LiveRequest {
-        self.object.request(namespace, self.verb.clone())
+    pub(in crate::deploy) fn request(&self, place: &Place) -> LiveRequest {
+        self.object.request(place, self.verb.clone())
     }
 
     /// Identifies it among the writes that the server has refused.

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 pub(super) use self::change::Change;
+pub(super) use self::port::Place;
 pub use self::port::{LiveError, LiveObjects, LiveRequest, LiveVerb};
 use crate::object::json::items;
 use crate::object::{Object, Property};
@@ -28,6 +29,7 @@ pub(super) const DAEMON_SETS: Listed = ("apps/v1", "DaemonSet");
 pub(super) const DEPLOYMENTS: Listed = ("apps/v1", "Deployment");
 pub(super) const JOBS: Listed = ("batch/v1", "Job");
 pub(super) const PODS: Listed = ("v1", "Pod");
+const REVIEWS: Listed = ("authorization.k8s.io/v1", "SelfSubjectAccessReview");
 pub(super) const SECRETS: Listed = ("v1", "Secret");
 pub(super) const SERVICES: Listed = ("v1", "Service");
 pub(super) const STATEFUL_SETS: Listed = ("apps/v1", "StatefulSet");
@@ -44,6 +46,8 @@ pub enum Look {
     /// All objects of the kind of this name, whose own name is empty.
     ListOf(ObjectName),
     Get(ObjectName),
+    /// The review of whether the account may deploy to this namespace. It sends no request there (D204).
+    Right(String),
 }
 
 /// Whether the objects can be read.
@@ -109,9 +113,9 @@ impl ObjectName {
         self.blank().has(property)
     }
 
-    pub(super) fn request(&self, namespace: &str, verb: LiveVerb) -> LiveRequest {
+    pub(super) fn request(&self, place: &Place, verb: LiveVerb) -> LiveRequest {
         let blank = self.blank();
-        let mut request = LiveRequest::new(namespace, blank.resource(), self.name(), verb);
+        let mut request = LiveRequest::new(place, blank.resource(), self.name(), verb);
         request.is_cluster_wide = blank.is_cluster_wide();
         request
     }
@@ -131,15 +135,15 @@ impl Survey {
     pub(super) async fn take(
         &mut self,
         port: &dyn LiveObjects,
-        namespace: &str,
+        place: &Place,
         looks: &BTreeSet<Look>,
     ) -> Result<(), LiveError> {
-        let requests: Vec<_> = looks.iter().map(|look| request(look, namespace)).collect();
+        let requests: Vec<_> = looks.iter().map(|look| request(look, place)).collect();
         let answers = join_all(requests.iter().map(|request| port.send(request))).await;
         for ((look, request), answer) in looks.iter().zip(&requests).zip(answers) {
             let found = match (look, answer) {
                 (Look::List(_) | Look::ListOf(_), Ok(list)) => items(&list["items"]).to_vec(),
-                (Look::Get(_), Ok(object)) => vec![object],
+                (Look::Get(_) | Look::Right(_), Ok(object)) => vec![object],
                 (_, Err(error)) if !matches!(error.code, 403 | 404) => return Err(error),
                 (Look::List(listed), Err(error)) => {
                     if error.code == 403 && self.access == Access::Granted {
@@ -150,7 +154,7 @@ impl Survey {
                     Vec::new()
                 }
                 // What the account may not read, Flux cannot have applied.
-                (Look::Get(_) | Look::ListOf(_), Err(_)) => Vec::new(),
+                (Look::Get(_) | Look::ListOf(_) | Look::Right(_), Err(_)) => Vec::new(),
             };
             let objects = found.into_iter().map(|mut object| {
                 // The items of a list lack their type.
@@ -168,10 +172,17 @@ impl Survey {
     }
 }
 
-fn request(look: &Look, namespace: &str) -> LiveRequest {
+fn request(look: &Look, place: &Place) -> LiveRequest {
     match look {
-        Look::List(listed) => ObjectName::new(*listed, "").request(namespace, LiveVerb::List),
-        Look::ListOf(kind) => kind.request(namespace, LiveVerb::List),
-        Look::Get(name) => name.request(namespace, LiveVerb::Get),
+        Look::List(listed) => ObjectName::new(*listed, "").request(place, LiveVerb::List),
+        Look::ListOf(kind) => kind.request(place, LiveVerb::List),
+        Look::Get(name) => name.request(place, LiveVerb::Get),
+        Look::Right(namespace) => {
+            let right = json!({"namespace": namespace, "verb": "create", "resource": "services"});
+            let review = json!({"apiVersion": REVIEWS.0, "kind": REVIEWS.1, "spec": {"resourceAttributes": right}});
+            let mut request = ObjectName::new(REVIEWS, "").request(place, LiveVerb::Review(review));
+            request.is_cluster_wide = true;
+            request
+        }
     }
 }

@@ -6,7 +6,9 @@ use futures::future::BoxFuture;
 use kube::core::ApiResource;
 use serde_json::Value;
 
-/// An API server, to which each request is sent as the service account `konfidence-deployer` of the request's namespace.
+use crate::format::StagePlan;
+
+/// An API server, to which each request is sent as the service account `konfidence-deployer` of the request's landscape.
 ///
 /// Konfidence's controllers impersonate that account. Without this port, a release is judged by the stored vectors alone.
 pub trait LiveObjects: Debug + Send + Sync {
@@ -14,12 +16,27 @@ pub trait LiveObjects: Debug + Send + Sync {
     fn send<'a>(&'a self, request: &'a LiveRequest) -> BoxFuture<'a, Result<Value, LiveError>>;
 }
 
+/// Where the objects of a stage are, and where the account is that reads them.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Place {
+    pub(in crate::deploy) landscape: String,
+    pub(in crate::deploy) namespace: String,
+}
+
+impl Place {
+    pub(in crate::deploy) fn of(plan: &StagePlan) -> Self {
+        Self { landscape: plan.landscape().into(), namespace: plan.namespace.clone() }
+    }
+}
+
 /// A request about one object, or about all of a kind.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct LiveRequest {
-    /// That of the account, and of the object unless that has none.
+    /// That of the object, unless that has none.
     pub namespace: String,
+    /// That of the account. It is the same, unless the application shares its namespace.
+    pub landscape_namespace: String,
     /// Whether the kind has no namespace.
     pub is_cluster_wide: bool,
     /// The kind.
@@ -46,6 +63,8 @@ pub enum LiveVerb {
     Apply(Value, &'static str),
     /// Does the same with force, and as a dry run.
     Try(Value, &'static str),
+    /// Creates this `SelfSubjectAccessReview`, which stores nothing.
+    Review(Value),
 }
 
 /// A refusal of the server, or the lack of an answer.
@@ -62,8 +81,9 @@ pub struct LiveError {
 }
 
 impl LiveRequest {
-    pub(crate) fn new(namespace: &str, resource: ApiResource, name: &str, verb: LiveVerb) -> Self {
-        Self { namespace: namespace.into(), is_cluster_wide: false, resource, name: name.into(), verb }
+    pub(super) fn new(place: &Place, resource: ApiResource, name: &str, verb: LiveVerb) -> Self {
+        let Place { landscape: landscape_namespace, namespace } = place.clone();
+        Self { namespace, landscape_namespace, is_cluster_wide: false, resource, name: name.into(), verb }
     }
 }
 

@@ -138,6 +138,11 @@ impl Contents {
         ObjectName::titled(self.objects.get(title).map_or("", String::as_str), title)
     }
 
+    /// Returns whether it has a Job or a hook with this title.
+    pub(in crate::deploy) fn passes(&self, title: &str) -> bool {
+        self.passing.iter().any(|name| name.title() == title)
+    }
+
     /// Returns whether it has this object, in any API version.
     pub(in crate::deploy) fn has(&self, title: &str) -> bool {
         self.objects.contains_key(title) || self.store(title).is_some()
@@ -209,7 +214,9 @@ fn checksummed(stage: &StoredStage, installed: &[&Object]) -> BTreeMap<String, B
         if !sources.is_empty() && has_unknown(&deployment.json()["spec"]["template"]["metadata"]["annotations"]) {
             // A source may have changed before the copy started, and reach its config only later.
             let config = installed.iter().filter(|config| deployment.uses(config) && has_unknown(config.json()));
-            let watched = config.map(|config| ObjectName::of(config)).chain(sources.iter().cloned());
+            // Those of a stage that shares its namespace are in the landscape, where no look reaches them.
+            let sources = sources.iter().filter(|_| !stage.plan.is_shared()).cloned();
+            let watched = config.map(|config| ObjectName::of(config)).chain(sources);
             all.insert(deployment.name().to_owned(), watched.collect());
         }
     }

@@ -86,6 +86,9 @@ pub(in crate::deploy) struct Precautions {
     /// The hash with which each of those runs that is an operator's database.
     pub(in crate::deploy) operated: BTreeMap<String, String>,
     pub(in crate::deploy) fields: Vec<KeptField>,
+    /// The images that have last run on the data of each database, by its title and their containers' names.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(in crate::deploy) last_run: BTreeMap<String, BTreeMap<String, String>>,
     /// Whether a store or a claim changes. Helm's own rollback would then take back what has to stay.
     pub(in crate::deploy) is_delicate: bool,
 }

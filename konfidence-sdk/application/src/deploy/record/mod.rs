@@ -47,6 +47,9 @@ const MAX_REMEMBERED: usize = 100;
 pub(super) struct Record {
     /// The one Stage of the landscape.
     pub(super) stage: String,
+    /// The other namespace in which the application runs, once the account has proved its right there (D204).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) shared_namespace: Option<String>,
     /// Whether that Stage is gone, and has been told what stays.
     pub(super) is_left: bool,
     /// What the other fields name, by vector id.
