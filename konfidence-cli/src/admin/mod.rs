@@ -8,6 +8,7 @@ mod existing;
 mod flux;
 mod install;
 mod login;
+mod namespaces;
 mod setup;
 mod undo;
 mod values;

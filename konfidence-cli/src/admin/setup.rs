@@ -15,7 +15,7 @@ use kube::core::GroupVersionKind;
 use serde_json::json;
 
 use super::login::{self, Login};
-use super::{applying, ask, require_rights};
+use super::{applying, ask, namespaces, require_rights};
 use crate::application::{ConfigFile, render};
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
@@ -96,6 +96,7 @@ impl Setup {
             live.iter().try_for_each(|live| require_own_namespace(namespace, live, &file.config))?;
             fit_pod_security(namespace, live.as_ref(), &file.config, &stages);
         }
+        namespaces::check(&cluster, &file.config, &objects, &stages, &new).await?;
         let (login, lacking) = self.login(&cluster, &file.config, &objects).await?;
         try_all(&cluster, &objects, &kinds, &new).await?;
 

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
-use konfidence_sdk::application::RenderedStage;
+use konfidence_sdk::application::{Object, RenderedStage};
 use kube::api::{ListParams, LogParams};
 use kube::{Api, ResourceExt};
+use serde_json::json;
 
 use crate::cluster::Cluster;
 use crate::format::complain;
@@ -19,7 +20,7 @@ const MAX_BYTES: i64 = 8192;
 
 /// The pods of one stage while a vector is on its way there.
 pub(super) struct Crashes<'a> {
-    stage: &'a str,
+    stage: &'a RenderedStage,
     /// `None`: the caller may not list them, or they are in another cluster.
     pods: Option<Api<Pod>>,
     /// The uids of the pods that were there before.
@@ -40,7 +41,7 @@ impl<'a> Crashes<'a> {
         };
         let earlier = listed.iter().flatten().filter_map(ResourceExt::uid).collect();
         Self {
-            stage: stage.name(),
+            stage,
             pods: pods.filter(|_| listed.is_some()),
             earlier,
             shown: BTreeSet::new(),
@@ -56,7 +57,8 @@ impl<'a> Crashes<'a> {
         self.listed = now;
         let listed = pods.list(&ListParams::default()).await.map(|list| list.items).unwrap_or_default();
         let is_new = |pod: &&Pod| {
-            pod.metadata.deletion_timestamp.is_none() && pod.uid().is_some_and(|uid| !self.earlier.contains(&uid))
+            let is_young = pod.uid().is_some_and(|uid| !self.earlier.contains(&uid));
+            is_young && pod.metadata.deletion_timestamp.is_none() && self.stage.has_pod(&Object::new(json!(pod), ""))
         };
         for (pod, status) in listed.iter().filter(is_new).filter_map(|pod| Some((pod.name_any(), pod.status.as_ref()?)))
         {
@@ -79,7 +81,8 @@ impl<'a> Crashes<'a> {
                 let end = if log.trim().is_empty() { "is empty" } else { "ends with:" };
                 complain(format!(
                     "{}: container {} of pod {pod} has exited with the code {code}, and its log {end}",
-                    self.stage, key.0
+                    self.stage.name(),
+                    key.0
                 ));
                 // The bar keeps a CI system from taking a line for a command.
                 log.lines().for_each(|line| complain(format!("  | {line}")));

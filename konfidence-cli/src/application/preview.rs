@@ -63,6 +63,8 @@ impl Preview {
                 "{name} has no vector that runs side by side: write `sideBySide` in konfidence.yaml, and push"
             )));
         };
+        let shared = deployment.status.as_ref().and_then(|status| status.application_namespace.clone());
+        let namespace = shared.unwrap_or(namespace);
         let report = deployment.condition(VECTOR_DEPLOYED).filter(|it| it.status != "True").map(|it| &it.message);
         let Some(results) = deployment.status.as_ref().and_then(|it| it.deployment_results.as_ref()) else {
             let why = report.map_or("it has no Service", String::as_str);

@@ -31,7 +31,7 @@ pub(super) async fn require_right_to_replace(
 ) -> Result<(), Failure> {
     let Some((other, _)) = cluster.pushes().rollout_before(stage, vector).await? else { return Ok(()) };
     let name = stage.name();
-    let namespace = stage.namespace();
+    let namespace = stage.landscape_namespace();
     if may(cluster, "patch", &ApiResource::erase::<Stage>(&()), namespace, Some(name)).await? {
         return Ok(());
     }

@@ -95,6 +95,9 @@ impl Detach {
             return self.print_data(&place, &[], &[]);
         }
         self.supply(&mut installation, name).await?;
+        // Only now does it know which names it needs back.
+        installation.check().map_err(|why| Failure::Refused(why.into()))?;
+        let namespace = installation.application_namespace().to_owned();
 
         let notes = installation.notes();
         let steps = installation.steps();

@@ -98,7 +98,7 @@ pub(super) async fn application(
     let name = name_of(agent);
     let mut findings = Vec::new();
     for stage in stages.iter().filter(|it| it.cluster() == Some(name)) {
-        let namespace = stage.namespace();
+        let namespace = stage.landscape_namespace();
         if !flag(agent, "--namespaces").any(|it| it == namespace) {
             let remedy = format!(
                 "run `konfidence cluster join {name} --landscape` on the hub, and upgrade the agent with the new values"
@@ -114,9 +114,10 @@ pub(super) async fn application(
             findings.extend(found.into_iter().chain(handover.map(|handover| handover.finding)));
             findings.extend(preflight::secret_values(cluster, stage).await?);
             findings.extend(logins.of_controllers(installation, namespace).await);
-            findings.extend([logins.of_flux(installation, stage).await, preflight::excess(cluster, namespace).await]);
+            findings.extend([logins.of_flux(installation, stage).await, preflight::excess(cluster, stage).await]);
             findings.extend(preflight::exposure(cluster, stage).await);
             findings.extend(installation.impersonation(cluster, stage).await);
+            findings.extend(installation.egress(cluster, stage).await);
         }
     }
     if stages.iter().all(|it| it.cluster() != Some(name)) {

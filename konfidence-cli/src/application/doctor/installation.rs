@@ -4,6 +4,7 @@ use jiff::SignedDuration;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::PodSpec;
+use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::application::RenderedStage;
 use kube::api::{ApiResource, ListParams};
@@ -64,6 +65,29 @@ impl Installation {
         let account = pod(controllers)?.service_account_name.as_deref()?;
         let release = controllers.labels().get("app.kubernetes.io/instance")?;
         Some(preflight::impersonation(cluster, stage, (&home, account), &format!("{home}/{release}")).await)
+    }
+
+    /// Notes if Konfidence's network policies keep its checks from the Services of a stage in a shared namespace (D206).
+    pub(super) async fn egress(&self, cluster: &Cluster, stage: &RenderedStage) -> Option<Finding> {
+        let home = self.controllers().filter(|_| stage.is_shared())?.namespace()?;
+        let ours = ListParams::default().labels("app.kubernetes.io/name=konfidence");
+        let policies = Api::<NetworkPolicy>::namespaced(cluster.client.clone(), &home).list(&ours).await.ok()?;
+        let rules: Vec<_> = policies.into_iter().filter_map(|policy| policy.spec?.egress).flatten().collect();
+        let peers = rules.iter().flat_map(|rule| rule.to.iter().flatten());
+        let requirements =
+            peers.filter_map(|peer| peer.namespace_selector.as_ref()?.match_expressions.as_ref()).flatten();
+        let mut named: Vec<_> =
+            requirements.filter_map(|it| it.values.as_ref()).flatten().map(String::as_str).collect();
+        let allows_all = rules.is_empty() || rules.iter().any(|rule| rule.to.is_none() && rule.ports.is_none());
+        if allows_all || named.contains(&stage.namespace()) {
+            return None;
+        }
+        named.push(stage.namespace());
+        let command =
+            format!("konfidence install --set 'domains.application.sharedNamespaces={{{}}}'", named.join(","));
+        let lack =
+            format!("Konfidence's NetworkPolicy keeps checks from calling the Services in {}", stage.namespace());
+        Some(Finding::new(State::Note, format!("{lack}: if a policy has such a check, run `{command}`")))
     }
 
     /// Returns whether the cluster is known to run no part of Konfidence.

@@ -84,7 +84,7 @@ impl Check<'_> {
     }
 
     pub(super) async fn of_flux(&self, installation: &Installation, stage: &RenderedStage) -> Finding {
-        let namespace = stage.namespace();
+        let namespace = stage.landscape_namespace();
         if let Some(login) = self.identity {
             return Self::of_identity(login, installation, namespace);
         }

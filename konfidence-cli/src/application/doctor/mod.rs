@@ -145,9 +145,10 @@ impl Doctor {
             }
             // That server allows everything to everyone.
             if exists && !installation.is_embedded {
-                findings.push(preflight::excess(cluster, stage.namespace()).await);
+                findings.push(preflight::excess(cluster, stage).await);
                 findings.extend(preflight::exposure(cluster, stage).await);
                 findings.extend(installation.impersonation(cluster, stage).await);
+                findings.extend(installation.egress(cluster, stage).await);
             }
         }
         Ok(findings)
@@ -173,7 +174,7 @@ fn report(findings: &[Finding], output: Option<ObjectFormat>) -> Result<(), Fail
 /// Checks that the controllers have taken the Stage on, and that its secret values exist.
 async fn landscape(cluster: &Cluster, stage: &RenderedStage) -> Result<Vec<Finding>, Failure> {
     let name = stage.name();
-    let namespace = stage.namespace();
+    let namespace = stage.landscape_namespace();
     let stored = get(cluster, &ApiResource::erase::<Stage>(&()), namespace, name).await?;
     let is_in_place =
         stored.is_some_and(|it| items(&it.data["status"]["conditions"]).iter().any(|it| it["type"] == IN_PLACE));

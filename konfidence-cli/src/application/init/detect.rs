@@ -157,7 +157,13 @@ impl Init {
             let or = self.side_by_side.as_ref().map(|_| format!(", or write --side-by-side={missing}"));
             return Err(Failure::Usage(format!("{missing} does not exist: {remedy}{}", or.unwrap_or_default())));
         }
-        let for_stages = self.namespace.iter().chain(&self.overlay).chain(&self.cluster).chain(&self.host);
+        let for_stages = self
+            .namespace
+            .iter()
+            .chain(&self.shared_namespace)
+            .chain(&self.overlay)
+            .chain(&self.cluster)
+            .chain(&self.host);
         let mut named: Vec<_> = for_stages.map(|(stage, _)| stage.as_str()).collect();
         let perhaps_for_stages = self.values.iter().filter(|file| !Path::new(file).exists()).chain(&self.gateway);
         named.extend(perhaps_for_stages.chain(&self.installation).filter_map(|text| Some(text.split_once('=')?.0)));
@@ -170,7 +176,7 @@ impl Init {
     /// Returns the entry of a stage. `chart` and `overlays` are the folders in which its own files are looked for.
     fn stage(&self, name: &str, release: &str, chart: Option<&Path>, overlays: Option<&Path>) -> Stage {
         let mut stage = Stage::default();
-        stage.namespace = given_for(name, &self.namespace);
+        stage.namespace = given_for(name, &self.shared_namespace).or_else(|| given_for(name, &self.namespace));
         stage.cluster = given_for(name, &self.cluster);
         stage.installation = self.installation.iter().rev().find_map(|text| value_for(name, text)).map(str::to_owned);
         stage.path = Paths::of(all_for(name, &self.overlay)).or_else(|| Paths::of(find_paths(overlays?, name)));
@@ -204,7 +210,7 @@ impl Init {
         [common, own].concat()
     }
 
-    /// An application often runs in the namespace of its own name, which the project cannot share.
+    /// Gives the project and the landscapes namespaces of their own. An application often runs in the namespace of its name.
     fn make_room_for_project(&self, config: &mut Config) {
         if self.project.is_none() && config.stages.iter().any(|(_, it)| it.namespace.as_ref() == Some(&config.project))
         {
@@ -213,5 +219,7 @@ impl Init {
             }
             config.project.push_str("-releases");
         }
+        let shared: Vec<_> = self.shared_namespace.iter().map(|(stage, _)| stage.as_str()).collect();
+        setup::propose_landscapes(config, &shared);
     }
 }

@@ -55,6 +55,10 @@ pub(crate) struct Init {
     #[arg(long, value_name = "STAGE=NAME", value_parser = for_stage)]
     namespace: Vec<(String, String)>,
 
+    /// The same for a namespace in which other applications run too; may be repeated [default: `default` is shared, and so is a
+    /// name that several clusters have]
+    #[arg(long, value_name = "STAGE=NAME", value_parser = for_stage)]
+    shared_namespace: Vec<(String, String)>,
     /// The cluster of a stage, whose agent runs it; may be repeated [default: that of Konfidence's controllers]
     #[arg(long, value_name = "STAGE=NAME", value_parser = for_stage)]
     cluster: Vec<(String, String)>,
@@ -145,7 +149,7 @@ pub(crate) struct Init {
     ca_file: Option<PathBuf>,
 
     /// Write only setup.yaml again, from the present konfidence.yaml, as after a new stage or a new kind of object; --ci and --pusher add to that file
-    #[arg(long, conflicts_with_all = ["paths", "registry", "stages", "project", "namespace", "cluster", "installation", "overlay", "release", "values", "set", "set_string", "secret", "migration", "side_by_side", "gateway", "repo", "chart_version", "host", "sops_secret", "cluster_objects", "registry_provider"])]
+    #[arg(long, conflicts_with_all = ["paths", "registry", "stages", "project", "namespace", "shared_namespace", "cluster", "installation", "overlay", "release", "values", "set", "set_string", "secret", "migration", "side_by_side", "gateway", "repo", "chart_version", "host", "sops_secret", "cluster_objects", "registry_provider"])]
     setup_only: bool,
 
     /// Replace files that exist

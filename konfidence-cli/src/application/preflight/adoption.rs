@@ -28,6 +28,7 @@ const ONE_SET_UP: jiff::SignedDuration = jiff::SignedDuration::from_secs(10);
 pub(in crate::application) struct Handover {
     pub(in crate::application) finding: Finding,
     stage: String,
+    /// That of the Stage.
     namespace: String,
     adoption: Adoption,
 }
@@ -41,12 +42,20 @@ impl Handover {
             Some(_) => ApiResource::erase::<HelmRelease>(&()),
             None => ApiResource::erase::<Kustomization>(&()),
         };
-        if get(cluster, &kind, namespace, APPLICATION_OBJECT).await.is_ok_and(|found| found.is_some()) {
+        if get(cluster, &kind, stage.landscape_namespace(), APPLICATION_OBJECT).await.is_ok_and(|found| found.is_some())
+        {
             return None;
         }
         let mut adoption = Adoption::default();
         let compared = compare(&mut adoption, cluster, stage).await;
-        let finding = if compared.is_err() && was_created_for(cluster, stage).await == Some(true) {
+        // Until an approver has accepted the adoption, those workloads may be a neighbour's. The deployer then holds the counts.
+        adoption.replica_counts.retain(|_| !stage.is_shared());
+        let finding = if compared.is_err() && stage.is_shared() {
+            let text = format!(
+                "{namespace} cannot be read from here, so the cluster of stage {name} compares what runs there"
+            );
+            Finding::new(State::Note, text)
+        } else if compared.is_err() && was_created_for(cluster, stage).await == Some(true) {
             let text = format!(
                 "{namespace} cannot be read from here; it is as new as stage {name}, whose cluster compares it"
             );
@@ -63,7 +72,7 @@ impl Handover {
                 format!("the first release of stage {name} would harm what runs in {namespace}: {losses}; {SKIP}");
             Finding::new(State::Missing, text)
         };
-        Some(Self { finding, stage: name.into(), namespace: namespace.into(), adoption })
+        Some(Self { finding, stage: name.into(), namespace: stage.landscape_namespace().into(), adoption })
     }
 
     /// Makes the two writes that let the first release leave the installation as it is. It also works without them.
@@ -76,7 +85,7 @@ impl Handover {
                 api(&ApiResource::erase::<Stage>(&())).patch(&self.stage, &PatchParams::default(), &mark).await
             {
                 let why = cluster.failure(error);
-                complain(format!("warning: the stores in {namespace} will restart with pinned images: {why}"));
+                complain(format!("warning: the stores of stage {} will restart with pinned images: {why}", self.stage));
             }
         }
         // The autoscaler takes the count from this manager when it next scales.
@@ -144,6 +153,7 @@ async fn compare(adoption: &mut Adoption, cluster: &Cluster, stage: &RenderedSta
     if releases.is_empty() {
         return Ok(());
     }
+    let secrets = Api::<Secret>::namespaced(cluster.client.clone(), stage.landscape_namespace());
     let sources = try_join_all(chart.secrets.values().map(|source| secrets.get_opt(&source.name))).await;
     let sources: Vec<_> = sources.map_err(|error| cluster.failure(error))?.into_iter().flatten().collect();
     for release in &releases {

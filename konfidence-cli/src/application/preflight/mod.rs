@@ -158,7 +158,7 @@ pub(super) async fn project(cluster: &Cluster) -> Result<Finding, Failure> {
 /// Checks one stage. Until its first release, it also compares what runs there with what is to run.
 pub(super) async fn examine(cluster: &Cluster, stage: &RenderedStage) -> (Vec<Finding>, Option<Handover>) {
     let name = stage.name();
-    let namespace = stage.namespace();
+    let namespace = stage.landscape_namespace();
     let project = &cluster.namespace;
     let namespaces = ApiResource::erase::<Namespace>(&());
     let stages = ApiResource::erase::<Stage>(&());
@@ -182,6 +182,7 @@ pub(super) async fn examine(cluster: &Cluster, stage: &RenderedStage) -> (Vec<Fi
         Ok((_, None)) => {
             format!("there is no Stage {name} in {namespace}: run `konfidence init --setup-only`, and {APPLY_SETUP}")
         }
+        Ok(_) if let Some(lack) = other_namespace(cluster, stage).await => lack,
         Ok((_, Some(ref found))) if let Some(host) = lacking_host(stage, found) => {
             format!(
                 "Stage {name} lacks the host {host} of its route: run `konfidence init --setup-only`, and {APPLY_SETUP}"
@@ -193,6 +194,21 @@ pub(super) async fn examine(cluster: &Cluster, stage: &RenderedStage) -> (Vec<Fi
         Ok((_, Some(found))) => return in_namespace(cluster, stage, !found.data["status"]["active"].is_null()).await,
     };
     (vec![Finding::new(State::Missing, lack)], None)
+}
+
+/// Returns the lack if the DeploymentTarget of a stage that shares its namespace names another one (D205).
+async fn other_namespace(cluster: &Cluster, stage: &RenderedStage) -> Option<String> {
+    let landscape = Some(stage.landscape_namespace()).filter(|_| stage.is_shared())?;
+    let target = get(cluster, &ApiResource::erase::<DeploymentTarget>(&()), landscape, TEMPLATE).await.ok()??;
+    let present = target.data["spec"]["applicationNamespace"].as_str().unwrap_or(landscape);
+    (present != stage.namespace()).then(|| {
+        let (name, project) = (stage.name(), &cluster.namespace);
+        format!(
+            "stage {name} runs in {present}, which cannot become {}: restore it in konfidence.yaml, or to move the stage run \
+             `konfidence detach stage/{name} -n {project}` first",
+            stage.namespace()
+        )
+    })
 }
 
 /// Checks what the namespace of a stage needs in the cluster in which it runs.
@@ -242,7 +258,14 @@ async fn namespace_of(cluster: &Cluster, stage: &RenderedStage) -> Option<serde_
 async fn of_namespace(cluster: &Cluster, stage: &RenderedStage) -> Vec<Finding> {
     let Some(namespace) = namespace_of(cluster, stage).await else { return Vec::new() };
     let setting_up = format!("run `konfidence init --setup-only`, and {}", apply_setup(stage));
-    let refused = refusals(stage, &namespace, &setting_up).into_iter().map(|why| Finding::new(State::Missing, why));
+    let mut refused = refusals(stage, &namespace, &setting_up);
+    if stage.is_shared()
+        && let Ok(Some(landscape)) =
+            get(cluster, &ApiResource::erase::<Namespace>(&()), "", stage.landscape_namespace()).await
+    {
+        refused.extend(refusals(stage, &serde_json::json!(landscape), &setting_up));
+    }
+    let refused = refused.into_iter().map(|why| Finding::new(State::Missing, why));
     refused.chain(stage.mesh_warning(&namespace).map(|warning| Finding::new(State::Note, warning))).collect()
 }
 
@@ -256,14 +279,16 @@ pub(super) async fn exposure(cluster: &Cluster, stage: &RenderedStage) -> Vec<Fi
 async fn decryption(cluster: &Cluster, config: &Config, stage: &RenderedStage) -> Option<Finding> {
     let wanted = config.stages.iter().find(|(name, _)| name == stage.name())?.1.sops_secret.as_ref()?;
     // A CI job may not read Secrets, and the keys of a later stage can still be created before its approval.
-    let keys = get(cluster, &ApiResource::erase::<Secret>(&()), stage.namespace(), wanted).await;
+    let keys = get(cluster, &ApiResource::erase::<Secret>(&()), stage.landscape_namespace(), wanted).await;
     if stage.cluster().is_none() && keys.is_ok_and(|keys| keys.is_none()) {
         let grade = if config.stages[0].0 == stage.name() { State::Missing } else { State::Note };
-        let text = format!("there is no Secret {wanted} with the keys of SOPS in {}: create it", stage.namespace());
+        let text =
+            format!("there is no Secret {wanted} with the keys of SOPS in {}: create it", stage.landscape_namespace());
         return Some(Finding::new(grade, text));
     }
-    let target =
-        get(cluster, &ApiResource::erase::<DeploymentTarget>(&()), stage.namespace(), TEMPLATE).await.ok()??;
+    let target = get(cluster, &ApiResource::erase::<DeploymentTarget>(&()), stage.landscape_namespace(), TEMPLATE)
+        .await
+        .ok()??;
     (target.data["spec"]["sopsSecret"] != *wanted).then(|| {
         let remedy = format!("run `konfidence init --setup-only`, and {APPLY_SETUP}");
         Finding::new(
@@ -293,7 +318,7 @@ fn lacking_host<'a>(stage: &'a RenderedStage, stored: &DynamicObject) -> Option<
 
 /// Checks that each value that comes from a Secret exists.
 pub(super) async fn secret_values(cluster: &Cluster, stage: &RenderedStage) -> Result<Vec<Finding>, Failure> {
-    let namespace = stage.namespace();
+    let namespace = stage.landscape_namespace();
     let mut findings = Vec::new();
     for (path, source) in stage.plan().chart.iter().flat_map(|chart| &chart.secrets) {
         let secret = &source.name;

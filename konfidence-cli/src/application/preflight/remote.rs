@@ -20,7 +20,7 @@ pub(super) fn findings(stage: &RenderedStage, stored: &DynamicObject) -> Vec<Fin
              --setup-only` and {APPLY_SETUP}; `konfidence explain stage/{name} -n {}` says more",
             place(stage.cluster()),
             place(assigned),
-            stage.namespace()
+            stage.landscape_namespace()
         );
         return vec![Finding::new(State::Missing, lack)];
     };

@@ -90,12 +90,12 @@ pub(super) async fn lacks(cluster: &Cluster, stage: &RenderedStage) -> Vec<Findi
     let mut findings = Vec::new();
     if !inside.is_empty() {
         let remedy = format!("run `konfidence init --setup-only`, and {}", apply_setup(stage));
-        findings.push(check(cluster, own, &inside, "in", &remedy).await);
+        findings.push(check(cluster, stage, &inside, "in", &remedy).await);
     }
     if !outside.is_empty() {
         let remedy = "these are outside of its namespace, so write `clusterObjects: setup` into konfidence.yaml and run \
                       `konfidence init --setup-only`, or have an admin bind it to a role for them";
-        findings.push(check(cluster, own, &outside, "outside of", remedy).await);
+        findings.push(check(cluster, stage, &outside, "outside of", remedy).await);
     }
     findings
 }
@@ -104,8 +104,9 @@ pub(super) async fn lacks(cluster: &Cluster, stage: &RenderedStage) -> Vec<Findi
 pub(super) async fn handed_on(cluster: &Cluster, stage: &RenderedStage) -> Option<Finding> {
     let rights = Some(rights_handed_on(stage)).filter(|rights| !rights.is_empty())?;
     let own = stage.namespace();
-    let account = format!("the account {APPLICATION_ACCOUNT} of {own}");
-    let ask = |attributes| is_allowed(cluster, (own, APPLICATION_ACCOUNT), attributes);
+    let landscape = stage.landscape_namespace();
+    let account = format!("the account {APPLICATION_ACCOUNT} of {landscape}");
+    let ask = |attributes| is_allowed(cluster, (landscape, APPLICATION_ACCOUNT), attributes);
     let of_right = |right: &Right| {
         let (resource, subresource) =
             right.resource.split_once('/').map_or((&*right.resource, None), |(it, sub)| (it, Some(sub)));
@@ -128,8 +129,10 @@ pub(super) async fn handed_on(cluster: &Cluster, stage: &RenderedStage) -> Optio
     Some(Finding::unless(lack, format!("{account} has the rights that the application hands on")))
 }
 
-/// Checks that the account of the namespace `own` may create all that is `needed`.
-async fn check(cluster: &Cluster, own: &str, needed: &[Needed<'_>], place: &str, remedy: &str) -> Finding {
+/// Checks that the account of `stage` may create all that is `needed`.
+async fn check(cluster: &Cluster, stage: &RenderedStage, needed: &[Needed<'_>], place: &str, remedy: &str) -> Finding {
+    let own = stage.landscape_namespace();
+    let place = format!("{place} {}", if stage.is_shared() { stage.namespace() } else { "that namespace" });
     let account = format!("the account {APPLICATION_ACCOUNT} of {own}");
     let asking = needed.iter().map(|(namespace, group, plural)| may_create(cluster, own, *namespace, (group, plural)));
     let answers = match try_join_all(asking).await {
@@ -141,14 +144,18 @@ async fn check(cluster: &Cluster, own: &str, needed: &[Needed<'_>], place: &str,
         denied.push(if group.is_empty() { plural.clone() } else { format!("{plural}.{group}") });
     }
     let lack = (!denied.is_empty()).then(|| format!("{account} may not write {}: {remedy}", denied.join(", ")));
-    Finding::unless(lack, format!("{account} may write the application's kinds {place} that namespace"))
+    Finding::unless(lack, format!("{account} may write the application's kinds {place}"))
 }
 
 /// Checks that the account cannot create a `Kustomization`, which without an account would run as Flux itself.
-pub(in crate::application) async fn excess(cluster: &Cluster, namespace: &str) -> Finding {
-    let account = format!("the account {APPLICATION_ACCOUNT} of {namespace}");
-    match may_create(cluster, namespace, Some(namespace), ("kustomize.toolkit.fluxcd.io", "kustomizations")).await {
-        Ok(may) => {
+pub(in crate::application) async fn excess(cluster: &Cluster, stage: &RenderedStage) -> Finding {
+    let landscape = stage.landscape_namespace();
+    let account = format!("the account {APPLICATION_ACCOUNT} of {landscape}");
+    let ask =
+        |namespace| may_create(cluster, landscape, Some(namespace), ("kustomize.toolkit.fluxcd.io", "kustomizations"));
+    match try_join_all(BTreeSet::from([landscape, stage.namespace()]).into_iter().map(ask)).await {
+        Ok(answers) => {
+            let may = answers.contains(&true);
             let remedy = "so a vector could act as Flux: remove its bindings to roles such as edit and admin";
             Finding::unless(
                 may.then(|| format!("{account} may write objects of Flux, {remedy}")),
@@ -168,11 +175,11 @@ pub(in crate::application) async fn impersonation(
     controllers: Account<'_>,
     installation: &str,
 ) -> Finding {
-    let namespace = stage.namespace();
+    let namespace = stage.landscape_namespace();
     let account = format!("the account {APPLICATION_ACCOUNT} of {namespace}");
     let mut acting = request("impersonate", Some(namespace), ("", "serviceaccounts"));
     acting.name = Some(APPLICATION_ACCOUNT.into());
-    let deleting = request("delete", Some(namespace), ("", "pods"));
+    let deleting = request("delete", Some(stage.namespace()), ("", "pods"));
     let answers = tokio::try_join!(
         is_allowed(cluster, controllers, acting),
         is_allowed(cluster, (namespace, APPLICATION_ACCOUNT), deleting)

@@ -76,7 +76,7 @@ impl<'a> Project<'a> {
     /// Takes the stage's namespace from the files, because a Landscape that was just applied does not name it yet.
     pub(super) fn of_files(cluster: &'a Cluster, config: &Config) -> Self {
         let (name, stage) = &config.stages[0];
-        Self::new(cluster, Key::new(config.namespace(name, stage), name))
+        Self::new(cluster, Key::new(config.landscape_namespace(name, stage), name))
     }
 
     /// Asks the others for more patience if the push has a `version`.
