@@ -59,6 +59,9 @@ spec:
               preserved.
             nullable: true
             properties:
+              applicationNamespace:
+                description: "The namespace of a pushed application's Services, once its deployer has proved its rights there. Absent: this one."
+                type: string
               capacity:
                 description: "The percentage of the stage's traffic that its ready replicas can take. It gets no larger share. Absent: all."
                 format: int32

@@ -43,6 +43,9 @@ spec:
                     description: When the vector became active, in RFC 3339 with milliseconds.
                     format: date-time
                     type: string
+                  applicationNamespace:
+                    description: "The namespace of the Services that the rules name. Absent: that of the Stage."
+                    type: string
                   deploymentUid:
                     description: uid of the `VectorDeployment` whose results the rules were made from.
                     type: string

@@ -40,6 +40,14 @@ spec:
           spec:
             description: Desired state of a DeploymentTarget.
             properties:
+              applicationNamespace:
+                description: |-
+                  The namespace in which the application runs, if that is not the target's own. It counts only once the account
+                  `konfidence-deployer` has rights there, and it cannot change. It is read only from a target of the type
+                  `konfidence.cloud/application`.
+                maxLength: 63
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
               connection:
                 description: The cluster that is deployed to.
                 properties:
@@ -166,6 +174,12 @@ spec:
             - connection
             - type
             type: object
+            x-kubernetes-validations:
+            - message: "applicationNamespace cannot change: to move the stage, run `konfidence detach`, and delete this DeploymentTarget"
+              rule: >-
+                has(self.applicationNamespace) == has(oldSelf.applicationNamespace) &&
+                (!has(self.applicationNamespace) || self.applicationNamespace ==
+                oldSelf.applicationNamespace)
           status:
             default:
               observedGeneration: -1

@@ -36,11 +36,14 @@ pub struct App {
     pub form: Form,
     /// Whether the front end runs side by side.
     pub is_side_by_side: bool,
+    /// Whether its landscape has another namespace, and further neighbours run beside it.
+    #[serde(default)]
+    pub is_shared: bool,
     /// What is wrong with this version.
     pub fault: Option<Fault>,
     /// How often the image `kafka-bridge:main` has been built, if the application has that worker.
     pub bridge: Option<u32>,
-    /// Whether it has a Service with the name of one of the neighbour's.
+    /// Whether it has an object with the name of a neighbour's.
     pub has_search: bool,
     pub(crate) web: String,
     pub(crate) web_kind: String,
@@ -58,6 +61,8 @@ pub struct App {
     pub(crate) has_migration: bool,
 }
 
+/// The label by which the judge knows a neighbour's object that no Helm release has. Konfidence does not know it.
+pub(crate) const NEIGHBOUR: &str = "neighbour";
 const IDLE: &str = "trap exit TERM; sleep 9999 & wait";
 
 fn container(name: &str, image: &str, script: &str) -> Value {
@@ -87,8 +92,15 @@ fn job(name: &str, annotations: &Value) -> Value {
     json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": {"template": {"spec": pod}}})
 }
 
+/// Returns a Service that a neighbour has made with kubectl.
+pub(crate) fn unowned_service(name: &str) -> Value {
+    let mut unowned = service(name, "search");
+    unowned["metadata"]["labels"] = json!({NEIGHBOUR: "true"});
+    unowned
+}
+
 /// Returns the objects of another Helm release in `namespace`.
-pub fn neighbour(namespace: &str) -> Vec<Value> {
+pub(crate) fn neighbour(namespace: &str) -> Vec<Value> {
     let mut search = service("search", "search");
     search["metadata"]["labels"] = json!({"app.kubernetes.io/managed-by": "Helm"});
     search["metadata"]["annotations"] =
@@ -103,6 +115,7 @@ impl App {
             version: 1,
             form,
             is_side_by_side,
+            is_shared: false,
             fault: None,
             bridge: None,
             has_search: false,
@@ -138,9 +151,41 @@ impl App {
         self.db.as_deref()
     }
 
+    /// Returns the objects of its neighbours in `namespace`.
+    ///
+    /// In a shared one, those are also another project's database with the same image, and objects without an owner.
+    pub fn neighbours(&self, namespace: &str) -> Vec<Value> {
+        let mut all = neighbour(namespace);
+        if self.is_shared {
+            let mut ledger = Self::new(self.form, false).db("ledger");
+            ledger["spec"]["selector"]["matchLabels"]["app"] = "ledger".into();
+            ledger["spec"]["template"]["metadata"]["labels"]["app"] = "ledger".into();
+            ledger["metadata"]["labels"] = json!({
+                NEIGHBOUR: "true", "kustomize.toolkit.fluxcd.io/name": "konfidence", "kustomize.toolkit.fluxcd.io/namespace": "other",
+            });
+            let mut report = job("report", &json!({}));
+            report["spec"]["suspend"] = true.into();
+            report["metadata"]["labels"] = json!({NEIGHBOUR: "true"});
+            all.extend([ledger, report, unowned_service("legacy")]);
+        }
+        all
+    }
+
+    /// Returns the object that has a neighbour's name. In a shared namespace, the versions take turns with three of them.
+    fn namesake(&self) -> Value {
+        match self.version % 3 {
+            1 if self.is_shared && self.form == Form::Chart => job("report", &json!({"helm.sh/hook": "post-upgrade"})),
+            1 | 2 if self.is_shared => service("legacy", "web"),
+            _ => service("search", "web"),
+        }
+    }
+
     /// Returns its `konfidence.yaml`, for files in the folder `app`.
-    pub fn config(&self, project: &str, registry: &str, namespace: &str) -> String {
+    pub fn config(&self, project: &str, registry: &str, namespace: &str, landscape: &str) -> String {
         let mut config = json!({"project": project, "registry": registry, "stages": {"dev": {"namespace": namespace}}, "timeout": "90s"});
+        if self.is_shared {
+            config["stages"]["dev"]["landscapeNamespace"] = landscape.into();
+        }
         match self.form {
             Form::Chart => config["chart"] = json!({"path": "app", "release": "shop"}),
             Form::Manifests => config["manifests"] = "app".into(),
@@ -161,7 +206,7 @@ impl App {
             let bridge = container("bridge", &format!("{project}/kafka-bridge:main"), IDLE);
             objects.push(workload("Deployment", "bridge", &json!({"app": "bridge"}), &[bridge]));
         }
-        objects.extend(self.has_search.then(|| service("search", "web")));
+        objects.extend(self.has_search.then(|| self.namesake()));
         objects.extend(self.has_extra.then(|| service("extra", "web")));
         objects.extend(self.has_migration.then(|| job("migrate", &json!({}))));
         objects.extend(self.has_hook.then(|| match self.form {

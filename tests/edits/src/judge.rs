@@ -6,7 +6,7 @@ use konfidence_sdk::sim::internal::fixture::{items, text};
 use konfidence_types::deployer::COPY_LABEL;
 use serde_json::{Value, json};
 
-use crate::app::App;
+use crate::app::{App, NEIGHBOUR};
 
 /// Maximum number of copies that have pods at once.
 const MAX_COPIES: usize = 3;
@@ -60,6 +60,7 @@ pub(crate) fn selects(service: &Value, pod: &Value) -> bool {
 
 fn is_foreign(object: &Value) -> bool {
     object["metadata"]["annotations"]["meta.helm.sh/release-name"] == "neighbour"
+        || object["metadata"]["labels"][NEIGHBOUR].is_string()
 }
 
 fn version_of(pod: &Value) -> Option<u32> {
@@ -138,7 +139,12 @@ impl Judge {
             *highest = major.filter(|_| is_ready(pod)).unwrap_or(0).max(*highest);
         }
 
-        let essence = |object: &Value| json!([object["metadata"]["uid"], object["spec"], is_foreign(object)]);
+        let essence = |object: &Value| {
+            let metadata = &object["metadata"];
+            // An object that was ours first keeps some of our labels for a while.
+            let labels = Some(&metadata["labels"]).filter(|labels| labels[NEIGHBOUR].is_string());
+            json!([metadata["uid"], object["spec"], is_foreign(object), labels])
+        };
         for object in seen.objects.iter().filter(|object| is_foreign(object)) {
             self.foreign.entry(title(object)).or_insert_with(|| essence(object));
         }

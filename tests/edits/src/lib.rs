@@ -15,7 +15,7 @@ mod play;
 mod sequence;
 pub mod simulated;
 
-pub use app::{App, Fault, Form, GENERATED_TOKEN, neighbour};
+pub use app::{App, Fault, Form, GENERATED_TOKEN};
 pub use judge::{Judge, Seen};
 pub use play::{Outcome, Played, Progress, Stage, StageStatus, play};
 pub use sequence::{ByHand, Edit, Event, Sequence, Step};

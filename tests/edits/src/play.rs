@@ -7,7 +7,7 @@ use konfidence_sdk::sim::internal::fixture::{condition_of, describe, items, text
 use konfidence_sdk_core::internal::marks::ABORTED;
 use serde_json::Value;
 
-use crate::app::{App, Fault, Form};
+use crate::app::{App, Fault, Form, unowned_service};
 use crate::judge::{Judge, Seen};
 use crate::sequence::{ByHand, Event, Sequence, Step};
 
@@ -28,6 +28,8 @@ pub trait Stage {
     fn roll_back(&mut self);
     /// Changes the live objects of `app`.
     fn by_hand(&mut self, change: ByHand, app: &App);
+    /// Creates an object by hand.
+    fn create(&mut self, object: &Value);
     /// Resumes the front end of `app`, if it is paused.
     fn resume(&mut self, app: &App);
     /// Has the controllers crash after this number of writes.
@@ -82,6 +84,8 @@ impl StageStatus {
             && version_of(text(&self.0["spec"]["vector"])) == Some(version);
         let is_aborted = self.0["metadata"]["annotations"][ABORTED.name()].is_string();
         let hash = text(&ready["message"]).split_once("--accept ").and_then(|(_, rest)| rest.get(..8));
+        // The team knows that these objects are not its own, and accepts no adoption.
+        let hash = hash.filter(|_| !text(&condition_of(&self.0, "Impact")["message"]).contains("takes over objects"));
         match (text(&ready["reason"]), hash) {
             ("Active", _) if is_current => Progress::Serves,
             ("ActivationFailed", Some(hash)) if is_current && is_aborted => Progress::Stopped(hash.into()),
@@ -187,6 +191,7 @@ impl Team<'_> {
             Event::Rollback => {
                 self.release(&app, false);
                 if self.active != earlier {
+                    self.let_neighbour_take_freed_name(&earlier);
                     self.stage.roll_back();
                     self.active = earlier;
                 }
@@ -208,6 +213,14 @@ impl Team<'_> {
                     }
                 }
             }
+        }
+    }
+
+    /// In a shared namespace, a neighbour creates a Service with the name of one that the `earlier` version had.
+    fn let_neighbour_take_freed_name(&mut self, earlier: &App) {
+        if earlier.is_shared && earlier.has_extra && !self.active.has_extra && !self.is_extra_given_away() {
+            self.stage.rest(&self.active);
+            self.stage.create(&unowned_service("extra"));
         }
     }
 

@@ -157,6 +157,7 @@ impl Sequence {
     pub fn of(seed: u64) -> Self {
         let random = &mut Random::new(seed);
         let mut first = App::new(pick(random, &[Form::Chart, Form::Manifests]), random.below(4) == 0);
+        first.is_shared = seed % 2 == 1;
         for edit in Edit::ALL {
             if edit != Edit::NeighboursName && edit != Edit::Database && random.below(3) == 0 {
                 edit.apply(&mut first);

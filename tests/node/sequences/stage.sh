@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The commands of one stage of a generated sequence. The test sets PROJECT and FORM, and writes the files.
+# The commands of one stage of a generated sequence. The test sets PROJECT, LANDSCAPE and FORM, and writes the files.
 NAMESPACE=$PROJECT-dev
 mkdir -p "$KONFIDENCE_NODE/sequences/$PROJECT"
 cd "$KONFIDENCE_NODE/sequences/$PROJECT" || exit
@@ -16,15 +16,17 @@ build() {
     oras manifest fetch "$BUSYBOX" | sed "s/\"schemaVersion\":2/&$(printf "%$2s" '')/" | oras manifest push "$image" -
 } >/dev/null
 
-# create_namespace OBJECT: creates the namespace with this object, and volumes for three pods of two databases.
+# create_namespace OBJECTS: creates the namespaces, these objects, and volumes for the pods of the databases.
 create_namespace() {
     {
-        echo "---
-{apiVersion: v1, kind: Namespace, metadata: {name: $NAMESPACE}}
+        for namespace in $(printf '%s\n' "$NAMESPACE" "$LANDSCAPE" | uniq); do
+            echo "---
+{apiVersion: v1, kind: Namespace, metadata: {name: $namespace}}
 ---
-{apiVersion: v1, kind: Secret, metadata: {namespace: $NAMESPACE, name: registry-login}, type: kubernetes.io/dockerconfigjson,
+{apiVersion: v1, kind: Secret, metadata: {namespace: $namespace, name: registry-login}, type: kubernetes.io/dockerconfigjson,
  data: {.dockerconfigjson: $(base64 -w 0 "$DOCKER_CONFIG/config.json")}}"
-        for claim in data-{db,pg}-{0,1,2}; do
+        done
+        for claim in data-{db,pg}-{0,1,2} data-ledger-0; do
             echo "---
 {apiVersion: v1, kind: PersistentVolume, metadata: {name: $PROJECT-$claim, labels: {sequence: $PROJECT}},
  spec: {storageClassName: generated, accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, hostPath: {path: $PWD},
@@ -37,7 +39,7 @@ create_namespace() {
 set_up() {
     konfidence init --setup-only --ca-file "$REGISTRY_CA" >/dev/null
     kubectl apply --server-side --validate=false -f setup.yaml >/dev/null
-    k annotate stage dev konfidence.cloud/drain-period=5s
+    kubectl --namespace "$LANDSCAPE" annotate stage dev konfidence.cloud/drain-period=5s
 }
 
 apply_plainly() {
@@ -59,6 +61,6 @@ return_plainly() {
 }
 
 remove() {
-    kubectl delete namespaces "$PROJECT" "$NAMESPACE" --ignore-not-found --wait=false
+    kubectl delete namespaces "$PROJECT" "$NAMESPACE" "$LANDSCAPE" --ignore-not-found --wait=false
     kubectl delete persistentvolumes --selector "sequence=$PROJECT" --wait=false
 }

@@ -58,6 +58,8 @@ pub(crate) enum Part {
     Install,
     /// Services that push their images at the same moment, on a real node
     Services,
+    /// Projects that share a namespace with their neighbours, on a real node and behind an agent
+    Neighbours,
     /// `konfidence impact` with Helm 3, Helm 4 and kubectl on a real API server, and its predictions on a real node
     Forecast,
     /// The comparison of the simulated Flux with the real one, on a real node

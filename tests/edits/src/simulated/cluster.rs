@@ -25,6 +25,9 @@ pub(super) struct Cluster {
     pub(super) now: Timestamp,
     /// Whether a hook of Helm has started before the front end was ready.
     pub(super) had_early_hook: bool,
+    /// Whether no admin has given the account its rights in the shared namespace.
+    #[serde(default)]
+    pub(super) lacks_consent: bool,
 }
 
 fn age(now: Timestamp, time: &Value) -> i64 {
@@ -121,6 +124,7 @@ impl Cluster {
         match &request.verb {
             LiveVerb::List => return Ok(json!({"items": self.all(&request.resource.kind)})),
             LiveVerb::Get => return stored,
+            LiveVerb::Review(_) => return Ok(json!({"status": {"allowed": !self.lacks_consent}})),
             LiveVerb::Try(object, _) => return Ok(object.clone()),
             LiveVerb::Delete(_, version) => {
                 let object = require(&json!(version))?;

@@ -103,8 +103,9 @@ impl State {
                 kustomize::build(serde_json::from_str(&rendered).unwrap(), &spec["postRenderers"][0]["kustomize"]);
             let labels =
                 json!({"helm.toolkit.fluxcd.io/name": name(object), "helm.toolkit.fluxcd.io/namespace": namespace});
+            let home = spec.get("targetNamespace").unwrap_or(namespace);
             let release =
-                json!({"meta.helm.sh/release-name": spec["releaseName"], "meta.helm.sh/release-namespace": namespace});
+                json!({"meta.helm.sh/release-name": spec["releaseName"], "meta.helm.sh/release-namespace": home});
             (built, json!({"labels": labels, "annotations": release}))
         } else {
             let labels = json!({OWNER: name(object), "kustomize.toolkit.fluxcd.io/namespace": namespace});

@@ -44,10 +44,12 @@ use self::flux::Flux;
 pub use self::saved::Saved;
 use crate::judge::{is_ending, is_ready, name, selects};
 use crate::play::{Progress, StageStatus};
-use crate::{App, ByHand, Judge, Seen, Stage, neighbour};
+use crate::{App, ByHand, Judge, Seen, Stage};
 
 const PROJECT: &str = "shop";
 const REGISTRY: &str = "registry.example/shop";
+/// The namespace of an application that shares it.
+const SHARED: &str = "apps";
 /// Maximum number of seconds for any wait.
 const PATIENCE: i64 = 900;
 /// Maximum number of writes at one moment.
@@ -68,7 +70,8 @@ struct Around {
     pushed: Vec<App>,
     /// Number of writes after which the controllers crash.
     fuse: Option<usize>,
-    requests: usize,
+    /// The namespace of each request about a live object.
+    requests: Vec<String>,
     /// Number of writes in the present round.
     writes: usize,
     /// The first state with each phase, while a release is being recorded.
@@ -87,7 +90,9 @@ impl fmt::Debug for Shared {
 pub struct Simulated {
     store: MemoryStore,
     clock: ManualClock,
+    /// That of the landscape.
     namespace: String,
+    is_shared: bool,
     registry: MemoryRegistry,
     shared: Arc<Shared>,
     processes: Vec<Process>,
@@ -108,7 +113,7 @@ impl Around {
 impl LiveObjects for Shared {
     fn send<'a>(&'a self, request: &'a LiveRequest) -> BoxFuture<'a, Result<Value, LiveError>> {
         let mut around = self.1.lock().unwrap();
-        around.requests += 1;
+        around.requests.extend((!request.is_cluster_wide).then(|| request.namespace.clone()));
         let before = around.cluster.version;
         let answer = around.cluster.answer(request).map_err(|code| LiveError::new(code, "refused".into(), Vec::new()));
         if around.cluster.version != before {
@@ -147,13 +152,15 @@ impl NamedObjects for Simulated {
         match &*K::kind(&()) {
             "Namespace" => Key::new("", name),
             "VectorTemplate" => Key::new(PROJECT, name),
+            "Deployment" | "EndpointSlice" | "Service" if self.is_shared => Key::new(SHARED, name),
             _ => Key::new(&self.namespace, name),
         }
     }
 }
 
-impl Default for Simulated {
-    fn default() -> Self {
+impl Simulated {
+    /// Returns an empty stage for `app`, with its neighbours.
+    pub fn for_app(app: &App) -> Self {
         let clock = ManualClock::new("2026-09-01T06:00:00Z".parse().unwrap());
         let store = MemoryStore::with_clock(Arc::new(clock.clone()));
         let project = Project::builder(PROJECT)
@@ -162,28 +169,29 @@ impl Default for Simulated {
             .config("to-dev", SourceRef::template("application"), TargetRef::stage("dev", "dev"));
         let project = block_on(project.create(store.clone())).unwrap();
         let namespace = project.stage("dev", "dev").unwrap().namespace().to_owned();
-        let stage = Self::over(store, clock, &namespace, Around::default());
+        let stage = Self::over(store, clock, &namespace, app.is_shared, Around::default());
+        let shared = app.is_shared.then_some(SHARED);
+        shared.inspect(|name| stage.write::<Namespace>(name, json!({})));
         stage.write::<Namespace>(&namespace, json!({"metadata": {"labels": {konfidence_types::label::KEEP: "true"}}}));
         stage.write::<DeploymentTarget>(
             "own",
-            json!({"spec": {"type": APPLICATION_TYPE, "connection": {"type": "local"}}}),
+            json!({"spec": {"type": APPLICATION_TYPE, "connection": {"type": "local"}, "applicationNamespace": shared}}),
         );
         stage.write::<VectorTemplate>("application", json!({"spec": {"uploadTarget": format!("{REGISTRY}/vector")}}));
-        for object in neighbour(&namespace) {
+        for object in app.neighbours(shared.unwrap_or(&namespace)) {
             stage.around().cluster.put(object);
         }
         stage
     }
-}
 
-impl Simulated {
-    fn over(store: MemoryStore, clock: ManualClock, namespace: &str, around: Around) -> Self {
+    fn over(store: MemoryStore, clock: ManualClock, namespace: &str, is_shared: bool, around: Around) -> Self {
         let shared = Arc::new(Shared(store.clone(), Mutex::new(around)));
         let registry = MemoryRegistry::new();
         let mut stage = Self {
             store,
             clock,
             namespace: namespace.into(),
+            is_shared,
             registry,
             shared,
             processes: Vec::new(),
@@ -297,7 +305,7 @@ impl Simulated {
                 if !self.get::<K>(name(object)).is_null() {
                     self.delete::<K>(name(object));
                 }
-                self.create::<K>(name(object), copy);
+                NamedObjects::create::<K>(self, name(object), copy);
             }
         }
         for gone in self.all::<K>().iter().filter(|stored| objects.iter().all(|object| name(object) != name(stored))) {
@@ -323,6 +331,34 @@ impl Simulated {
         StageStatus(self.get::<konfidence_types::Stage>("dev"))
     }
 
+    /// Gives the account its rights in the shared namespace, or takes them.
+    pub fn set_consent(&self, is_given: bool) {
+        self.around().cluster.lacks_consent = !is_given;
+    }
+
+    /// Returns the namespace of each request about a live object so far.
+    pub fn requests(&self) -> Vec<String> {
+        self.around().requests.clone()
+    }
+
+    /// Returns the live object `KIND NAME`, or null.
+    pub fn live(&self, title: &str) -> Value {
+        self.around().cluster.get(title).clone()
+    }
+
+    /// Accepts the findings that have stopped the last push, whatever they are.
+    pub fn accept(&self) {
+        let ready = text(&condition_of(&self.status().0, "Ready")["message"]).to_owned();
+        let hash = &ready.split_once("--accept ").unwrap().1[..8];
+        block_on(self.policies().retry_accepting(&stage_name(), None, hash, "anna")).unwrap();
+    }
+
+    /// Lets this many seconds pass.
+    pub fn wait(&mut self, seconds: i64) {
+        let end = self.clock.now() + SignedDuration::from_secs(seconds);
+        while self.round(end) {}
+    }
+
     /// Deletes the live object `KIND NAME` by hand.
     pub fn delete_by_hand(&self, title: &str) {
         self.around().cluster.delete(title);
@@ -331,8 +367,7 @@ impl Simulated {
     /// Changes the live object `KIND NAME` by hand, and lets a few seconds pass.
     pub fn patch_by_hand(&mut self, title: &str, patch: &Value) {
         self.around().cluster.merge(title, patch);
-        let end = self.clock.now() + SignedDuration::from_secs(5);
-        while self.round(end) {}
+        self.wait(5);
     }
 
     /// Returns what delivery says in `konfidence explain`.
@@ -405,13 +440,17 @@ impl Stage for Simulated {
     }
 
     fn by_hand(&mut self, change: ByHand, app: &App) {
-        let (title, patch) = change.patch(app, &self.namespace);
+        let (title, patch) = change.patch(app, if self.is_shared { SHARED } else { &self.namespace });
         self.around().cluster.merge(&title.replace('/', " "), &patch);
         self.run_until(|_| false);
         if change == ByHand::ScaleDatabase && self.get::<HelmRelease>("konfidence").is_null() {
             self.around().flux.states.get_mut("konfidence").unwrap().retry_at = Some(0);
             self.run_until(|_| false);
         }
+    }
+
+    fn create(&mut self, object: &Value) {
+        self.around().cluster.put(object.clone());
     }
 
     fn resume(&mut self, app: &App) {
@@ -424,7 +463,7 @@ impl Stage for Simulated {
 
     fn rest(&mut self, app: &App) -> Seen {
         self.run_until(|_| false);
-        let requests = self.around().requests;
+        let requests = self.around().requests.len();
         self.clock.set(self.clock.now() + SignedDuration::from_secs(PATIENCE));
         self.restart();
         self.run_until(|_| false);
@@ -432,7 +471,7 @@ impl Stage for Simulated {
         // A Service that the neighbour has taken leads to no pod of the vector, and the Stage is right to say so.
         let serves = serving["status"] == "True" || (app.has_extra && !self.seen().has_own("Service extra"));
         let around = &mut *self.around();
-        around.judge.faults.extend((around.requests > requests).then(|| "live objects are read at rest".into()));
+        around.judge.faults.extend((around.requests.len() > requests).then(|| "live objects are read at rest".into()));
         around.judge.faults.extend((!serves).then(|| format!("it does not serve: {}", text(&serving["message"]))));
         let objects = around.cluster.objects.values().cloned().collect();
         self.status().seen(objects)

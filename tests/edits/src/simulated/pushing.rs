@@ -11,12 +11,13 @@ use konfidence_sdk::registry::{Digest, Keyring, Logins, MemoryRegistry, Registry
 use serde_json::{Value, json};
 
 use super::flux::Flux;
-use super::{PROJECT, REGISTRY};
+use super::{PROJECT, REGISTRY, SHARED};
 use crate::app::{App, Form, GENERATED_TOKEN};
 
 /// Stores the vector of `app`, lets `flux` know its artifacts, and returns its reference.
-pub(super) fn push(app: &App, namespace: &str, registry: &MemoryRegistry, flux: &mut Flux) -> String {
-    let config = Config::parse(&app.config(PROJECT, REGISTRY, namespace)).unwrap();
+pub(super) fn push(app: &App, landscape: &str, registry: &MemoryRegistry, flux: &mut Flux) -> String {
+    let namespace = if app.is_shared { SHARED } else { landscape };
+    let config = Config::parse(&app.config(PROJECT, REGISTRY, namespace, landscape)).unwrap();
     let objects = app.objects(PROJECT);
     let stage = if app.form == Form::Chart {
         render_chart(&config, &objects)

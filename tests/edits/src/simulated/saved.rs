@@ -104,7 +104,7 @@ impl Simulated {
         let engine = Engine::holding(options, engine::Saved { revision: saved.revision, resources }).unwrap();
         let around =
             Around { cluster: saved.cluster, flux: saved.flux, pushed: saved.pushed.clone(), ..Around::default() };
-        let mut stage = Self::over(MemoryStore::over(engine), clock, &namespace, around);
+        let mut stage = Self::over(MemoryStore::over(engine), clock, &namespace, saved.pushed[0].is_shared, around);
         for app in &saved.pushed {
             pushing::push(app, &namespace, &stage.registry, &mut stage.around().flux);
         }

@@ -15,6 +15,7 @@ mod hosts;
 mod image;
 mod install;
 mod killer;
+mod neighbours;
 mod project;
 mod rollouts;
 mod sequences;
@@ -86,6 +87,8 @@ scenarios! {
     #[ignore = "needs root; `cargo xtask test --only services` runs it"]
     services_push_their_images_on_real_pods: ["applications::services::"];
 
+    #[ignore = "needs root; `cargo xtask test --only neighbours` runs it"]
+    applications_share_a_namespace_on_real_pods: ["neighbours::two_projects"], ["clusters::neighbours::"];
     #[ignore = "needs root; `cargo xtask test --only forecast` runs it"]
     predictions_come_true_on_real_pods: ["forecast::appliers::", "forecast::corpus::"];
 
@@ -121,6 +124,8 @@ scenarios! {
 
     #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
     the_times_of_services: ["applications::figures::measure_services"];
+    #[ignore = "a benchmark that needs root; docs/performance.md has the command"]
+    the_time_and_cost_of_neighbours: ["neighbours::figures::measure"];
 }
 
 /// A test that no filter selects would never run, and a filter that selects nothing would hide a test that was renamed.

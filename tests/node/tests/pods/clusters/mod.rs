@@ -1,6 +1,7 @@
 //! The node as the cluster of an agent. The hub is a second API server with the chart's roles and policies, and without a kubelet.
 
 mod guide;
+mod neighbours;
 mod outages;
 mod protection;
 

@@ -25,18 +25,24 @@ fn prepare() -> Proxy {
     Proxy::start()
 }
 
-/// Plays each seed with these tools. A sequence without a fault gives its namespace back.
-fn play_all(seeds: &[u64], tools: Tools, proxy: &Proxy) -> BTreeMap<u64, Played> {
+/// Plays each seed with these tools, and returns those that `has_failed`. One that has failed through Konfidence keeps its namespace.
+fn play_all(
+    seeds: &[u64],
+    tools: Tools,
+    proxy: &Proxy,
+    has_failed: impl Fn(u64, &Played) -> bool + Sync,
+) -> BTreeMap<u64, Played> {
     let (queue, all) = (Mutex::new(seeds.iter().copied()), Mutex::new(BTreeMap::new()));
     let play_one = |seed| {
         let sequence = Sequence::of(seed);
         let mut stage = Real::new(&format!("s{seed}"), tools, &sequence.first, proxy);
         let played = play(&sequence, &mut stage);
         eprintln!("seed {seed} with {tools:?}: {:?}", played.faults);
-        if played.faults.is_empty() || tools == Tools::Plain {
+        let has_failed = has_failed(seed, &played);
+        if !has_failed || tools == Tools::Plain {
             stage.remove();
         }
-        all.lock().unwrap().insert(seed, played);
+        all.lock().unwrap().extend(has_failed.then_some((seed, played)));
     };
     let next = || queue.lock().unwrap().next();
     thread::scope(|scope| {
@@ -57,27 +63,28 @@ fn seeds() -> Vec<u64> {
 #[test]
 #[ignore = "runs on a node"]
 fn each_step_ends_as_in_the_simulator() {
-    let mut failed = Vec::new();
-    for (seed, real) in play_all(&seeds(), Tools::Konfidence, &prepare()) {
+    let differs = |seed, real: &Played| {
         let sequence = Sequence::of(seed);
-        let simulated = play(&sequence, &mut Simulated::default());
-        if !real.faults.is_empty() || real.outcomes != simulated.outcomes {
-            eprintln!("seed {seed}: {sequence:?}\n  real: {real:?}\n  simulated: {simulated:?}");
-            failed.push(seed);
+        let simulated = play(&sequence, &mut Simulated::for_app(&sequence.first));
+        let differs = !real.faults.is_empty() || real.outcomes != simulated.outcomes;
+        if differs {
+            eprintln!("seed {seed} differs: {sequence:?}\n  real: {real:?}\n  simulated: {simulated:?}");
         }
-    }
-    assert_eq!(failed, [0; 0]);
+        differs
+    };
+    let failed = play_all(&seeds(), Tools::Konfidence, &prepare(), differs);
+    assert_eq!(failed.into_keys().collect::<Vec<_>>(), [0; 0]);
 }
 
 /// The invariants can be violated on this node, so the other test does not pass because it is blind.
 #[test]
 #[ignore = "runs on a node"]
 fn the_plain_tools_violate_the_invariants() {
-    let all = play_all(&seeds(), Tools::Plain, &prepare());
+    let all = play_all(&seeds(), Tools::Plain, &prepare(), |_, played| !played.faults.is_empty());
     let mut counts = BTreeMap::<_, usize>::new();
     for fault in all.values().filter_map(|played| played.faults.first()) {
         *counts.entry(fault.split(':').next().unwrap()).or_default() += 1;
     }
-    println!("{} of {} sequences have a fault: {counts:#?}", counts.values().sum::<usize>(), all.len());
+    println!("{} of {} sequences have a fault: {counts:#?}", all.len(), seeds().len());
     assert!(counts.contains_key("a claim is lost"));
 }

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use std::{env, process, thread};
 
-use edit_sequences::{App, ByHand, Form, Judge, Progress, Seen, Stage, StageStatus, neighbour};
+use edit_sequences::{App, ByHand, Form, Judge, Progress, Seen, Stage, StageStatus};
 use serde_json::Value;
 
 use crate::edits::watch::{Proxy, Watch};
@@ -54,6 +54,8 @@ pub(super) struct Real {
     tools: Tools,
     project: String,
     namespace: String,
+    /// The namespace of the Stage.
+    landscape: String,
     folder: PathBuf,
     watched: Arc<Mutex<Watched>>,
     _watches: Vec<Watch>,
@@ -99,7 +101,8 @@ impl Real {
             proxy.watch(&format!("/{group}/namespaces/{namespace}/{kind}"), note)
         };
         let mut all = Vec::from(WATCHED.map(watch));
-        let (path, noted) = (format!("/apis/konfidence.cloud/v1alpha1/namespaces/{namespace}/stages"), watched.clone());
+        let landscape = if first.is_shared { format!("{project}-home") } else { namespace.clone() };
+        let (path, noted) = (format!("/apis/konfidence.cloud/v1alpha1/namespaces/{landscape}/stages"), watched.clone());
         all.push(proxy.watch(&path, move |stage, _| noted.lock().unwrap().stage = stage));
 
         let folder = PathBuf::from(env::var("KONFIDENCE_NODE").unwrap()).join("sequences").join(&project);
@@ -108,6 +111,7 @@ impl Real {
             tools,
             project,
             namespace,
+            landscape,
             folder,
             watched,
             _watches: all,
@@ -118,7 +122,9 @@ impl Real {
         };
         this.write(&first.with_all_kinds());
         let set_up = if tools == Tools::Konfidence { "set_up" } else { "" };
-        this.shell(&format!("create_namespace '{}'; {set_up}", neighbour(&this.namespace)[0])).unwrap();
+        let neighbours =
+            serde_json::json!({"apiVersion": "v1", "kind": "List", "items": first.neighbours(&this.namespace)});
+        this.shell(&format!("create_namespace '{neighbours}'; {set_up}")).unwrap();
         this
     }
 
@@ -128,9 +134,9 @@ impl Real {
 
     /// Runs commands in the stage's folder, and logs their output there.
     pub(super) fn shell(&self, commands: &str) -> Result<String, String> {
-        let (project, form) = (&self.project, self.pushed.form);
+        let (project, landscape, form) = (&self.project, &self.landscape, self.pushed.form);
         let result = attempt(&format!(
-            "exec 2>&1; PROJECT={project} FORM={form:?}; source tests/node/sequences/stage.sh\n{commands}"
+            "exec 2>&1; PROJECT={project} LANDSCAPE={landscape} FORM={form:?}; source tests/node/sequences/stage.sh\n{commands}"
         ));
         let (Ok(printed) | Err(printed)) = &result;
         let mut log = OpenOptions::new().create(true).append(true).open(self.folder.join("log")).unwrap();
@@ -148,7 +154,8 @@ impl Real {
         // Helm would take two closing braces for the end of an expression, so each has its own line.
         let objects = app.objects(&self.project).into_iter().flat_map(|it| ["---\n".into(), format!("{it:#}\n")]);
         fs::write(templates.join("all.yaml"), objects.collect::<String>()).unwrap();
-        let config = app.config(&self.project, &format!("registry.test/{}", self.project), &self.namespace);
+        let config =
+            app.config(&self.project, &format!("registry.test/{}", self.project), &self.namespace, &self.landscape);
         fs::write(self.folder.join("konfidence.yaml"), config).unwrap();
         if let Some(build) = app.bridge.filter(|build| self.built != Some(*build)) {
             self.shell(&format!("build $PROJECT/kafka-bridge:main {build}")).unwrap();
@@ -271,9 +278,13 @@ impl Stage for Real {
                 || self.watched().objects.keys().any(|it| it.starts_with("\"Pod") && it.ends_with("-2\""));
             wait(PLAIN_PATIENCE, has_third_pod);
             if self.tools == Tools::Konfidence && app.form == Form::Manifests {
-                _ = self.shell("flux --namespace $NAMESPACE reconcile kustomization konfidence");
+                _ = self.shell("flux --namespace $LANDSCAPE reconcile kustomization konfidence");
             }
         }
+    }
+
+    fn create(&mut self, object: &Value) {
+        _ = self.shell(&format!("k create --validate=false -f - <<<'{object}'"));
     }
 
     fn resume(&mut self, app: &App) {

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "what fails in a helper fails its test")]
 
+mod neighbours;
+
 use std::collections::BTreeMap;
 use std::env;
 use std::fs::{self, File};
@@ -25,7 +27,7 @@ fn hold_for(seeds: Range<u64>) {
     let mut failed = Vec::new();
     for seed in chosen.unwrap_or(seeds) {
         let sequence = Sequence::of(seed);
-        let mut stage = Simulated::default();
+        let mut stage = Simulated::for_app(&sequence.first);
         let played = catch_unwind(AssertUnwindSafe(|| play(&sequence, &mut stage))).unwrap_or_else(|_| {
             println!("seed {seed} has panicked\n  {sequence:?}");
             failed.push(seed);
@@ -93,8 +95,8 @@ fn each_rule_is_needed() {
             edit.apply(&mut first);
         }
         let sequence = Sequence { first, steps: vec![step] };
-        let [with, without] =
-            [None, Some(rule)].map(|it| with_ablation(it, || play(&sequence, &mut Simulated::default()).faults));
+        let [with, without] = [None, Some(rule)]
+            .map(|it| with_ablation(it, || play(&sequence, &mut Simulated::for_app(&sequence.first)).faults));
         assert!(
             with.is_empty() && without.iter().any(|it| it.contains(fault)),
             "{rule:?}: {with:?}, and without it {without:?}"
@@ -102,12 +104,21 @@ fn each_rule_is_needed() {
     }
 }
 
+/// D91
+#[test]
+fn a_way_back_knows_the_image_that_ran_before_the_last_release() {
+    let crash = Event::Abort(Fault::Crash);
+    let steps = vec![step(&[Edit::NextMajor], crash), step(&[Edit::NextMajor], Event::Abort(Fault::Limit))];
+    let sequence = Sequence { first: App::new(Form::Chart, false), steps };
+    assert_eq!(play(&sequence, &mut Simulated::for_app(&sequence.first)).faults, [].into());
+}
+
 /// D98, D163
 #[test]
 fn a_vector_whose_service_has_lost_its_pods_does_not_serve_and_explain_says_so() {
     for is_side_by_side in [false, true] {
         let app = App::new(Form::Manifests, is_side_by_side);
-        let mut stage = Simulated::default();
+        let mut stage = Simulated::for_app(&app);
         stage.push(&app, false);
         stage.await_end();
         if is_side_by_side {
@@ -146,7 +157,7 @@ fn record_each_phase() {
         (Form::Chart, false, &failing_return),
     ] {
         let sequence = Sequence { first: App::new(form, is_side_by_side), steps: steps.to_vec() };
-        for (phase, state) in Simulated::default().saving(|stage| drop(play(&sequence, stage))) {
+        for (phase, state) in Simulated::for_app(&sequence.first).saving(|stage| drop(play(&sequence, stage))) {
             saved.entry(format!("{phase}, side by side: {is_side_by_side}")).or_insert(state);
         }
     }
