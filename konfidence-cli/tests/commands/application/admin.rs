@@ -13,23 +13,23 @@ const DEPLOYER: &str = "system:serviceaccount:shop-dev:konfidence-deployer";
 const INSTALL: &str = "konfidence install --registry registry.example --image registry.example/konfidence:1 --no-login";
 
 /// A user's folder, with a registry and a real API server.
-struct Admin {
+pub(super) struct Admin {
     work: Work,
     server: Server,
 }
 
 impl Admin {
-    fn start(work: Work, flags: &[&str]) -> Option<Self> {
+    pub(super) fn start(work: Work, flags: &[&str]) -> Option<Self> {
         let server = real_apiserver::is_available().then(|| Server::start_with(Disk::Unsynced, flags).unwrap())?;
         Some(Self { work: work.serving(), server })
     }
 
-    fn sh(&self, script: &str) -> Ended {
+    pub(super) fn sh(&self, script: &str) -> Ended {
         self.work.sh(&format!("export KUBECONFIG={}\n{script}", self.server.kubeconfig(Role::Admin).display()))
     }
 
     /// Applies the definitions of Flux and the manifests that `install` exports.
-    fn equip(&self) {
+    pub(super) fn equip(&self) {
         for definitions in [FLUX_SOURCE, FLUX_KUSTOMIZE, FLUX_HELM, GATEWAY_API] {
             self.sh(&format!("kubectl apply --server-side -f {}", definitions.fetch().unwrap().display())).ok();
         }

@@ -5,6 +5,7 @@ mod admin;
 mod charts;
 mod folders;
 mod layout;
+mod namespaces;
 mod pushing;
 mod reading;
 mod returns;
