@@ -218,9 +218,11 @@ impl Team<'_> {
 
     /// In a shared namespace, a neighbour creates a Service with the name of one that the `earlier` version had.
     fn let_neighbour_take_freed_name(&mut self, earlier: &App) {
-        if earlier.is_shared && earlier.has_extra && !self.active.has_extra && !self.is_extra_given_away() {
-            self.stage.rest(&self.active);
-            self.stage.create(&unowned_service("extra"));
+        if earlier.is_shared && earlier.has_extra && !self.active.has_extra {
+            self.seen = self.stage.rest(&self.active);
+            if !self.is_extra_given_away() {
+                self.stage.create(&unowned_service("extra"));
+            }
         }
     }
 

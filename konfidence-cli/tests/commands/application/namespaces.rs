@@ -45,7 +45,7 @@ fn d201_init_gives_a_landscape_to_each_stage_that_cannot_own_its_namespace() {
 
     work.write("app/a.yaml", IN_DEFAULT);
     assert_eq!(proposed(&work, ""), json!([[null, null], ["default", "shop-prod"]]));
-    let elsewhere = work.sh("init --force --namespace prod=live 2>&1").ok();
+    let elsewhere = work.sh("init --force --stages prod --namespace prod=live 2>&1").ok();
     assert_has(&elsewhere, &["name the namespace default, and no stage runs there"]);
 }
 
