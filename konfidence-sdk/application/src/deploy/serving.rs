@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::progress::Progress;
 use crate::object::json::text;
-use crate::object::{Kind, Object};
+use crate::object::{KEEP_IN_FLUX, KEEP_IN_HELM, Kind, Object};
 
 /// How long a pod that is being deleted may still get requests, because the nodes learn of that one by one.
 const DRAIN: SignedDuration = SignedDuration::from_secs(5);
@@ -82,8 +82,14 @@ pub(super) fn observe<'a>(live: &Live<'a>, expected: &Expected<'_>) -> Observati
             let is_orphan = ["Deployment ", "StatefulSet "].iter().any(|kind| owner.starts_with(kind));
             if is_intruder || (is_orphan && !live.workloads.contains(&owner)) {
                 intruders.extend(workload);
-                verdicts
-                    .push(Progress::Working(format!("{title} still has pods of {owner}, which is of another vector")));
+                let is_kept = workload.is_some_and(|it| {
+                    [KEEP_IN_HELM, KEEP_IN_FLUX].map(|mark| it.is_kept_by_author(mark)).contains(&true)
+                });
+                let remedy =
+                    if is_kept { " and is kept by an annotation of your files; delete it by hand" } else { "" };
+                verdicts.push(Progress::Working(format!(
+                    "{title} still has pods of {owner}, which is of another vector{remedy}"
+                )));
             } else if workload.is_none_or(|workload| spec.finds_port_in(&workload.pods)) {
                 is_ready = is_ready.max(Some(pod.holds("Ready")));
             }

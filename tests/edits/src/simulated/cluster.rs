@@ -57,7 +57,8 @@ pub(super) fn is_healthy(object: &Value) -> bool {
     let is_whole = ["replicas", "updatedReplicas", "readyReplicas"].iter().all(|it| status[it] == wanted_count(object));
     match text(&object["kind"]) {
         "Deployment" | "StatefulSet" => is_whole && status["observedGeneration"] == object["metadata"]["generation"],
-        "Job" => status["conditions"][0]["type"] == "Complete",
+        // Flux waits for no suspended Job.
+        "Job" => status["conditions"][0]["type"] == "Complete" || object["spec"]["suspend"] == true,
         _ => true,
     }
 }
@@ -199,6 +200,9 @@ impl Cluster {
         let mut is_busy = false;
         for job in self.all("Job").iter().filter(|job| job["status"].is_null() && job["spec"]["suspend"] != true) {
             let is_cancelled = job["spec"]["parallelism"] == 0;
+            if is_cancelled && job["spec"]["activeDeadlineSeconds"].is_null() {
+                continue;
+            }
             if !is_cancelled && job["metadata"]["annotations"]["helm.sh/hook"].is_string() {
                 self.had_early_hook |=
                     !self.all("Deployment").iter().all(|it| is_healthy(it) || name(it).contains('-'));

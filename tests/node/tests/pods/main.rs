@@ -49,7 +49,7 @@ scenarios! {
     each_way_of_releasing_works_on_real_pods:
         [
             "guide::the_first_commands_install_two_replicas",
-            "flux::a_new_chart applications::a_new_user applications::side_by_side::users_move",
+            "flux::a_new_chart applications::a_new_user applications::side_by_side::users_move applications::hooks::",
             "edits::two_edits",
         ],
         ["clusters::guide::an_agent_releases"];

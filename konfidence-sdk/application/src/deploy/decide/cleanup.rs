@@ -89,7 +89,9 @@ fn has_work(pass: &mut Pass<'_>, release: &Release) -> bool {
     for name in pass.next.cleanup.spared.clone() {
         is_busy |= unmark(pass, &name, release);
     }
-    let present: Vec<_> = pass.live_objects(pass.next.cleanup.kept.clone()).into_iter().map(ObjectName::of).collect();
+    // Nobody is to be told to delete what a neighbour has taken over.
+    let present = pass.live_objects(pass.next.cleanup.kept.clone()).into_iter();
+    let present: Vec<_> = present.filter(|object| !object.is_foreign_to(&release.plan)).map(ObjectName::of).collect();
     pass.next.cleanup.kept.retain(|name| present.contains(name) || name.type_().0.is_empty());
     if is_busy {
         pass.look_again();

@@ -11,7 +11,7 @@
 //! | 5 | `returns::return_to_active` | installs the active vector again, unless rule 4 is about to install another |
 //! | 6 | `copies::tend` | scales the copies, and retires those that nothing needs |
 //! | 7 | `install::adjust` | moves the Services one step towards the pods that rules 4 to 6 have chosen |
-//! | 8 | `hooks::tend` | starts or cancels the suspended hooks of Helm |
+//! | 8 | `hooks::tend` | starts or cancels the hooks of Helm that are held back |
 //! | 9 | `cleanup::tend` | replaces stuck pods, and removes what the installed vector lacks |
 //! | 10 | `returns::judge` | ends the return, or notes its failure, and notes which vector may answer |
 //!

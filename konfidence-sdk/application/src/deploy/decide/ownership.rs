@@ -87,7 +87,7 @@ pub(super) fn other_use_of_release(pass: &Pass<'_>, release: &Release) -> Option
 pub(super) fn findings(pass: &Pass<'_>, release: &Release, contents: &Contents) -> Vec<Finding> {
     let mut findings = on_claims_of_others(pass, release, contents);
     findings.extend(other_use_of_release(pass, &Release { contents: contents.clone(), ..release.clone() }));
-    // In a shared namespace: the titles of what is taken over, by the Helm release that has it.
+    // In a shared namespace: the titles of what is taken over, by what is known of its owner.
     let mut adopted = BTreeMap::<_, Vec<String>>::new();
     for object in pass.live_objects(written(release, contents)) {
         let title = object.title();
@@ -102,7 +102,7 @@ pub(super) fn findings(pass: &Pass<'_>, release: &Release, contents: &Contents) 
             }
             _ if release.plan.is_shared()
                 && (object.is_applied_for(pass.landscape()) || was_taken_over(pass, object)) => {}
-            _ if release.plan.is_shared() => adopted.entry(object.helm_release()).or_default().push(title),
+            _ if release.plan.is_shared() => adopted.entry(describe_owner(object)).or_default().push(title),
             Owner::Nobody if !is_expected && pass.next.active.is_some() => {
                 let text =
                     "exists, and is no part of this application; the release overwrites it, and an abort may delete it";
@@ -112,15 +112,21 @@ pub(super) fn findings(pass: &Pass<'_>, release: &Release, contents: &Contents) 
             _ => {}
         }
     }
-    findings.extend(adopted.into_iter().map(|(owner, titles)| adoption(release, owner, titles)));
+    findings.extend(adopted.into_iter().map(|(owner, titles)| adoption(release, &owner, titles)));
     findings.into_iter().map(|finding| finding.by(Rule::ForeignObject)).collect()
 }
 
+fn describe_owner(object: &Object) -> String {
+    match object.helm_release() {
+        Some(name) => format!("of the Helm release {name}"),
+        None if object.hook().is_some() => "that are hooks, and so may be of any Helm release there".into(),
+        None => "without an owner, as after `kubectl apply`".into(),
+    }
+}
+
 /// Returns the finding that lists what is taken over from one `owner`, so that an approver accepts just those objects.
-fn adoption(release: &Release, owner: Option<&str>, mut titles: Vec<String>) -> Finding {
+fn adoption(release: &Release, owner: &str, mut titles: Vec<String>) -> Finding {
     titles.sort();
-    let owner =
-        owner.map_or("without an owner, as after `kubectl apply`".into(), |name| format!("of the Helm release {name}"));
     let text =
         format!("is shared, and this release takes over objects {owner}: {}", first_of(titles, MAX_LISTED, ", "));
     let remedy = "accept that if all of them are this application's, and otherwise give yours other names";

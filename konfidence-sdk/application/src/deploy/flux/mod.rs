@@ -17,7 +17,7 @@ use konfidence_types::delivery::{DeploymentTargetSpec, LoginIdentity};
 use konfidence_types::deployer::{APPLICATION_ACCOUNT, APPLICATION_OBJECT, Workload};
 use serde_json::{Value, json};
 
-pub(super) use self::patches::AWAITS;
+pub(super) use self::patches::{AWAITS, OWN_LIMITS};
 use self::patches::{merging, removal};
 pub(super) use self::status::{Slot, is_ours, name_of};
 use super::record::{Installed, Phase, Record, Release, RunningCopy, Way, name_of_copy};
@@ -237,7 +237,7 @@ impl FluxObjects<'_> {
         let waits =
             flux_waits(installed.is_observed()) || (release.contents.needs_wait_of_helm && installed.way.is_new());
         if !waits && installed.way.is_new() {
-            patches.extend(patches::suspend_late_hooks(release, installed));
+            patches.extend(patches::hold_late_hooks(release, installed));
         }
         patches.extend(patches::marks(release, installed, KEEP_IN_HELM));
         let secrets = chart.secrets.iter().map(|(path, secret)| {

@@ -14,8 +14,10 @@ use crate::object::{KEPT_BY_US, Property, kinds_with};
 
 /// The annotation of every hook.
 const HOOK: &str = "helm.sh/hook";
-/// The annotation of a suspended hook, with the name of the installation whose pods it waits for (D165).
+/// The annotation of a hook that is held back, with the name of the installation whose pods it waits for (D165).
 pub(in crate::deploy) const AWAITS: &str = "konfidence.cloud/awaits";
+/// The annotation of such a hook with the `parallelism` and the `activeDeadlineSeconds` that its chart has given it, in JSON.
+pub(in crate::deploy) const OWN_LIMITS: &str = "konfidence.cloud/own-limits";
 
 /// Returns the adjustments, and then the precautions.
 pub(super) fn of_installation(release: &Release, installed: &Installed) -> Vec<Value> {
@@ -71,14 +73,19 @@ pub(super) fn config_hooks_alone(release: &Release, installed: &Installed) -> Op
     Some(patches)
 }
 
-/// Returns the patches with which Helm, which no longer waits for the pods, waits for a suspended hook in their place (D165).
-pub(super) fn suspend_late_hooks(release: &Release, installed: &Installed) -> Vec<Value> {
+/// Returns the patches with which Helm, which no longer waits for the pods, waits for a hook without a pod in their place (D165).
+///
+/// `suspend` would not do, because Flux takes a suspended Job for one that has succeeded.
+pub(super) fn hold_late_hooks(release: &Release, installed: &Installed) -> Vec<Value> {
     ablate!(HooksDoNotWait => return Vec::new());
-    let metadata = json!({"name": "any", "annotations": {AWAITS: installed.name()}});
-    let suspended = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": {"suspend": true}});
-    let of_hook = |name| {
-        let target = json!({"kind": "Job", "name": name, "annotationSelector": HOOK});
-        json!({"target": target, "patch": suspended.to_string()})
+    let of_hook = |name: &String| {
+        let own_limits = release.contents.hook_limits.get(name).map(Value::to_string);
+        let annotations = json!({AWAITS: installed.name(), OWN_LIMITS: own_limits.unwrap_or("{}".into())});
+        let held = json!({
+            "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "any", "annotations": annotations},
+            "spec": {"parallelism": 0, "activeDeadlineSeconds": null},
+        });
+        json!({"target": {"kind": "Job", "name": name, "annotationSelector": HOOK}, "patch": held.to_string()})
     };
     release.contents.late_hooks.iter().map(of_hook).collect()
 }

@@ -76,13 +76,13 @@ impl Change {
         Self::patch("unmark", object, json!({"metadata": {"annotations": without_marks(object), "labels": labels}}))
     }
 
-    pub(in crate::deploy) fn resume_hook(job: &Object) -> Self {
-        Self::patch("start", job, json!({"spec": {"suspend": false}}))
+    pub(in crate::deploy) fn start_hook(job: &Object, parallelism: i64, deadline: Option<i64>) -> Self {
+        Self::patch("start", job, json!({"spec": {"parallelism": parallelism, "activeDeadlineSeconds": deadline}}))
     }
 
-    /// Has a suspended Job fail without a pod. Helm would go on waiting for one that is deleted.
+    /// Has a Job that is held back fail without a pod. Helm would go on waiting for one that is deleted.
     pub(in crate::deploy) fn cancel_hook(job: &Object) -> Self {
-        Self::patch("cancel", job, json!({"spec": {"suspend": false, "parallelism": 0, "activeDeadlineSeconds": 1}}))
+        Self::patch("cancel", job, json!({"spec": {"activeDeadlineSeconds": 1}}))
     }
 
     /// Gives a Secret exactly this `data`.

@@ -28,6 +28,9 @@ pub(in crate::deploy) struct Contents {
     pub(in crate::deploy) regenerated: BTreeSet<String>,
     /// The patterns of the names of a chart's Jobs that follow an update (D165).
     pub(in crate::deploy) late_hooks: BTreeSet<String>,
+    /// The `parallelism` and the `activeDeadlineSeconds` of those of them that have either, by that pattern.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(in crate::deploy) hook_limits: BTreeMap<String, Value>,
     /// Whether it has another such hook, which only Helm's own wait can keep in its order.
     pub(in crate::deploy) needs_wait_of_helm: bool,
     /// The JSON pointers of the sizes of each database whose operator can take a failed version back, by `KIND NAME`.
@@ -79,6 +82,8 @@ impl Contents {
         let (passing, lasting): (Vec<_>, Vec<_>) =
             own.partition(|object| object.is(Kind::Job) || stage.is_hook(object));
         let late = stage.objects.iter().filter(|object| stage.is_hook(object) && follows_update(object));
+        let hook_limits =
+            late.clone().filter_map(|hook| pattern_of_late_hook(hook, &stage.objects).zip(limits_of(hook))).collect();
         let late: Vec<_> = late.map(|hook| pattern_of_late_hook(hook, &stage.objects)).collect();
         let may_rest = |workload: &Object| {
             let scales_to_zero = |other: &&Object| {
@@ -94,6 +99,7 @@ impl Contents {
             regenerated: regenerated(stage),
             needs_wait_of_helm: late.contains(&None),
             late_hooks: late.into_iter().flatten().collect(),
+            hook_limits,
             revertible: installed
                 .iter()
                 .filter_map(|object| Some((object.title(), revertible_sizes(object)?)))
@@ -165,12 +171,18 @@ fn follows_update(hook: &Object) -> bool {
     !is_passive && hook.hook().is_some_and(|phases| phases.contains("post-install") || phases.contains("post-upgrade"))
 }
 
-/// Returns the pattern of the names of a hook that can be created suspended. Helm stores it so, and must not need it later.
+/// Returns the pattern of the names of a hook that can be held back. Helm stores it so, and must not need it later.
 fn pattern_of_late_hook(hook: &Object, all: &[Object]) -> Option<String> {
     let is_needed_later =
         hook.hook().is_some_and(|phases| ["rollback", "delete", "test"].iter().any(|it| phases.contains(it)));
     let can_wait = hook.is(Kind::Job) && !is_needed_later && !hook.name().contains(GENERATED);
     can_wait.then(|| hook.name_in_any_revision(all).unwrap_or_else(|| hook.name().replace('.', "\\.")))
+}
+
+fn limits_of(job: &Object) -> Option<Value> {
+    let own = |field: &str| Some((field.to_owned(), job.json()["spec"][field].as_i64()?.into()));
+    let limits: serde_json::Map<_, _> = ["parallelism", "activeDeadlineSeconds"].into_iter().filter_map(own).collect();
+    (!limits.is_empty()).then_some(limits.into())
 }
 
 /// Returns none if another object has a generated value too, because that may have to agree with the Secrets'.

@@ -2,6 +2,7 @@
 
 mod detach;
 pub(crate) mod figures;
+mod hooks;
 pub(crate) mod sample;
 mod services;
 pub(crate) mod side_by_side;
