@@ -117,7 +117,7 @@ pub(super) async fn application(
             findings.extend([logins.of_flux(installation, stage).await, preflight::excess(cluster, stage).await]);
             findings.extend(preflight::exposure(cluster, stage).await);
             findings.extend(installation.impersonation(cluster, stage).await);
-            findings.extend(installation.egress(cluster, stage).await);
+            findings.extend(installation.egress(cluster, stage, stages).await);
         }
     }
     if stages.iter().all(|it| it.cluster() != Some(name)) {

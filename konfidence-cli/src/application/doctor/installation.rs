@@ -68,7 +68,14 @@ impl Installation {
     }
 
     /// Notes if Konfidence's network policies keep its checks from the Services of a stage in a shared namespace (D206).
-    pub(super) async fn egress(&self, cluster: &Cluster, stage: &RenderedStage) -> Option<Finding> {
+    ///
+    /// The remedy replaces the whole list, so it has the namespaces of `all` stages in that cluster.
+    pub(super) async fn egress(
+        &self,
+        cluster: &Cluster,
+        stage: &RenderedStage,
+        all: &[RenderedStage],
+    ) -> Option<Finding> {
         let home = self.controllers().filter(|_| stage.is_shared())?.namespace()?;
         let ours = ListParams::default().labels("app.kubernetes.io/name=konfidence");
         let policies = Api::<NetworkPolicy>::namespaced(cluster.client.clone(), &home).list(&ours).await.ok()?;
@@ -82,7 +89,10 @@ impl Installation {
         if allows_all || named.contains(&stage.namespace()) {
             return None;
         }
-        named.push(stage.namespace());
+        let shared = all.iter().filter(|other| other.is_shared() && other.cluster() == stage.cluster());
+        named.extend(shared.map(RenderedStage::namespace));
+        named.sort_unstable();
+        named.dedup();
         let command =
             format!("konfidence install --set 'domains.application.sharedNamespaces={{{}}}'", named.join(","));
         let lack =

@@ -148,7 +148,7 @@ impl Doctor {
                 findings.push(preflight::excess(cluster, stage).await);
                 findings.extend(preflight::exposure(cluster, stage).await);
                 findings.extend(installation.impersonation(cluster, stage).await);
-                findings.extend(installation.egress(cluster, stage).await);
+                findings.extend(installation.egress(cluster, stage, &stages).await);
             }
         }
         Ok(findings)

@@ -157,6 +157,14 @@ impl Init {
             let or = self.side_by_side.as_ref().map(|_| format!(", or write --side-by-side={missing}"));
             return Err(Failure::Usage(format!("{missing} does not exist: {remedy}{}", or.unwrap_or_default())));
         }
+        for (stage, shared) in &self.shared_namespace {
+            let mut given = self.namespace.iter().chain(&self.shared_namespace);
+            if let Some((_, other)) = given.find(|(name, namespace)| name == stage && namespace != shared) {
+                return Err(Failure::Usage(format!(
+                    "stage {stage} is given the namespaces {shared} and {other}: name one"
+                )));
+            }
+        }
         let for_stages = self
             .namespace
             .iter()

@@ -68,8 +68,11 @@ impl Handover {
             Finding::new(State::Ok, format!("the first release of stage {name} loses nothing in {namespace}"))
         } else {
             let losses = adoption.losses.join("; ");
+            let is_shared_chart = stage.is_shared() && stage.plan().chart.is_some();
+            let or =
+                if is_shared_chart { "if that is a neighbour's Helm release, give yours another name; " } else { "" };
             let text =
-                format!("the first release of stage {name} would harm what runs in {namespace}: {losses}; {SKIP}");
+                format!("the first release of stage {name} would harm what runs in {namespace}: {losses}; {or}{SKIP}");
             Finding::new(State::Missing, text)
         };
         Some(Self { finding, stage: name.into(), namespace: stage.landscape_namespace().into(), adoption })

@@ -24,6 +24,7 @@ fn d200_two_stages_never_reach_each_others_objects() {
         ("{landscapeNamespace: apps}", shared, "which is the landscape of stage dev"),
         ("{}", "{namespace: shop, landscapeNamespace: shop-prod}", "and the project both have the namespace shop"),
         ("{}", "{namespace: kube-system, landscapeNamespace: shop-prod}", "belongs to Kubernetes"),
+        ("{}", "{namespace: flux-system, landscapeNamespace: shop-prod}", "belongs to Flux"),
         ("{}", "{namespace: konfidence-system, landscapeNamespace: shop-prod}", "in which Konfidence runs"),
         ("{}", "{namespace: apps, landscapeNamespace: default}", "correct stages.prod.landscapeNamespace"),
         ("{}", "{namespace: apps, landscapeNamespace: a, podSecurity: baseline}", "would change the shared namespace"),
@@ -40,6 +41,7 @@ fn d201_init_gives_a_landscape_to_each_stage_that_cannot_own_its_namespace() {
     assert_eq!(proposed(&work, "--namespace prod=live"), json!([[null, null], ["live", null]]));
     assert_eq!(proposed(&work, "--namespace prod=default"), json!([[null, null], ["default", "shop-prod"]]));
     assert_eq!(proposed(&work, "--shared-namespace prod=apps"), json!([[null, null], ["apps", "shop-prod"]]));
+    assert_refused(&work.sh("init --force --shared-namespace prod=a --namespace prod=b"), &["namespaces a and b"]);
     let in_both = proposed(&work, "--namespace dev=apps --namespace prod=apps --cluster prod=eu");
     assert_eq!(in_both, json!([["apps", "shop-dev"], ["apps", "shop-prod"]]));
 

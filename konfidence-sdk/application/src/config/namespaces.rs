@@ -70,6 +70,10 @@ impl Config {
         let namespace = self.namespace(name, stage);
         let remedy = other_namespace(name);
         check_namespace(&namespace, &remedy)?;
+        // A pod that runs as Flux's account can do anything in the cluster.
+        if [&namespace, &self.landscape_namespace(name, stage)].iter().any(|it| *it == "flux-system") {
+            return Err(format!("the namespace flux-system belongs to Flux: give stage {name} another"));
+        }
         if stage.pod_security.is_some_and(|level| level != PodSecurity::Unchanged) {
             return Err(format!("stages.{name}.podSecurity would change the shared namespace {namespace}: remove it"));
         }

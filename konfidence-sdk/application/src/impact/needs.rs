@@ -33,7 +33,21 @@ fn supply(side: &Side<'_>, need: &Need<'_>) -> Supply {
     }
 }
 
+/// Helm runs the hook, and then deletes the object of that name, because the release no longer has it.
+fn find_new_hooks(comparison: &Comparison<'_>, report: &mut Report) {
+    for (running, wanted) in comparison.pairs().filter(|(running, _)| comparison.hook(running).is_none()) {
+        let is_used = comparison.after.users(key(wanted)).iter().any(|user| comparison.hook(user.object).is_none());
+        let is_needed = is_used && matches!(running.kind, Kind::ConfigMap | Kind::ServiceAccount);
+        let serves = is_needed || running.is_workload() || running.is(Kind::Service);
+        if serves && comparison.hook(wanted).is_some_and(|phases| !phases.contains("post-upgrade")) {
+            let text = "leaves the release by becoming a hook, so the upgrade removes it";
+            report.add(Rule::HookOrder, Breaks, wanted, "metadata.annotations", text, "give the hook another name");
+        }
+    }
+}
+
 pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
+    find_new_hooks(comparison, report);
     let earlier: BTreeSet<_> = comparison.before.runners.iter().flat_map(|runner| &runner.needs).collect();
     let known: BTreeSet<_> = earlier.iter().map(|need| need.object).collect();
     for new in &comparison.after.runners {

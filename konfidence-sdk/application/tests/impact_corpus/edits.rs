@@ -47,6 +47,16 @@ const POLICY: &str =
     "+{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: lock}, spec: {podSelector: ";
 
 #[test]
+fn d180_an_object_in_use_must_not_become_a_hook() {
+    let hooked = |start: &str, phase: &str| format!("{start}}} => {start}, annotations: {{helm.sh/hook: {phase}}}}}");
+    check(&[
+        ("", &hooked("Deployment, metadata: {name: cache", "pre-upgrade"), "breaks hook-order cache"),
+        ("", &hooked("{name: settings", "pre-upgrade"), "breaks hook-order settings"),
+        ("", &hooked("Secret, metadata: {name: keys", "pre-upgrade"), ""),
+    ]);
+}
+
+#[test]
 fn d70_fields_that_cannot_change_are_refused() {
     check(&[
         ("", "2Gi => 2048Mi", ""),
