@@ -5,8 +5,9 @@ use std::process::Command;
 use crate::support::{Dev, TIMEOUT, eventually, folder, konfidence, run, three_stages};
 
 /// Parts of the output, in their order.
-const STORY: [&str; 19] = [
+const STORY: [&str; 20] = [
     "Simulated: the deployer",
+    "takes PostgreSQL from 16.4 to 17.2",
     "/bakery/recipes:2.0.5",
     "Changed recipes 2.0.4 2.0.5",
     "waits for approval: konfidence approve test-to-eu-2",
@@ -40,7 +41,7 @@ fn the_demo_shows_every_domain_and_its_hints_work() {
     STORY.iter().fold(&*words, |rest, part| rest.split_once(part).unwrap_or_else(|| panic!("{part}: {output}")).1);
     let soak = words.split("prod was promoted ").nth(1).and_then(|rest| rest.split(' ').next()?.parse::<u32>().ok());
     assert!(soak >= Some(5), "{output}");
-    assert!(output.lines().count() <= 100, "it no longer fits two screens: {output}");
+    assert!(output.lines().count() <= 110, "it no longer fits two screens: {output}");
     assert_eq!(std::fs::read_dir(&work).expect("a folder").count(), 0);
 
     let hints = output.lines().map(str::trim).filter(|line| line.contains(env!("CARGO_BIN_EXE_konfidence")));

@@ -10,8 +10,8 @@ use crate::program::{self, succeed};
 use crate::workspace::{self, Package, is_part};
 use crate::{TaskError, TaskResult, files, pattern};
 
-/// The example that the demo plays, and the folder of its copy in the command line's package.
-const EXAMPLE: (&str, &str) = ("examples/three-stages", "konfidence-cli/src/demo/three-stages");
+/// The examples that the demo has. Each has a copy below `konfidence-cli/src/demo`.
+const EXAMPLES: [&str; 2] = ["impact", "three-stages"];
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -19,9 +19,11 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
     let published = workspace::published(root)?;
     let mut copies: Vec<_> = published.iter().map(|it| (root.join("LICENSE"), it.folder().join("LICENSE"))).collect();
-    let example = root.join(EXAMPLE.0);
-    for file in fs::read_dir(&example).map_err(files::failed(&example))?.flatten() {
-        copies.push((file.path(), root.join(EXAMPLE.1).join(file.file_name())));
+    for name in EXAMPLES {
+        let example = root.join("examples").join(name);
+        for file in fs::read_dir(&example).map_err(files::failed(&example))?.flatten() {
+            copies.push((file.path(), root.join("konfidence-cli/src/demo").join(name).join(file.file_name())));
+        }
     }
     let mut faults = Vec::new();
     for (original, copy) in copies {

@@ -29,7 +29,7 @@ const MANIFESTS: [(&str, &str); 3] = [
     ("3-flow.yaml", include_str!("three-stages/3-flow.yaml")),
 ];
 
-/// Show a release from the push of an image to its traffic, a pipeline and a fleet upgrade; no cluster is needed
+/// Show the impact of an edit, a release up to its traffic, a pipeline and a fleet upgrade; no cluster is needed
 #[derive(Args)]
 pub(crate) struct Demo {
     /// Seconds between two steps

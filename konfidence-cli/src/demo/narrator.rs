@@ -35,14 +35,27 @@ impl Narrator {
 
     /// Runs this program with `arguments` against the server, and prints the command and its output.
     pub(super) async fn run(&self, arguments: &str) -> Result<(), Failure> {
+        self.show(arguments, 0, |command| _ = command.args(["--server", &self.server])).await
+    }
+
+    /// Does the same in a folder with these `files`, for a command that needs no server and is to exit with `code`.
+    pub(super) async fn run_on(&self, files: &[(&str, &str)], arguments: &str, code: i32) -> Result<(), Failure> {
+        let folder = tempfile::tempdir().map_err(Failure::other)?;
+        for (name, text) in files {
+            std::fs::write(folder.path().join(name), text).map_err(Failure::other)?;
+        }
+        self.show(arguments, code, |command| _ = command.current_dir(folder.path())).await
+    }
+
+    async fn show(&self, arguments: &str, code: i32, prepare: impl FnOnce(&mut Command)) -> Result<(), Failure> {
         let failed = |why: &dyn Display| Failure::Other(format!("the demo cannot run `konfidence {arguments}`: {why}"));
         say(format!("   $ konfidence {arguments}"))?;
         let mut command = Command::new(std::env::current_exe().map_err(|error| failed(&error))?);
         // The user's kubeconfig, proxies and logins are not meant for this server.
-        command.env_clear().args(arguments.split(' ')).args(["--server", &self.server]);
+        prepare(command.env_clear().args(arguments.split(' ')));
         let (ended, ()) = tokio::join!(command.stdin(Stdio::null()).kill_on_drop(true).output(), sleep(self.pace / 2));
         let ended = ended.map_err(|error| failed(&error))?;
-        if !ended.status.success() {
+        if ended.status.code() != Some(code) {
             return Err(failed(&format_args!("{}: {}", ended.status, String::from_utf8_lossy(&ended.stderr).trim())));
         }
         String::from_utf8_lossy(&ended.stdout).lines().try_for_each(|line| say(format!("     {line}").trim_end()))

@@ -20,15 +20,20 @@ A bakery releases its software with Konfidence. This takes less than a minute, a
 Real:      the controllers, and every command with its output. The API server and the registry run in this process.
 Simulated: the deployer (small web servers instead of pods), the Gateway, Prometheus, Argo CD and Kratix.";
 
+/// Copies of `examples/impact`.
+const SHOP: [(&str, &str); 2] =
+    [("running.yaml", include_str!("impact/running.yaml")), ("next.yaml", include_str!("impact/next.yaml"))];
+
 /// Seconds for which staging has to be healthy before prod follows.
 const SOAK: u32 = 5;
 const SITES: [Site; 2] = [("kitchen", 4, "1s succeeds"), ("shops", 16, "1s succeeds")];
 
 /// Plays all chapters on an empty server that has a registry and all simulators.
 pub(super) async fn play(embedded: &Embedded, pace: Duration) -> Result<(), Failure> {
+    let mut narrator = Narrator::new(embedded.url(), pace);
     let bakery = Bakery::found(embedded).await?;
-    let (first, ()) = tokio::try_join!(first_menu(&bakery), install_ovens(&bakery))?;
-    let mut story = Story { bakery, narrator: Narrator::new(embedded.url(), pace) };
+    let (first, (), ()) = tokio::try_join!(first_menu(&bakery), install_ovens(&bakery), show_impact(&mut narrator))?;
+    let mut story = Story { bakery, narrator };
     let second = story.assemble(&first).await?;
     story.promote(&second).await?;
     story.route(&first, &second).await?;
@@ -36,6 +41,12 @@ pub(super) async fn play(embedded: &Embedded, pace: Duration) -> Result<(), Fail
     story.soak().await?;
     story.upgrade().await?;
     what_next()
+}
+
+async fn show_impact(narrator: &mut Narrator) -> Result<(), Failure> {
+    let text = "The team of the web shop renames a port and takes a newer PostgreSQL. Kubernetes would accept both.";
+    narrator.chapter("An edit of an application is stopped before it does harm", text).await?;
+    narrator.run_on(&SHOP, "impact --from running.yaml next.yaml", 3).await
 }
 
 /// Brings a first vector to every stage, so that the story has something to replace.

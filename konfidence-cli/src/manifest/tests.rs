@@ -44,6 +44,7 @@ async fn manifests_of_the_repository_are_valid_and_defaulted() {
 fn every_folder_with_manifests_is_tested() {
     // examples/assembly and examples/policies are tested with their guides, in tests/book.rs.
     // examples/deployer, examples/own-application and examples/two-services are tested on a real node, in tests/node.
+    // examples/impact is tested with the README, in tests/impact.
     // examples/local and examples/promotion-pipeline are tested in tests/pipeline.
     // examples/fleet-upgrade is tested in tests/upgrade.rs, and examples/routing in tests/routing.rs.
     let known = [
@@ -51,6 +52,7 @@ fn every_folder_with_manifests_is_tested() {
         "examples/deployer",
         "examples/fleet-upgrade",
         "examples/fleet-upgrade/runs",
+        "examples/impact",
         "examples/local",
         "examples/own-application/chart",
         "examples/own-application/chart/templates",

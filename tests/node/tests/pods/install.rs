@@ -63,7 +63,10 @@ fn the_readme_reaches_prod_and_a_mistake_changes_nothing() {
 
     let commands = README.split("```sh\n").nth(2).unwrap().split("```").next().unwrap();
     assert_eq!(commands.lines().count(), 5);
-    let printed = user(&format!("{APPLICATION}{}", commands.replace("registry.example.com", "$REGISTRY")));
+    let printed = user(&format!(
+        "{APPLICATION}{}",
+        commands.replace("registry.example.com", "$REGISTRY").replace(":0.1.0", ":$KONFIDENCE_TAG")
+    ));
     eprintln!("{printed}");
     assert!(!printed.contains(&env::var("REGISTRY_PASSWORD").unwrap()), "{printed}");
     assert_eq!(run("kubectl get --raw /api/v1/namespaces/shop-prod/services/web:80/proxy/"), "web 1\n");
