@@ -121,6 +121,29 @@ impl From<kube::Error> for Failure {
     }
 }
 
+/// Returns how a user gets the right that a `message` of Kubernetes' RBAC says is missing, if one of our roles has it.
+pub(crate) fn missing_role(message: &str) -> Option<String> {
+    let (user, denial) = message.split_once("is forbidden: User \"")?.1.split_once("\" cannot ")?;
+    let (verb, target) = denial.split_once(" resource \"")?;
+    let (resource, _) = target.split_once("\" in API group \"konfidence.cloud\"")?;
+    let role = match (verb, resource) {
+        ("get" | "list" | "watch", _) => "viewer",
+        (_, "vectortemplates/status") => {
+            return Some(format!(
+                "to let {user} push, add that name to `pushers` in konfidence.yaml, and set up again"
+            ));
+        }
+        (_, "stagepolicies") => "gatekeeper",
+        ("delete", _) | (_, "notifiers") | ("patch" | "update", "vectorpromotions") => "admin",
+        (_, "vectorpromotions/status" | "gaterecords") => "approver",
+        (_, "stages" | "vectorpromotions" | "vectorpromotionconfigs" | "vectortemplates") => "editor",
+        _ => return None,
+    };
+    Some(format!(
+        "that needs the role {role}, which an admin gives with the chart's value projects.PROJECT.roles.{role} (docs/projects.md)"
+    ))
+}
+
 /// Returns the messages of an error and its sources in one line. The outer ones often say only that something failed.
 pub(crate) fn one_line(error: &dyn std::error::Error) -> String {
     let mut text = first_line(&error.to_string()).to_owned();
@@ -139,4 +162,22 @@ pub(crate) fn one_line(error: &dyn std::error::Error) -> String {
 /// Returns the first line of a message; further lines, if any, show the position in a file.
 pub(crate) fn first_line(text: &str) -> &str {
     text.lines().next().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::missing_role;
+
+    #[test]
+    fn a_denial_names_the_role_that_has_the_right() {
+        let role = |verb: &str, resource: &str, group: &str| {
+            let denial =
+                format!(r#"x is forbidden: User "anna" cannot {verb} resource "{resource}" in API group "{group}""#);
+            missing_role(&denial).unwrap_or_default()
+        };
+        assert!(role("list", "stages", "konfidence.cloud").contains("the role viewer"));
+        assert!(role("patch", "vectorpromotions/status", "konfidence.cloud").contains("the role approver"));
+        assert!(role("patch", "vectortemplates/status", "konfidence.cloud").contains("to let anna push"));
+        assert_eq!(role("list", "deployments", "apps"), "");
+    }
 }

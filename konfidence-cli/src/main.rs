@@ -242,7 +242,8 @@ fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             if !matches!(failure, Failure::Unread) {
-                complain(format!("error: {failure}"));
+                let remedy = failure::missing_role(&failure.to_string()).map(|remedy| format!("; {remedy}"));
+                complain(format!("error: {failure}{}", remedy.unwrap_or_default()));
             }
             ExitCode::from(failure.code())
         }

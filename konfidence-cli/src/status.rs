@@ -207,7 +207,11 @@ fn rows_of(chain: &Chain) -> Vec<Vec<String>> {
             let answering: Vec<_> = serving.answering.iter().map(|vector| version(vector, usual)).collect();
             let versions =
                 if answering.is_empty() { content(true, serving.vector.as_deref()) } else { answering.join(" or ") };
-            versions + &fault(serving).map(|reason| format!(" ({reason})")).unwrap_or_default()
+            match fault(serving) {
+                Some(reason) if reason != ServingReason::NeverActivated.as_str() => format!("{versions} ({reason})"),
+                Some(_) if !answering.is_empty() => format!("{versions} (first release, not verified)"),
+                _ => versions,
+            }
         });
         let own = vec![stage_name(stage), content(stage.found, stage.vector.as_deref()), serving];
         let flows = stage.flows.iter().map(|flow| vec![name(&flow.source), flow.config.clone(), waiting(flow, usual)]);

@@ -8,7 +8,8 @@ use super::text::Marks;
 use crate::read::{Call, encode};
 
 pub(super) fn end_name(end: &SourceRef) -> String {
-    end.landscape.as_ref().map_or_else(|| end.name.clone(), |landscape| format!("{} in {landscape}", end.name))
+    let landscape = end.landscape.as_ref().filter(|landscape| **landscape != end.name);
+    landscape.map_or_else(|| end.name.clone(), |landscape| format!("{} in {landscape}", end.name))
 }
 
 pub(super) fn end_link(project: &str, end: &SourceRef) -> String {

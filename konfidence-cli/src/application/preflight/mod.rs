@@ -168,7 +168,12 @@ pub(super) async fn examine(cluster: &Cluster, stage: &RenderedStage) -> (Vec<Fi
         names_project(label::ADOPTABLE_BY) || (names_project(label::PARENT) && it.labels().contains_key(label::KEEP))
     };
     let lack = match found {
-        Err(why) => format!("stage {name} cannot be read: {why}; {APPLY_SETUP}"),
+        Err(Failure::Refused(why)) => {
+            format!(
+                "you may not read stage {name} ({why}): ask an admin for the role viewer, or if the stage is new, {APPLY_SETUP}"
+            )
+        }
+        Err(why) => format!("stage {name} cannot be read: {why}"),
         Ok((None, _)) => format!(
             "stage {name} has no namespace {namespace}: run `konfidence init --setup-only` if the stage is new, and {APPLY_SETUP}"
         ),

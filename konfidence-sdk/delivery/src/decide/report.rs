@@ -42,6 +42,9 @@ impl Rules<'_> {
         if matches!(reason, StageReason::Deploying | StageReason::MigrationRequired | StageReason::NameOccupied) {
             message = self.draft.mark_overdue(&mut notes, stored, reason.as_str(), &message);
         }
+        if reason == StageReason::Deploying && notes.get(OVERDUE).is_some() && self.deployer_report().is_none() {
+            message = format!("no deployer has answered, so check that one runs for this landscape: {message}");
+        }
         // For an application, `status` shows the condition `ActiveVectorDown` itself.
         if let Some(downtime) = self.downtime_beside(self.record).filter(|_| !self.has_application()) {
             message = format!("{message}; meanwhile {downtime}");
@@ -200,7 +203,7 @@ impl Rules<'_> {
             // The Stage has that reason itself.
             Some(it) if it.reason == StageReason::Deploying.as_str() && !it.message.is_empty() => foreign(&it.message),
             Some(it) => foreign(format!("{}: {}", it.reason, it.message).trim_end_matches([':', ' '])),
-            None => "no deployer has answered; check that one runs for this landscape".into(),
+            None => "the deployment has yet to begin".into(),
         }
     }
 

@@ -76,7 +76,9 @@ pub(super) fn status(
 /// Returns the reason and the message of the hold.
 fn cause(stage: &DeliveredStage, anchor: &Anchor, answering: &[String]) -> (ClusterReason, String) {
     let (cluster, name) = (&anchor.spec.cluster, stage.name_any());
-    let resume = format!("`konfidence cluster resume stage/{name} -n {}`", stage.namespace().unwrap_or_default());
+    // That command takes the namespace of the landscape too.
+    let project = rollback::last_flow(stage).map(|(project, _)| project.to_owned()).or_else(|| stage.namespace());
+    let resume = format!("`konfidence cluster resume stage/{name} -n {}`", project.unwrap_or_default());
     if let Some(rollback) = anchor.spec.rollbacks.first() {
         let outcome = match state_of_rollback(anchor) {
             Some(RollbackState::Done) => String::new(),

@@ -10,13 +10,23 @@ fn r1_c1_each_generation_gets_its_own_children() {
     assert_eq!(world.writes(), [Action::CreateVersion, Action::CreateDeployment, Action::ReportStage]);
     assert_eq!(
         (world.stage("Ready"), world.message("Ready")),
-        ("False/Deploying".into(), "no deployer has answered; check that one runs for this landscape".into())
+        ("False/Deploying".into(), "the deployment has yet to begin".into())
     );
     world.promote("menu:2");
     let again = world.promote("menu:1");
     assert_ne!(first, again);
     assert_eq!(world.get::<VectorDeployment>(&again)["spec"]["vector"], "menu:1");
     assert_eq!(world.get::<Stage>("dev")["status"]["latestVectorDeploymentRef"]["name"], again);
+}
+
+#[test]
+fn r48_a_silent_deployer_is_named_only_when_it_is_late() {
+    let world = World::new();
+    world.promote("menu:1");
+    world.after(299);
+    assert!(!world.message("Ready").contains("deployer"));
+    world.after(2);
+    assert!(world.message("Ready").starts_with("no deployer has answered"), "{}", world.message("Ready"));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use konfidence_types::cluster::ClusterReason::{
     self, ClusterChanged, HubDiffers, NamespaceNotAllowed, Removed, UnknownCluster, VersionSkew,
 };
-use konfidence_types::cluster::{CONNECTED, POD_FAILING};
+use konfidence_types::cluster::{CONNECTED, HELD, POD_FAILING};
 use konfidence_types::condition_type::{READY, STALLED};
 use konfidence_types::delivery::condition_type::{IMPACT, REMARKS, RETURN_INCOMPLETE, RETURNED, SIDE_BY_SIDE};
 use konfidence_types::delivery::{DeliveredStage, ReleaseStep, ReturnReason};
@@ -78,6 +78,10 @@ impl<'a> Follower<'a> {
         let Some(stage) = stage else { return Ok(Standing::Failed(format!("Stage {name} was deleted"))) };
         if let Some(failure) = &self.failure {
             return Ok(way_back(&stage, self.vector, failure));
+        }
+        // A held Stage takes no vector, and reports on none that it is asked for.
+        if let Some(held) = stage.condition(HELD).filter(|held| held.status == "True") {
+            return Ok(Standing::Failed(format!("{name}: {}", held.message)));
         }
         if stage.spec.vector != self.vector {
             return self.promotion(name, is_first).await;
