@@ -177,7 +177,7 @@ pub(crate) fn is_cloud_identity(annotation: &str) -> bool {
 
 /// Returns whether an annotation of an Ingress has its controller authenticate, rewrite or limit requests.
 pub(crate) fn instructs_ingress_controller(annotation: &str) -> bool {
-    const CONTROLLERS: [&str; 7] = [
+    const CONTROLLERS: [&str; 11] = [
         "ingress.kubernetes.io",
         "nginx.",
         "haproxy",
@@ -185,9 +185,23 @@ pub(crate) fn instructs_ingress_controller(annotation: &str) -> bool {
         "projectcontour.io",
         "traefik.",
         "ingress.cilium.io",
+        "apisix.apache.org",
+        "pomerium.io",
+        "zalando.org",
+        "higress.io",
     ];
-    let prefix = annotation.split('/').next().unwrap_or_default();
+    // These words reveal a guard of a controller that is not listed.
+    const GUARDS: [&str; 8] =
+        ["allowlist", "auth", "authentication", "blacklist", "blocklist", "denylist", "waf", "whitelist"];
+    let (prefix, name) = annotation.split_once('/').unwrap_or((annotation, ""));
     CONTROLLERS.iter().any(|controller| prefix.contains(controller))
+        || (!prefix.contains("cert-manager.io") && words_of(name).iter().any(|word| GUARDS.contains(&word.as_str())))
+}
+
+/// Returns whether an entry of a Secret only says who logs in where, such as `username` or `DB_PORT`.
+pub(crate) fn is_key_beside_secret(key: &str) -> bool {
+    let endings = ["database", "db", "email", "name", "port", "provider", "type", "user"];
+    is_key_of_address(key) || words_of(key).last().is_some_and(|last| endings.iter().any(|end| last.ends_with(end)))
 }
 
 /// Returns the annotation or the class by which an Ingress or a Service has a cloud's load balancer target pods, and not nodes.

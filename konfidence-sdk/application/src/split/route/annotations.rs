@@ -14,22 +14,20 @@ use crate::object::{Object, guess};
 
 const NGINX: [&str; 2] = ["nginx.ingress.kubernetes.io/", "ingress.kubernetes.io/"];
 const TIMEOUTS: [&str; 3] = ["proxy-connect-timeout", "proxy-read-timeout", "proxy-send-timeout"];
-const TRANSLATED: [&str; 12] = [
+const TRANSLATED: [&str; 10] = [
     "app-root",
     "enable-cors",
     "force-ssl-redirect",
     "permanent-redirect",
-    "permanent-redirect-code",
     "rewrite-target",
     "ssl-redirect",
     "temporal-redirect",
-    "temporal-redirect-code",
     "upstream-vhost",
     "use-regex",
     "x-forwarded-prefix",
 ];
 /// Parts of the names of annotations that tune any controller, and keep no request out.
-const TUNING: [&str; 25] = [
+const TUNING: [&str; 27] = [
     "-log",
     "affinity",
     "body-size",
@@ -38,12 +36,14 @@ const TUNING: [&str; 25] = [
     "default-backend",
     "from-to-www-redirect",
     "hsts",
+    "http-to-https",
     "http-version",
     "http2-push",
     "load-balance",
     "next-upstream",
     "opentelemetry",
     "opentracing",
+    "redirect-code",
     "router.entrypoints",
     "router.priority",
     "router.tls",
@@ -63,6 +63,8 @@ const ADJUSTING: [(&str, &[&str]); 4] = [
     ("limit-burst-multiplier", &["limit-rpm", "limit-rps"]),
     ("modsecurity-", &["enable-modsecurity"]),
 ];
+/// The codes of a redirect that the Gateway API has.
+const REDIRECT_CODES: [u16; 5] = [301, 302, 303, 307, 308];
 /// The defaults of ingress-nginx.
 const CORS_METHODS: &str = "GET, PUT, POST, DELETE, PATCH, OPTIONS";
 const CORS_HEADERS: &str =
@@ -112,7 +114,9 @@ impl Annotations {
         let (mut essential, mut lost) = (Vec::new(), Vec::new());
         for (name, value) in self.0.iter().filter(|(name, value)| !is_off(value) && !self.is_expressed(name, value)) {
             let short = name.rsplit('/').next().unwrap_or(name);
-            let is_tuning = TUNING.iter().any(|part| short.contains(part)) && !short.starts_with("auth-");
+            // Traefik's options for TLS can demand a certificate from each client.
+            let is_guard = short.starts_with("auth-") || short == "router.tls.options";
+            let is_tuning = TUNING.iter().any(|part| short.contains(part)) && !is_guard;
             if is_tuning || (short.ends_with("-snippet") && of_nginx(name).is_some() && !may_guard(value)) {
                 lost.push(short.to_owned());
             } else {
@@ -128,6 +132,9 @@ impl Annotations {
         if name.contains("websocket") {
             return true;
         }
+        if name == "ingress.pomerium.io/allow_public_unauthenticated_access" {
+            return true;
+        }
         let Some(name) = of_nginx(name) else { return false };
         if let Some((_, adjusted)) = ADJUSTING.iter().find(|(beginning, _)| name.starts_with(beginning)) {
             // A controller may have ModSecurity on for all, so only an explicit switch turns its snippet off.
@@ -139,6 +146,7 @@ impl Annotations {
             "allowlist-source-range" | "whitelist-source-range" => {
                 value.split(',').any(|range| range.trim() == "0.0.0.0/0")
             }
+            "permanent-redirect-code" | "temporal-redirect-code" => redirect_code(value).is_some(),
             _ if TIMEOUTS.contains(&name) => seconds(value).is_some(),
             _ if TRANSLATED.contains(&name) => {
                 name == "rewrite-target" || !value.trim_end_matches("$request_uri").contains('$')
@@ -180,14 +188,22 @@ impl Annotations {
     pub(super) fn redirect(&self) -> Option<(&str, u16)> {
         // nginx answers a rewrite to an address with a redirect.
         let elsewhere = self.get("rewrite-target").filter(|target| target.contains("://") && !target.contains('$'));
-        let permanent = self.get("permanent-redirect").map(|location| (location, 301));
-        self.get("temporal-redirect").or(elsewhere).map(|location| (location, 302)).or(permanent)
+        let with_code = |name: &str, default: u16| {
+            let code = self.get(&format!("{name}-code")).and_then(redirect_code);
+            self.get(name).map(|location| (location, code.unwrap_or(default)))
+        };
+        let rewritten = elsewhere.map(|location| (location, 302));
+        with_code("temporal-redirect", 302).or(rewritten).or(with_code("permanent-redirect", 301))
     }
 
     pub(super) fn redirects_to_https(&self, has_tls: bool) -> bool {
         self.get("force-ssl-redirect").is_some()
             || (has_tls && self.written("ssl-redirect").is_none_or(|value| !is_off(value)))
     }
+}
+
+fn redirect_code(value: &str) -> Option<u16> {
+    value.parse().ok().filter(|code| REDIRECT_CODES.contains(code))
 }
 
 fn seconds(value: &str) -> Option<u32> {

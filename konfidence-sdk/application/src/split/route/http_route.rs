@@ -5,12 +5,23 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Rule, Target, Translation};
+use crate::config::Route;
 use crate::format::layout::PathOptions;
 use crate::object::Routing;
 use crate::object::json::{fields, items, spelling, text};
 
-pub(super) fn translate(route: &Value, routing: &Routing) -> Translation {
+/// The types of filters that may keep requests out, such as a Middleware of Traefik.
+const GUARDS: [&str; 2] = ["ExtensionRef", "ExternalAuth"];
+
+pub(super) fn translate(route: &Value, routing: &Routing, wanted: &Route) -> Translation {
     let mut translation = Translation::default();
+    let rules = items(&route["spec"]["rules"]);
+    let backends = || rules.iter().flat_map(|rule| items(&rule["backendRefs"]));
+    translation.services = backends().map(|backend| text(&backend["name"]).to_owned()).collect();
+    let filters: Vec<_> = rules.iter().chain(backends()).flat_map(|holder| items(&holder["filters"])).collect();
+    for guard in GUARDS.into_iter().filter(|guard| wanted.without.iter().all(|waived| waived != guard)) {
+        translation.essential.extend(filters.iter().any(|filter| filter["type"] == guard).then(|| guard.to_owned()));
+    }
     let hosts = Some(routing.host_names()).filter(|hosts| !hosts.is_empty());
     for host in hosts.unwrap_or_else(|| [String::new()].into()) {
         for rule in items(&route["spec"]["rules"]) {
@@ -29,7 +40,8 @@ fn target(rule: &Value, matched: &Value) -> Result<Target, String> {
     let mut options = PathOptions::default();
     let timeouts = &rule["timeouts"];
     options.rule.timeout = timeouts["request"].as_str().or(timeouts["backendRequest"].as_str()).map(str::to_owned);
-    for filter in items(&rule["filters"]) {
+    // A guard is refused before its rule is read, unless it is waived.
+    for filter in items(&rule["filters"]).iter().filter(|filter| !GUARDS.contains(&text(&filter["type"]))) {
         take_filter(&mut options, filter)
             .ok_or_else(|| format!("a rule with `filters` of the type {}", text(&filter["type"])))?;
     }

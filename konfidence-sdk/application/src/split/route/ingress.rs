@@ -39,6 +39,7 @@ pub(super) fn translate(ingress: &Object, wanted: &Route) -> Translation {
     }
     entries.extend(spec.get("defaultBackend").map(|backend| ("", &Value::Null, backend)));
     for (host, entry, backend) in entries {
+        translation.services.insert(text(&backend["service"]["name"]).to_owned());
         let written = text(&entry["path"]);
         let (path, rest) = as_prefix(written);
         if let Some((location, status)) = annotations.redirect() {
@@ -54,7 +55,7 @@ pub(super) fn translate(ingress: &Object, wanted: &Route) -> Translation {
     translation.redirects.extend(annotations.get("app-root").map(|path| Redirect::Root(path.into())));
     if annotations.redirects_to_https(spec["tls"].is_array()) {
         match wanted.http_listener {
-            Some(_) => translation.redirects.push(Redirect::Https),
+            Some(_) => translation.redirects.push(Redirect::to_https(wanted)),
             None => translation.lost.push("the redirect to HTTPS, which `route.httpListener` adds".into()),
         }
     }

@@ -54,7 +54,9 @@ struct Rule {
 struct Translation {
     rules: Vec<Rule>,
     redirects: Vec<Redirect>,
-    /// The annotations that no route can express, and whose loss would expose or break the application.
+    /// The names of the Services that it leads to.
+    services: BTreeSet<String>,
+    /// The annotations or filters that no route can express, and whose loss would expose or break the application.
     essential: Vec<String>,
     /// What no route can express, and the application can work without.
     lost: Vec<String>,
@@ -86,10 +88,27 @@ impl<'a> OwnRoute<'a> {
         let routing = object.routing.as_ref()?;
         let translation = match object.kind {
             Kind::Ingress => ingress::translate(object, wanted),
-            Kind::HttpRoute => http_route::translate(object.json(), routing),
+            Kind::HttpRoute => http_route::translate(object.json(), routing, wanted),
             _ => return None,
         };
         Some(Self { object, routing, translation })
+    }
+
+    fn leads_to(&self, service: &str) -> bool {
+        self.translation.services.contains(service)
+    }
+
+    /// Returns a warning if its rules do more than to name a Service, which is all that `route.paths` can do.
+    fn loss_by_paths(&self) -> Option<String> {
+        let Translation { rules, redirects, .. } = &self.translation;
+        let has_options = |rule: &Rule| rule.target.as_ref().is_ok_and(|it| it.options != PathOptions::default());
+        let redirects = redirects.iter().any(|redirect| !matches!(redirect, Redirect::Https(_)));
+        (redirects || rules.iter().any(has_options)).then(|| {
+            format!(
+                "with `route.paths`, the route has no timeout, CORS, rewrite or redirect of {}: remove `route.paths` to keep them",
+                self.object.title()
+            )
+        })
     }
 
     /// Returns its rules for `host`, and then those for any.
@@ -116,16 +135,23 @@ pub(super) fn lay_out(name: &str, wanted: &Route, all: &[&Object]) -> Result<Sta
         own.iter().filter(|own| read_hosts.iter().any(|host| own.rules_on(host).next().is_some())).collect();
 
     let mut route = StageRoute::default();
+    // `route.paths` can lead to a Service that the files guard on another host (D250).
+    let named = wanted.paths.values().filter_map(|backend| backend.split(':').next());
+    let moved: Vec<_> = named.filter(|service| !sources.iter().any(|own| own.leads_to(service))).collect();
+    let bypassed: Vec<_> = own.iter().filter(|own| moved.iter().any(|service| own.leads_to(service))).collect();
+    route.name_losses(&[&sources[..], &bypassed].concat())?;
+    route.redirects = redirects::routes(name, wanted, &own, &sources, &hosts);
+    route.warnings.extend(redirects::warning(&route.redirects));
     let paths = if wanted.paths.is_empty() {
-        route.name_losses(&sources)?;
-        route.redirects = redirects::routes(name, wanted, &own, &sources, &hosts);
         own_paths(&sources, &read_hosts)?
     } else {
+        route.warnings.extend(sources.iter().filter_map(|own| own.loss_by_paths()));
         let target = |backend: &String| Target { backend: backend.clone(), ..Target::default() };
         wanted.paths.iter().map(|(path, backend)| (path.clone(), target(backend))).collect()
     };
     route.take_paths(paths, all)?;
     route.attachments = policies::attach(name, &sources, all)?;
+    policies::require_attached(name, &bypassed, &route.attachments, all)?;
     for own_route in own.iter().filter(|own| !own.routing.host_names().is_disjoint(&hosts)) {
         route.take_over(own_route, wanted, &hosts)?;
     }
@@ -141,7 +167,8 @@ impl StageRoute {
             if !essential.is_empty() {
                 let (first, others) = (&essential[0], essential.len() - 1);
                 let others = if others == 0 { String::new() } else { format!(" and {others} more") };
-                refusals.push(format!("{} has the annotation {first}{others}", object.title()));
+                let noun = if object.is(Kind::Ingress) { "the annotation" } else { "a filter of the type" };
+                refusals.push(format!("{} has {noun} {first}{others}", object.title()));
                 names.extend(essential.iter().filter_map(|name| name.rsplit('/').next()));
             }
             if !lost.is_empty() {

@@ -59,3 +59,20 @@ pub(super) fn attach(stage: &str, sources: &[&OwnRoute<'_>], all: &[&Object]) ->
     }
     Ok(attachments)
 }
+
+/// Refuses a policy of the `bypassed` routes, which are on other hosts, unless it guards the stage's route too (D250).
+pub(super) fn require_attached(
+    stage: &str,
+    bypassed: &[&OwnRoute<'_>],
+    attached: &[Attachment],
+    all: &[&Object],
+) -> Result<(), String> {
+    let needed = attach(stage, bypassed, all)?;
+    match needed.iter().find(|(policy, _)| attached.iter().all(|(other, _)| other != policy)) {
+        Some((policy, _)) => Err(format!(
+            "{policy} guards a Service on another host, and `route.paths` would lead to that Service without it: attach it to \
+             the HTTPRoute konfidence-stage-{stage} too, or remove that path"
+        )),
+        None => Ok(()),
+    }
+}
