@@ -64,6 +64,7 @@ pub const TOOLS: &[Tool] = &[
     tool("chromedriver", "--version", "", System("chromium-driver")),
     tool("node", "--version", "", System("nodejs")),
     tool("npm", "--version", "", System("npm")),
+    tool("envsubst", "--version", "", System("gettext-base")),
     tool("curl", "--version", "", System("curl")),
     tool("ip", "-V", "", System("iproute2")),
     tool("unshare", "--version", "", System("util-linux")),

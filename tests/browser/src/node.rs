@@ -48,6 +48,11 @@ impl Packages {
         tools::command(self.0.join("node_modules/.bin").join(program))
     }
 
+    /// Returns the folder in which Node finds the packages, for `NODE_PATH`.
+    pub fn modules(&self) -> PathBuf {
+        self.0.join("node_modules")
+    }
+
     /// Returns the source of axe-core.
     pub fn axe(&self) -> String {
         fs::read_to_string(self.0.join("node_modules/axe-core/axe.min.js")).expect("axe-core")

@@ -1,6 +1,6 @@
 //! The files and folders that are named after a stage.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use konfidence_sdk::application::config::Stage;
 
@@ -16,6 +16,20 @@ fn spellings(stage: &str) -> impl Iterator<Item = &str> {
     [stage].into_iter().chain(synonyms.iter().copied())
 }
 
+/// Returns `path` as it is spelt below `root`, such as `envs/Dev` for `envs/dev` (D259). An exact name comes first.
+fn as_spelt(root: &Path, path: &str) -> Option<String> {
+    let mut parts = Vec::new();
+    let mut folder = Path::new(".").join(root);
+    for part in path.split('/') {
+        let names = std::fs::read_dir(&folder).ok()?.flatten().filter_map(|entry| entry.file_name().into_string().ok());
+        let name =
+            names.filter(|name| name.eq_ignore_ascii_case(part)).max_by_key(|name| (name == part, name.clone()))?;
+        folder.push(&name);
+        parts.push(name);
+    }
+    Some(parts.join("/"))
+}
+
 /// Returns a file such as `values-STAGE.yaml` in the working folder, beside the chart or in it.
 pub(super) fn find_values(chart: &Path, stage: &str) -> Option<String> {
     let mut names = Vec::new();
@@ -26,7 +40,10 @@ pub(super) fn find_values(chart: &Path, stage: &str) -> Option<String> {
         names.extend(["-values.yaml", ".values.yaml"].map(|suffix| format!("{spelling}{suffix}")));
     }
     let folders = [Some(Path::new("")), chart.parent(), Some(chart)].into_iter().flatten();
-    let found = folders.flat_map(|folder| names.iter().map(|name| folder.join(name))).find(|file| file.is_file())?;
+    let existing = |folder: &Path| -> Vec<PathBuf> {
+        names.iter().filter_map(|name| as_spelt(folder, name)).map(|name| folder.join(name)).collect()
+    };
+    let found = folders.flat_map(existing).find(|file| file.is_file())?;
     Some(found.display().to_string())
 }
 
@@ -34,15 +51,20 @@ pub(super) fn find_values(chart: &Path, stage: &str) -> Option<String> {
 pub(super) fn find_paths(root: &Path, stage: &str) -> Vec<String> {
     let parents = ["overlays/", "overlay/", "environments/", "envs/", "env/", "stages/", ""];
     let paths: Vec<_> = spellings(stage).flat_map(|name| parents.map(|parent| format!("{parent}{name}"))).collect();
-    if let Some(overlay) = paths.iter().find(|path| has_kustomization(&root.join(path))) {
+    let existing: Vec<_> = paths.iter().filter_map(|path| as_spelt(root, path)).collect();
+    if let Some(overlay) = existing.iter().find(|path| has_kustomization(&root.join(path))) {
         return vec![overlay.clone()];
     }
     if has_kustomization(root) {
         return Vec::new();
     }
-    let Some(folder) = paths.iter().find(|path| root.join(path).is_dir() && has_manifests(&root.join(path))) else {
-        let mut files = paths.iter().flat_map(|path| ["yaml", "yml"].map(|extension| format!("{path}.{extension}")));
-        return files.find(|file| has_manifests(&root.join(file))).into_iter().collect();
+    let Some(folder) = existing.iter().find(|path| root.join(path).is_dir() && has_manifests(&root.join(path))) else {
+        let files = paths.iter().flat_map(|path| ["yaml", "yml"].map(|extension| format!("{path}.{extension}")));
+        return files
+            .filter_map(|file| as_spelt(root, &file))
+            .find(|file| has_manifests(&root.join(file)))
+            .into_iter()
+            .collect();
     };
     let shared = [".", "base", "common", "shared"].into_iter().filter(|shared| has_manifests(&root.join(shared)));
     shared.map(str::to_owned).chain([folder.clone()]).collect()

@@ -12,7 +12,7 @@ fn web(fields: &str) -> String {
     WEB.replace("image: web", &format!("image: web, {fields}"))
 }
 
-/// D121, D123, D130, D131
+/// D121, D123, D130, D131, D256
 #[test]
 fn what_would_be_misread_is_named_and_its_lookalike_is_not() {
     let live = |value: &str| {
@@ -31,6 +31,8 @@ fn what_would_be_misread_is_named_and_its_lookalike_is_not() {
         (sealed, "", "SealedSecret a is sealed for it"),
         (&WEB.replace("image: web", "image: 'web:${TAG}'"), "", "nothing fills in ${TAG}"),
         (&web("args: ['${HOME}']"), "", ""),
+        (&web("env: [{name: A, value: 'a-{{ x }}'}]"), "", "nothing fills in {{ x }}"),
+        (&WEB.replacen("web", "web, annotations: {vault.example/file: 'a={{ .x }}'}", 1), "", ""),
         (sops, "", "--sops-secret"),
         (sops, "--sops-secret keys", ""),
         (generated, "--sops-secret keys", "write a Secret that SOPS encrypts as a manifest"),
@@ -199,4 +201,85 @@ fn d133_a_new_namespace_enforces_baseline_and_one_that_exists_stays() {
         &work.sh("rm *.yaml; init").ok(),
         &["privileged, so a push can take over a node, because Deployment web"],
     );
+}
+
+#[test]
+fn d252_a_job_with_a_generated_name_gets_a_fixed_one() {
+    let job = JOB.replace("name: migrate", "generateName: seed-");
+    let Some(work) = Work::with(&[("app/a.yaml", &job)]) else { return };
+    assert_has(&work.sh("init").stderr, &["Job seed has `generateName`", "`migrations`"]);
+    assert_eq!(work.objects("konfidence render")[0]["metadata"]["name"], "seed");
+    assert_eq!(work.sh("init --force --migration seed").stderr, "");
+}
+
+#[test]
+fn d253_what_argo_cd_would_not_prune_is_kept() {
+    let kept =
+        CONFIG.replace("config", "a, annotations: {argocd.argoproj.io/sync-options: 'Validate=false,Prune=false'} ");
+    let objects = [&kept, CONFIG].join("\n---\n");
+    for (files, mark, value) in [
+        (&[("app/a.yaml", &*objects)][..], "kustomize.toolkit.fluxcd.io/prune", "disabled"),
+        (&[CHART, ("app/templates/a.yaml", &objects)], "helm.sh/resource-policy", "keep"),
+    ] {
+        let Some(work) = Work::with(files) else { return };
+        let rendered = work.objects("init >&2; konfidence render");
+        let marks: Vec<_> = rendered.iter().map(|object| &object["metadata"]["annotations"][mark]).collect();
+        assert_eq!(json!(marks), json!([value, null]));
+    }
+}
+
+#[test]
+fn d254_a_clouds_key_needs_no_secret_of_the_team() {
+    let sops = "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {a: 'ENC[AES256_GCM,data:x]'}, sops: {kms: [{arn: a}]}}";
+    let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
+    work.sh("init; kubectl apply -f setup.yaml").ok();
+    work.write("app/b.yaml", sops);
+    assert_refused(&work.sh("konfidence push"), &["Flux does not decrypt", "--setup-only"]);
+    assert_has(&work.sh("konfidence init --setup-only").stderr, &["kustomize-controller an identity"]);
+    let pushed = work.sh(
+        "kubectl apply -f setup.yaml; kubectl -n shop-dev get secret konfidence-cloud-keys; konfidence push --wait",
+    );
+    assert!(!pushed.stderr.contains("SOPS"), "{}", pushed.stderr);
+    pushed.ok();
+    assert_has(&work.sh("kubectl -n shop-dev get kustomization konfidence -o yaml").ok(), &["provider: sops"]);
+}
+
+#[test]
+fn d255_a_fixed_value_beside_a_generated_one_is_named() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {username: shop, licence: a1b2, made: x{{ randAlpha 9 }} } }";
+    let Some(work) = Work::with(&[CHART, ("app/templates/a.yaml", secret)]) else { return };
+    assert_has(&work.sh("init").stderr, &["can read the key licence of Secret a, as they"]);
+}
+
+#[test]
+fn d257_a_chart_that_fails_on_a_missing_api_is_told_of_capabilities() {
+    let demand =
+        "{{ if not (.Capabilities.APIVersions.Has \"a.example/v1\") }}\n{{ fail \"install the operator\" }}\n{{ end }}";
+    let Some(work) = Work::with(&[CHART, ("app/templates/a.yaml", CONFIG), ("app/templates/b.yaml", demand)]) else {
+        return;
+    };
+    assert_refused(&work.sh("init"), &["install the operator", "`capabilities: ", "--api-versions"]);
+    work.sh("init --api-versions a.example/v1; konfidence render").ok();
+    work.write("app/templates/b.yaml", "{{ fail \"set a host\" }}");
+    let ended = work.sh("konfidence render");
+    assert!(ended.stderr.contains("set a host") && !ended.stderr.contains("capabilities"), "{}", ended.stderr);
+}
+
+#[test]
+fn d258_the_image_that_istio_fills_in_is_not_pinned() {
+    let gateway = WEB.replace("name: web, image: web", "name: istio-proxy, image: auto");
+    let Some(work) = Work::with(&[("app/a.yaml", &gateway)]) else { return };
+    // If it were looked up, that request would end at this proxy, which does not exist.
+    let rendered = work.sh("init >&2; HTTPS_PROXY=http://localhost:1 konfidence render --pin").ok();
+    assert_has(&rendered, &["image: auto\n"]);
+}
+
+#[test]
+fn d259_a_stages_files_are_found_in_any_case() {
+    let Some(work) = Work::with(&[("app/Envs/Dev/a.yaml", CONFIG), ("app/Envs/PROD/a.yaml", CONFIG)]) else { return };
+    assert_has(&work.sh("init; cat konfidence.yaml").ok(), &["path: Envs/Dev", "path: Envs/PROD"]);
+    let Some(work) = Work::with(&[CHART, ("app/templates/a.yaml", CONFIG), ("app/values-Dev.yaml", "")]) else {
+        return;
+    };
+    assert_has(&work.sh("init; cat konfidence.yaml").ok(), &["app/values-Dev.yaml"]);
 }

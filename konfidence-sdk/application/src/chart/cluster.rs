@@ -68,6 +68,24 @@ impl<'a> ClusterCheck<'a> {
     }
 }
 
+/// Returns the remedy if Helm's `message` may come from a `fail` that depends on the cluster's version or APIs (D257).
+pub(super) fn remedy(package: &Package, message: &str) -> Option<String> {
+    /// Maximum number of lines from a question about the cluster to the `fail` that depends on it.
+    const DISTANCE: usize = 3;
+    let fails_on_cluster = |source: &str| {
+        let lines: Vec<_> = source.lines().collect();
+        let asks = |index: usize| lines[index.saturating_sub(DISTANCE)..=index].concat().contains(".Capabilities");
+        (0..lines.len()).any(|index| lines[index].contains("fail ") && asks(index))
+    };
+    let may_fail = message.contains("execution error") && package.sources().any(|source| fails_on_cluster(&source));
+    (may_fail || message.contains("requires kubeVersion")).then(|| {
+        format!(
+            "the chart is rendered without a cluster, so if it lacks an API or a version of yours, write `capabilities: \
+             {{apiVersions: [GROUP/VERSION], kubeVersion: VERSION}}` into {FILE} (`init --api-versions`, `--kube-version`)"
+        )
+    })
+}
+
 /// Has Helm tell the chart these capabilities.
 pub(super) fn tell(release: &mut Release, capabilities: &Capabilities) {
     release.capabilities.kube_version.clone_from(&capabilities.kube_version);

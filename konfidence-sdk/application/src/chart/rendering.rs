@@ -45,8 +45,8 @@ impl Rendering {
     pub fn new(config: &Config, name: &str, package: &Package, given: &Value) -> Result<Self, ApplicationError> {
         let mut stage = RenderedStage::empty(config, name)?;
         let entry = config.stage(name)?;
-        let secrets = &entry.secrets;
-        let release = config.release().unwrap_or_default();
+        let secrets = &entry.secret_values();
+        let release = config.release_of(entry).unwrap_or_default();
         let (mut package, values) = without_nulls(package, &values::with_paths(package, entry, given)?)?;
         package.take_read_files(&values);
         package.restore_version(&values);
@@ -109,6 +109,14 @@ impl Rendering {
         self.stage.warn(format!("{consequence}, because as an upgrade {why}"));
     }
 
+    /// Returns the message of a failed run, with the remedy if the chart may have failed on what its cluster lacks (D257).
+    pub fn explain_failure(&self, why: &str) -> String {
+        match cluster::remedy(&self.package, why) {
+            Some(remedy) => format!("{why}; {remedy}"),
+            None => why.to_owned(),
+        }
+    }
+
     /// Returns whether the chart reads the clock. The second run then has to begin a second after the first has ended.
     pub fn reads_clock(&self) -> bool {
         self.package.reads_clock()
@@ -141,9 +149,11 @@ impl Rendering {
         config: &Config,
         outputs: [Result<String, String>; 2],
     ) -> Result<RenderedStage, ApplicationError> {
-        let Self { mut stage, package, releases: [release, _], lookups, probes, .. } = self;
         let [first, second] = outputs;
-        let (objects, with_equal_keys) = parse_templates(&first?)?;
+        let first = first.map_err(|why| self.explain_failure(&why));
+        let Self { mut stage, package, releases: [release, _], lookups, probes, .. } = self;
+        let mut parser = Parser::default();
+        let (objects, with_equal_keys) = parser.parse(&first?)?;
         stage.objects = objects;
         for origin in with_equal_keys {
             stage.warn(format!("{origin} has a key twice, which Helm accepts and Flux refuses: remove one"));
@@ -151,7 +161,7 @@ impl Rendering {
         let second = second.map_err(|why| {
             format!("Flux appends a digest to the chart's version, as in 1.0.0+{BUILD}, and with that {why}")
         })?;
-        mark_what_varies(&mut stage, &package, &lookups, &second)?;
+        mark_what_varies(&mut stage, &package, &lookups, parser.parse(&second)?.0)?;
         probes.judge(&mut stage, &package)?;
         if let Some(with_lookup) = probes.with_lookup() {
             narrow_to_what_differs(&mut stage, with_lookup);
@@ -206,19 +216,31 @@ fn templates(output: &str) -> Vec<(String, String)> {
 }
 
 pub(super) fn parse_output(output: &str) -> Result<Vec<Object>, String> {
-    Ok(parse_templates(output)?.0)
+    Ok(Parser::default().parse(output)?.0)
 }
 
-/// Returns the objects in the output of Helm, and the templates that have a key twice.
-fn parse_templates(output: &str) -> Result<(Vec<Object>, Vec<String>), String> {
-    let templates = templates(output);
-    let parsed = yaml::parse_each(&templates.iter().map(|(_, text)| text.as_str()).collect::<Vec<_>>())?;
-    let mut objects = Vec::new();
-    let mut with_equal_keys = Vec::new();
-    for ((origin, _), parsed) in templates.into_iter().zip(parsed) {
-        let (documents, has_distinct_keys) = parsed.map_err(|why| format!("{origin}: {why}"))?;
-        objects.extend(Object::of_documents(documents, &origin));
-        with_equal_keys.extend((!has_distinct_keys).then_some(origin));
+/// The documents of each text that Helm has printed, and whether their keys are distinct.
+///
+/// Parsing is most of the work of a push, and a second run prints most templates as the first did.
+#[derive(Default)]
+struct Parser(BTreeMap<String, (Vec<Value>, bool)>);
+
+impl Parser {
+    /// Returns the objects in the output of Helm, and the templates that have a key twice.
+    fn parse(&mut self, output: &str) -> Result<(Vec<Object>, Vec<String>), String> {
+        let templates = templates(output);
+        let new: Vec<_> = templates.iter().filter(|(_, text)| !self.0.contains_key(text)).collect();
+        let parsed = yaml::parse_each(&new.iter().map(|(_, text)| text.as_str()).collect::<Vec<_>>())?;
+        for ((origin, text), parsed) in new.into_iter().zip(parsed) {
+            self.0.insert(text.clone(), parsed.map_err(|why| format!("{origin}: {why}"))?);
+        }
+        let mut objects = Vec::new();
+        let mut with_equal_keys = Vec::new();
+        for (origin, text) in templates {
+            let (documents, has_distinct_keys) = &self.0[&text];
+            objects.extend(Object::of_documents(documents.clone(), &origin));
+            with_equal_keys.extend((!has_distinct_keys).then_some(origin));
+        }
+        Ok((objects, with_equal_keys))
     }
-    Ok((objects, with_equal_keys))
 }

@@ -7,7 +7,6 @@ use serde_json::Value;
 use super::Package;
 use super::comparison::{Comparison, has_placeholder};
 use super::lookup::Lookups;
-use super::rendering::parse_output;
 use crate::object::{Content, GENERATED, Kind, Object, REGENERATED};
 use crate::stage::RenderedStage;
 
@@ -60,9 +59,9 @@ pub(super) fn mark_what_varies(
     stage: &mut RenderedStage,
     package: &Package,
     lookups: &Lookups,
-    second: &str,
+    second: Vec<Object>,
 ) -> Result<(), String> {
-    let mut counterparts = Counterparts::of(parse_output(second)?);
+    let mut counterparts = Counterparts::of(second);
     let mut patches = Vec::new();
     for object in &mut stage.objects {
         let Some(counterpart) = counterparts.next_for(object) else {

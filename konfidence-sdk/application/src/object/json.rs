@@ -121,6 +121,12 @@ pub(crate) fn path_of(keys: &[&str]) -> String {
     keys.iter().map(|key| key.replace('.', "\\.")).collect::<Vec<_>>().join(".")
 }
 
+/// Returns the JSON pointer of such a path, which may have indexes as in `env[0].value`.
+pub(crate) fn pointer_of(path: &str) -> String {
+    let escaped = path.replace('~', "~0").replace('/', "~1").replace("\\.", "\0");
+    format!("/{}", escaped.replace(['.', '['], "/").replace(']', "").replace('\0', "."))
+}
+
 /// Adds to one set of managed fields those of another.
 pub(crate) fn unite(fields: &mut Value, others: &Value) {
     for (name, other) in others.as_object().into_iter().flatten() {
@@ -162,4 +168,10 @@ pub(crate) fn find_all<'a>(value: &'a Value, pointer: &str, wanted: fn(&Value) -
         }
         _ => Vec::new(),
     }
+}
+
+/// Returns the first `{{ … }}` in a text, which a generator such as Helm or Jinja was meant to fill in.
+pub(crate) fn expression_in(text: &str) -> Option<&str> {
+    let rest = &text[text.find("{{")?..];
+    Some(&rest[..rest.find("}}")? + 2])
 }

@@ -160,7 +160,14 @@ impl Object {
     /// # Errors
     /// If the text does not parse.
     pub fn parse_all(text: &str, origin: &str) -> Result<Vec<Self>, ApplicationError> {
-        Ok(Self::of_documents(yaml::parse_leniently(text).map_err(|why| format!("{origin}: {why}"))?, origin))
+        let documents = yaml::parse_leniently(text).map_err(|why| match unrendered(text) {
+            Some((line, expression)) => format!(
+                "{origin}: line {line} has {expression}, which nothing has filled in: run your generator first, and name the \
+                 folder with its output; of a chart, name the folder with its Chart.yaml"
+            ),
+            None => format!("{origin}: {why}"),
+        })?;
+        Ok(Self::of_documents(documents, origin))
     }
 
     pub(crate) fn of_documents(mut documents: Vec<Value>, origin: &str) -> Vec<Self> {
@@ -397,4 +404,23 @@ impl Object {
 
 fn group_of(object: &Value) -> &str {
     text(&object["apiVersion"]).split_once('/').map_or("", |(group, _)| group)
+}
+
+/// Returns the number of the first line with a `{{ … }}`, and that expression, if the text would parse without those (D256).
+fn unrendered(text: &str) -> Option<(usize, &str)> {
+    let mut found = None;
+    let mut filled = String::new();
+    for (number, line) in (1..).zip(text.lines()) {
+        let mut rest = line;
+        // A line that is only an instruction, such as `{{- end }}`, leaves nothing behind.
+        let is_instruction = line.trim_start().starts_with("{{") && line.trim_end().ends_with("}}");
+        while let Some(expression) = json::expression_in(rest).filter(|_| !line.trim_start().starts_with('#')) {
+            found.get_or_insert((number, expression));
+            let (before, after) = rest.split_once(expression).unwrap_or_default();
+            filled.extend([before, "x"].into_iter().filter(|_| !is_instruction));
+            rest = after;
+        }
+        filled.extend([rest, "\n"]);
+    }
+    found.filter(|_| yaml::parse_leniently(&filled).is_ok())
 }

@@ -1,4 +1,4 @@
-//! The hooks of Argo CD, which keep their meaning (D125).
+//! The hooks and the options of Argo CD, which keep their meaning (D125).
 //!
 //! | hook | becomes |
 //! |---|---|
@@ -8,7 +8,8 @@
 //! | `Skip`, `PreDelete`, `PostDelete` | nothing |
 
 use super::changes::MAX_JOB_NAME;
-use crate::object::{Kind, Object};
+use crate::object::json::remove;
+use crate::object::{Edit, KEEP_IN_FLUX, KEEP_IN_HELM, Kind, Object, Property};
 use crate::split::needs_helm;
 use crate::stage::RenderedStage;
 
@@ -29,16 +30,43 @@ fn wave(object: &Object) -> i32 {
     object.annotation("argocd.argoproj.io/sync-wave").and_then(|wave| wave.trim().parse().ok()).unwrap_or(0)
 }
 
-/// Names the hooks that leave their name to the server. Each run gets a suffix anyway.
-pub(super) fn name_hooks(stage: &mut RenderedStage) {
+/// Names the hooks and the Jobs among manifests that leave their name to the server (D252).
+pub(super) fn name_jobs(stage: &mut RenderedStage, migrations: &[String]) {
     let of_manifests = stage.plan.chart.is_none();
-    for hook in stage.objects.iter_mut().filter(|it| of_manifests && it.name().is_empty() && !phases(it).is_empty()) {
-        hook.edit(|json| {
-            let prefix = json["metadata"].as_object_mut().and_then(|metadata| metadata.remove("generateName"));
-            if let Some(prefix) = prefix.as_ref().and_then(|prefix| prefix.as_str()) {
-                json["metadata"]["name"] = prefix.trim_end_matches(['-', '.']).into();
-            }
+    for object in stage.objects.iter_mut().filter(|object| of_manifests && object.name().is_empty()) {
+        let is_hook = !phases(object).is_empty();
+        let Some(prefix) = object.json()["metadata"]["generateName"].as_str() else { continue };
+        let name = prefix.trim_end_matches(['-', '.']).to_owned();
+        if !is_hook && !object.is(Kind::Job) {
+            continue;
+        }
+        if !is_hook && !migrations.contains(&name) {
+            stage.warnings.push(format!(
+                "Job {name} has `generateName`, but runs only with the first release and whenever it changes: to run it with \
+                 each release, name it in `migrations`, or give it the annotation argocd.argoproj.io/hook: PostSync"
+            ));
+        }
+        object.edit(|json| {
+            remove(&mut json["metadata"], "generateName");
+            json["metadata"]["name"] = name.into();
         });
+    }
+}
+
+/// Gives an object that Argo CD would not prune the mark by which Flux or Helm keeps it (D253).
+pub(super) fn keep_unpruned(stage: &mut RenderedStage) {
+    let (keep, value) = if stage.is_chart() { KEEP_IN_HELM } else { KEEP_IN_FLUX };
+    for index in 0..stage.objects.len() {
+        let object = &stage.objects[index];
+        let options = object.annotation("argocd.argoproj.io/sync-options").unwrap_or_default();
+        let is_unpruned = options.split(',').any(|option| ["Prune=false", "Prune=confirm"].contains(&option.trim()));
+        // Other kinds are kept anyway. A Job gets a new name for each run, and would pile up.
+        let is_removable =
+            object.has(Property::Stateless) || object.has(Property::Disposable) || object.is(Kind::StatefulSet);
+        if is_unpruned && is_removable && !object.is(Kind::Job) && stage.hook_of(object).is_none() {
+            let pointer = format!("/metadata/annotations/{}", keep.replace('/', "~1"));
+            stage.amend(index, vec![Edit::Set(pointer, value.into())]);
+        }
     }
 }
 

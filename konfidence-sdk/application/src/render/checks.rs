@@ -17,6 +17,12 @@ pub(super) fn check_objects(stage: &RenderedStage) -> Result<(), String> {
         if object.kind_name().is_empty() || object.api_version().is_empty() {
             return Err(format!("{origin}: an object lacks apiVersion or kind: add them, or remove it"));
         }
+        if object.name().is_empty() && stage.is_chart() && object.json()["metadata"]["generateName"].is_string() {
+            return Err(format!(
+                "{origin}: a {} has `generateName`, which Flux cannot patch: give it a `name`; Helm creates a hook anew each time",
+                object.kind_name()
+            ));
+        }
         if object.name().is_empty() {
             return Err(format!("{origin}: a {} has no metadata.name: give it one", object.kind_name()));
         }

@@ -34,6 +34,7 @@ pub(crate) use self::databases::looks_like_database;
 pub(crate) use self::hosts::hosts_of;
 pub use self::hosts::shared_hosts;
 pub(crate) use self::outside::fingerprint;
+pub use self::placeholders::CLOUD_KEYS;
 pub(crate) use self::secrets::is_secret_file;
 use crate::config::Config;
 use crate::error::ApplicationError;
@@ -61,14 +62,16 @@ pub(crate) fn complete(config: &Config, mut stage: RenderedStage) -> Result<Rend
         return Err("there is no object: check the paths and the values".into());
     }
     let entry = config.stage(&stage.name)?;
-    argo::name_hooks(&mut stage);
+    argo::name_jobs(&mut stage, &config.migrations);
     checks::check_objects(&stage)?;
     protect_first_release(config, &mut stage)?;
     outside::leave_to_admin(config, &mut stage)?;
     duplicates::remove_duplicates(&mut stage)?;
     hosts::replace_hosts(&mut stage, &entry.hosts)?;
     bound::warn(config, &mut stage);
-    placeholders::check(&mut stage, entry.sops_secret.is_some())?;
+    let decrypts = stage.sops_secret(config).is_some();
+    placeholders::check(&mut stage, decrypts)?;
+    argo::keep_unpruned(&mut stage);
     databases::declare(config, &mut stage);
     waivers::declare(config, &mut stage)?;
     let migrations = argo::take_hooks(&mut stage, &config.migrations);

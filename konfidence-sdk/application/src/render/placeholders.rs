@@ -4,13 +4,32 @@ use std::collections::BTreeSet;
 
 use konfidence_sdk_core::internal::first_of;
 
-use crate::object::json::visit_texts;
+use crate::config::Config;
+use crate::object::json::{expression_in, items, visit_texts};
 use crate::object::{Kind, Object};
 use crate::stage::RenderedStage;
 
 /// Maximum number of places that a warning names.
 const MAX_NAMED: usize = 8;
 pub(super) const ENCRYPTED: &str = "ENC[AES256_GCM,";
+/// The empty Secret that turns on Flux's decryption for a stage whose keys are all in a cloud (D254).
+pub const CLOUD_KEYS: &str = "konfidence-cloud-keys";
+
+impl RenderedStage {
+    /// Returns the Secret with which Flux decrypts the stage: its `sopsSecret`, or else [`CLOUD_KEYS`] if a cloud has a key
+    /// for each object that SOPS has encrypted.
+    pub fn sops_secret<'a>(&self, config: &'a Config) -> Option<&'a str> {
+        let named = config.stage(&self.name).ok().and_then(|entry| entry.sops_secret.as_deref());
+        // An operator decrypts its own kind.
+        let is_for_flux = |object: &&Object| object.is_encrypted() && object.kind_name() != "SopsSecret";
+        let encrypted: Vec<_> = self.objects.iter().filter(is_for_flux).collect();
+        let has_cloud_key = |object: &&Object| {
+            ["kms", "gcp_kms", "azure_kv"].iter().any(|cloud| !items(&object.json()["sops"][cloud]).is_empty())
+        };
+        let is_in_cloud = !self.is_chart() && !encrypted.is_empty() && encrypted.iter().all(has_cloud_key);
+        named.or(is_in_cloud.then_some(CLOUD_KEYS))
+    }
+}
 
 /// Warns of variables and of encrypted values. `decrypts` says whether Flux has the keys of SOPS.
 pub(super) fn check(stage: &mut RenderedStage, decrypts: bool) -> Result<(), String> {
@@ -43,9 +62,11 @@ fn variables(stage: &RenderedStage) -> Option<String> {
             let is_own = |name: &&str| defined.contains(name) && *name != field && !matches!(field, "image" | "host");
             let mut names: Vec<_> =
                 names_in(text).filter(|name| !is_own(name)).map(|name| format!("${{{name}}}")).collect();
-            // The tokens of Azure Pipelines and Octopus, the paths of Argo CD's plugin for Vault, and a template in a host.
-            let has_other_form =
-                text.contains("#{") || text.contains("<path:") || (field == "host" && text.contains("{{"));
+            // An annotation or a file may have expressions for its own reader, such as Vault's agent (D256).
+            let is_for_program = |expression: &&str| field.contains(['/', '.']) && *expression != text.trim();
+            names.extend(expression_in(text).filter(|expression| !is_for_program(expression)).map(str::to_owned));
+            // The tokens of Azure Pipelines and Octopus, and the paths of Argo CD's plugin for Vault.
+            let has_other_form = text.contains("#{") || text.contains("<path:");
             if (field == "image" || has_other_form) && names.is_empty() {
                 names.push(text.to_owned());
             }
@@ -59,7 +80,7 @@ fn variables(stage: &RenderedStage) -> Option<String> {
     (!found.is_empty()).then(|| {
         format!(
             "nothing fills in {}, so that is released as text: {for_images}set a value in an overlay for each stage, or \
-             run envsubst before `push` and name its output in `manifests`",
+             run your generator, such as envsubst, before `push` and name its output in `manifests`",
             first_of(&found, MAX_NAMED, ", ")
         )
     })

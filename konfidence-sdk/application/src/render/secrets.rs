@@ -53,8 +53,13 @@ fn secrets_in_files(stage: &RenderedStage) -> Vec<String> {
             exposed.push(object.title());
             continue;
         }
-        // The other entries of a Secret with a generated password, such as the name of a user, are mostly no secrets.
-        for (key, _) in object.entries().into_iter().filter(|(key, text)| is_news(key, text)) {
+        // A fixed entry beside a generated one is secret, unless it is such as the name of a user (D255).
+        let is_fixed_secret = |key: &str, text: &str| {
+            let is_known = references.contains(text) || named_texts.contains(text);
+            object.is(Kind::Secret) && guess::may_be_secret(text) && !is_known && !guess::is_key_beside_secret(key)
+        };
+        let entries = object.entries().into_iter();
+        for (key, _) in entries.filter(|(key, text)| is_news(key, text) || is_fixed_secret(key, text)) {
             exposed.push(format!("the key {key} of {}", object.title()));
         }
         exposed.extend(
