@@ -1,11 +1,14 @@
 //! The user's access to registries: the logins of `docker login`, and the certificates of `--ca-file`.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 
 use konfidence_registry::DockerLogin;
 use konfidence_sdk::registry::{Access, Keyring, Logins, Repository};
 
 use crate::failure::Failure;
+use crate::format::complain;
 
 /// Maximum size of a file with keys or certificates.
 const MAX_PEM_BYTES: u64 = 1 << 20;
@@ -14,6 +17,8 @@ const MAX_PEM_BYTES: u64 = 1 << 20;
 pub(crate) struct UserLogins {
     logins: DockerLogin,
     roots: Keyring,
+    /// The hosts whose unreadable login has been reported.
+    reported: Mutex<BTreeSet<String>>,
 }
 
 impl UserLogins {
@@ -24,7 +29,12 @@ impl UserLogins {
             let broken = |_| Failure::Other(format!("{} is not a list of certificates in PEM", path.display()));
             roots.add_roots("", read_pem(path)?.as_bytes()).map_err(broken)?;
         }
-        Ok(Self { logins: DockerLogin::default(), roots })
+        Ok(Self { logins: DockerLogin::default(), roots, reported: Mutex::default() })
+    }
+
+    /// Returns why the login for `host` cannot be read.
+    pub(crate) fn failure(&self, host: &str) -> Option<String> {
+        self.logins.failure(host)
     }
 }
 
@@ -32,6 +42,13 @@ impl Logins for UserLogins {
     fn access(&self, repository: &Repository, is_http: bool) -> Access {
         let mut access = self.roots.access(repository, is_http);
         access.credential = self.logins.access(repository, is_http).credential;
+        // A public image needs no login, so the request is still made (D262).
+        let host = repository.host();
+        if let Some(why) = self.failure(host)
+            && self.reported.lock().is_ok_and(|mut reported| reported.insert(host.to_owned()))
+        {
+            complain(format!("warning: no login is used for {host}, because {why}"));
+        }
         access
     }
 }

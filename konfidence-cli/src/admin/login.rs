@@ -26,6 +26,11 @@ impl Login {
     pub(super) async fn find(reader: &Reader, repository: &Reference) -> Result<Option<Self>, Failure> {
         let at = reader.location(repository);
         let host = repository.host().to_owned();
+        if let Some(why) = reader.login_failure(&host) {
+            return Err(Failure::Other(format!(
+                "your login for {host} cannot be read, because {why}; correct that, or add --no-login; nothing was changed"
+            )));
+        }
         let Some(credential) = at.access.credential.clone() else {
             if let Err(RegistryError::Unauthorized) = reader.registry.ping(&at).await {
                 complain(format!(

@@ -3,6 +3,7 @@
 //! Both check all that they can, say what they will do, and only then write.
 
 mod access;
+mod authority;
 mod chart;
 mod existing;
 mod flux;

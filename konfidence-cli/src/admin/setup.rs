@@ -14,6 +14,7 @@ use kube::api::{ApiResource, DynamicObject, Patch};
 use kube::core::GroupVersionKind;
 use serde_json::json;
 
+use super::authority::Authority;
 use super::login::{self, Login};
 use super::{applying, ask, namespaces, require_rights};
 use crate::application::{ConfigFile, render};
@@ -26,7 +27,7 @@ use crate::{manifest, name};
 /// Set a project up, as an admin: show what its setup.yaml grants, apply that, and give Flux its login in each stage
 ///
 /// It asks before it changes anything. The login is yours, from Docker's config, and a stage keeps one that works. A namespace
-/// that exists keeps its level of Pod Security. Run it again after `konfidence init --setup-only`.
+/// that exists keeps its level of Pod Security. Flux also gets the authority of --ca-file. Run it again after `konfidence init --setup-only`.
 #[derive(Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Setup {
@@ -42,7 +43,7 @@ pub(crate) struct Setup {
     #[arg(long)]
     dry_run: bool,
 
-    /// Copy no login
+    /// Leave the Secret registry-login to you; Flux needs it even for a registry without a login
     #[arg(long, conflicts_with = "replace_login")]
     no_login: bool,
 
@@ -98,10 +99,12 @@ impl Setup {
         }
         namespaces::check(&cluster, &file.config, &objects, &stages, &new).await?;
         let (login, lacking) = self.login(&cluster, &file.config, &objects).await?;
+        let authority = Authority::lacking_in(&objects, self.registry.ca_files())?;
         try_all(&cluster, &objects, &kinds, &new).await?;
 
         let mut lines = summary(&objects);
         lines.extend(login.iter().map(|login| format!("Flux gets {} in {}", login.describe(), lacking.join(" and "))));
+        lines.extend(authority.describe());
         self.report(&format!("{shown} has this:"))?;
         lines.iter().try_for_each(|line| self.report(&format!("  {line}")))?;
         let is_applied = !self.dry_run;
@@ -109,7 +112,7 @@ impl Setup {
             if !ask("Apply it?", self.yes, "--yes")? {
                 return Err(Failure::Refused("nothing was changed".into()));
             }
-            self.apply(&cluster, objects.iter().zip(&kinds), login, &lacking).await?;
+            self.apply(&cluster, objects.iter().zip(&kinds), login, &lacking, &authority).await?;
             self.report(&format!("applied {} objects; next: `konfidence push --wait`", objects.len()))?;
         }
         self.output.map_or(Ok(()), |format| format.print(&json!({"summary": lines, "applied": is_applied})))
@@ -154,6 +157,7 @@ impl Setup {
         objects: impl Iterator<Item = (&Object, &ApiResource)>,
         login: Option<Login>,
         lacking: &[String],
+        authority: &Authority,
     ) -> Result<(), Failure> {
         let logins = Vec::from_iter(login);
         for (object, kind) in objects {
@@ -162,7 +166,9 @@ impl Setup {
             written.map_err(|error| {
                 refusal(cluster, object, error, "those before it are applied; correct that, and run this again")
             })?;
-            if !logins.is_empty() && kind.kind == "Namespace" && lacking.iter().any(|it| it == object.name()) {
+            authority.give_to(cluster, object).await?;
+            // Without a login the Secret has no entry. Flux fails if a Secret of its account does not exist (D264).
+            if kind.kind == "Namespace" && lacking.iter().any(|it| it == object.name()) {
                 let secrets = Api::<Secret>::namespaced(cluster.client.clone(), object.name());
                 let secret = login::secret(secrets.get_opt(LOGIN).await?.as_ref(), &logins);
                 secrets.patch(LOGIN, &applying(), &Patch::Apply(secret)).await?;

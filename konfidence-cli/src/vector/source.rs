@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 use konfidence_registry::{HttpRegistry, Settings};
+use konfidence_sdk::application::preflight::{missing_repository, nested_path};
 use konfidence_sdk::registry::vector::{self, StoredVector};
 use konfidence_sdk::registry::{
     self, Access, HostPattern, HostPolicy, Logins, Outage, Reference, RegistryError, Repository,
@@ -150,6 +151,11 @@ impl Reader {
         Ok((reference, stored))
     }
 
+    /// Returns why the user's login for `host` cannot be read, such as the message of a failing credential helper.
+    pub(crate) fn login_failure(&self, host: &str) -> Option<String> {
+        self.logins.failure(host)
+    }
+
     /// Refuses plain HTTP to a host that the user has not allowed: an object or a vector could expose their login.
     pub(crate) fn admit(&self, reference: &Reference) -> Result<(), Failure> {
         self.hosts.admit(reference).map_err(|why| Failure::Refused(format!("{reference}: {why}")))
@@ -189,6 +195,15 @@ async fn get<K: Object + kube::Resource<DynamicType = (), Scope = NamespaceResou
 
 impl From<registry::Failure> for Failure {
     fn from(failure: registry::Failure) -> Self {
+        let is_write = failure.action != registry::Action::Pull;
+        let limit = nested_path(&failure.repository).or(missing_repository(&failure.repository).filter(|_| is_write));
+        let limit = limit.filter(|_| !failure.error.is_transient());
+        Self::of_registry(&failure).within(|why| limit.map_or(why.to_owned(), |limit| format!("{why}; {limit}")))
+    }
+}
+
+impl Failure {
+    fn of_registry(failure: &registry::Failure) -> Self {
         match &failure.error {
             RegistryError::NotFound => Self::NotFound(failure.to_string()),
             RegistryError::Unauthorized | RegistryError::Forbidden => {
@@ -202,6 +217,30 @@ impl From<registry::Failure> for Failure {
                 Self::Other(format!("{failure}: no complete answer about {} within {limit} s", repository.path()))
             }
             _ => Self::other(failure),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use konfidence_sdk::registry::{Action, Location};
+
+    use super::*;
+
+    #[test]
+    fn d261_a_failed_push_names_the_limit_of_its_registry() {
+        let ecr = "1.dkr.ecr.eu-west-1.amazonaws.com/shop/chart";
+        for (repository, action, remedy) in [
+            (ecr, Action::PushBlob, Some("--repository-name shop/$name")),
+            (ecr, Action::Pull, None),
+            ("docker.io/acme/shop/vector", Action::Pull, Some("no nested paths")),
+            ("docker.io/acme/vector", Action::PushBlob, None),
+            ("registry.example/acme/shop/vector", Action::PushBlob, None),
+        ] {
+            let at = Location::new(repository.parse::<Reference>().unwrap().repository(), Access::default());
+            let failure = RegistryError::NotFound.during(action, &at, "");
+            let message = Failure::from(failure.clone()).to_string();
+            assert!(remedy.map_or(message == failure.to_string(), |remedy| message.contains(remedy)), "{message}");
         }
     }
 }

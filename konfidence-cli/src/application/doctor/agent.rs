@@ -114,7 +114,8 @@ pub(super) async fn application(
             findings.extend(found.into_iter().chain(handover.map(|handover| handover.finding)));
             findings.extend(preflight::secret_values(cluster, stage).await?);
             findings.extend(logins.of_controllers(installation, namespace).await);
-            findings.extend([logins.of_flux(installation, stage).await, preflight::excess(cluster, stage).await]);
+            findings.extend(logins.of_flux(installation, stage).await);
+            findings.push(preflight::excess(cluster, stage).await);
             findings.extend(preflight::exposure(cluster, stage).await);
             findings.extend(installation.impersonation(cluster, stage).await);
             findings.extend(installation.egress(cluster, stage).await);

@@ -99,6 +99,11 @@ impl Installation {
         self.deployments.iter().flatten().find(|it| it.name_any() == "source-controller")
     }
 
+    /// Returns whether Flux's source-controller has a ready pod.
+    pub(super) fn can_fetch(&self) -> bool {
+        self.source_controller().and_then(|it| it.status.as_ref()?.available_replicas).is_some_and(|count| count > 0)
+    }
+
     /// Returns the Deployment of an agent.
     pub(super) fn agent(&self) -> Option<&Deployment> {
         self.deployments.iter().flatten().find(|it| arguments(it).any(|argument| argument == "--domains=agent"))

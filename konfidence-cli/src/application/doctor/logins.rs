@@ -10,6 +10,7 @@ use konfidence_types::label;
 use kube::api::ApiResource;
 use kube::{Api, ResourceExt};
 
+use super::fetch;
 use super::installation::{Installation, arguments, pod};
 use crate::application::preflight::{Finding, State, apply_setup, get};
 use crate::cluster::Cluster;
@@ -28,6 +29,9 @@ pub(super) struct Check<'a> {
 
 impl Check<'_> {
     pub(super) async fn of_user(&self) -> Finding {
+        if let Some(why) = self.reader.login_failure(self.repository.host()) {
+            return Finding::new(State::Missing, format!("your login cannot be read, because {why}; correct that"));
+        }
         let remedy = format!("run `docker login {}`", self.repository.host());
         self.attempt("you", self.reader.location(self.repository), &remedy).await
     }
@@ -83,7 +87,18 @@ impl Check<'_> {
         Finding::new(State::Missing, format!("{lack} into `registryLogin`"))
     }
 
-    pub(super) async fn of_flux(&self, installation: &Installation, stage: &RenderedStage) -> Finding {
+    /// Checks Flux's login from this machine, and unless that is lacking, has Flux itself fetch.
+    pub(super) async fn of_flux(&self, installation: &Installation, stage: &RenderedStage) -> Vec<Finding> {
+        let login = self.login_of_flux(installation, stage).await;
+        if login.state == State::Missing || !installation.can_fetch() {
+            return vec![login];
+        }
+        // The fetch tries a cloud's identity, which this machine cannot.
+        let login = self.identity.is_none().then_some(login);
+        login.into_iter().chain(fetch::findings(self, installation, stage).await).collect()
+    }
+
+    async fn login_of_flux(&self, installation: &Installation, stage: &RenderedStage) -> Finding {
         let namespace = stage.landscape_namespace();
         if let Some(login) = self.identity {
             return Self::of_identity(login, installation, namespace);
@@ -102,6 +117,13 @@ impl Check<'_> {
             Err(error) => return Finding::unknown(format!("Flux's login in {namespace}"), self.cluster.failure(error)),
         };
         let secrets: Vec<_> = account.image_pull_secrets.into_iter().flatten().map(|secret| secret.name).collect();
+        let stored = Api::<Secret>::namespaced(self.cluster.client.clone(), namespace);
+        for name in secrets.iter().filter(|_| !installation.is_embedded) {
+            if stored.get_opt(name).await.is_ok_and(|secret| secret.is_none()) {
+                let lack = format!("Flux in {namespace} needs the Secret {name}, even for a registry without a login");
+                return Finding::new(State::Missing, format!("{lack}: run `konfidence setup`, or create it"));
+            }
+        }
         let remedy = format!(
             "run `konfidence setup --replace-login`, or `kubectl -n {namespace} create secret docker-registry {} --docker-server={} --docker-username=USER --docker-password=PASSWORD`, after deleting that Secret if it exists",
             secrets.first().map_or("NAME", String::as_str),

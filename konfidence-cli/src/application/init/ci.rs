@@ -5,6 +5,7 @@ use std::path::Path;
 use konfidence_sdk::application::Config;
 use konfidence_sdk::application::config::FILE;
 
+use super::cloud::CloudLogin;
 use crate::failure::Failure;
 use crate::manifest;
 
@@ -20,43 +21,114 @@ pub(super) struct Job {
     is_of_github: bool,
     repository: String,
     branch: String,
+    /// The identity with which it logs in, if the cluster does not trust its token itself.
+    cloud: Option<CloudLogin>,
+    /// The stage with `from: push` to which it pushes.
+    pub(super) stage: Option<String>,
 }
 
 impl Job {
-    /// Reads `github=OWNER/NAME` or `gitlab=GROUP/NAME`, either with `@BRANCH`. The names go into YAML as they are.
+    /// Reads `github=OWNER/NAME`, `github=OWNER@ID/NAME@ID` or `gitlab=GROUP/NAME`, either with `@BRANCH`. The names go into YAML as they are.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let wrong = || {
-            "write github=OWNER/REPOSITORY or gitlab=GROUP/PROJECT, and @BRANCH after it for another than main"
+            "write github=OWNER@ID/REPOSITORY@ID, github=OWNER/REPOSITORY or gitlab=GROUP/PROJECT, and @BRANCH after it for another than main"
                 .to_owned()
         };
         let (system, rest) =
             text.split_once('=').filter(|(system, _)| ["github", "gitlab"].contains(system)).ok_or_else(wrong)?;
-        let (repository, branch) = rest.split_once('@').unwrap_or((rest, "main"));
+        // An owner has no slash, so an `@` before the first one begins an id, and the repository then has an id too (D266).
+        let has_ids = system == "github" && rest.split('/').next().is_some_and(|owner| owner.contains('@'));
+        let (repository, branch) = match rest.match_indices('@').nth(if has_ids { 2 } else { 0 }) {
+            Some((at, _)) => (&rest[..at], &rest[at + 1..]),
+            None => (rest, "main"),
+        };
         let is_plain =
             |name: &str| !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || "-._/".contains(it));
-        if !is_plain(repository) || !is_plain(branch) || !repository.contains('/') {
+        let has_id =
+            |part: &str| part.split_once('@').is_some_and(|(name, id)| is_plain(name) && id.parse::<u64>().is_ok());
+        let is_named = if has_ids { repository.split('/').all(has_id) } else { is_plain(repository) };
+        if !is_named || !is_plain(branch) || !repository.contains('/') {
             return Err(wrong());
         }
         Ok(Self {
             is_of_github: system == "github",
             repository: repository.trim_end_matches(".git").into(),
             branch: branch.into(),
+            cloud: None,
+            stage: None,
         })
     }
 
-    /// Returns the subject of its tokens, behind the prefix that the API server is to give that issuer.
-    pub(super) fn user(&self) -> String {
+    /// Has it log in with an identity of a cloud.
+    pub(super) fn log_in_with(&mut self, cloud: CloudLogin) -> Result<(), Failure> {
+        if !self.is_of_github {
+            let remedy = format!("log in to the cloud in GitLab's job yourself, and pass --pusher {}", cloud.user());
+            return Err(Failure::Usage(format!("--ci-login writes only GitHub's job: {remedy}")));
+        }
+        self.cloud = Some(cloud);
+        Ok(())
+    }
+
+    fn subject(&self) -> String {
         let Self { repository, branch, .. } = self;
         if self.is_of_github {
-            format!("github:repo:{repository}:ref:refs/heads/{branch}")
+            format!("repo:{repository}:ref:refs/heads/{branch}")
         } else {
-            format!("gitlab:project_path:{repository}:ref_type:branch:ref:{branch}")
+            format!("project_path:{repository}:ref_type:branch:ref:{branch}")
         }
+    }
+
+    /// Returns its user in the cloud, or else its subject behind the prefix that the API server is to give that issuer.
+    pub(super) fn user(&self) -> String {
+        match &self.cloud {
+            Some(cloud) => cloud.user(),
+            None => format!("{}:{}", if self.is_of_github { "github" } else { "gitlab" }, self.subject()),
+        }
+    }
+
+    /// Returns its user, unless that pushes only to one stage.
+    pub(super) fn pusher_of_project(&self) -> Option<String> {
+        self.stage.is_none().then(|| self.user())
+    }
+
+    /// Lets it push to its own stage in a `config` that is about to be written (D269).
+    pub(super) fn enter_into_stage(&self, config: &mut Config) {
+        for (_, stage) in config.stages.iter_mut().filter(|(name, _)| Some(name) == self.stage.as_ref()) {
+            stage.pushers.push(self.user());
+        }
+    }
+
+    /// Refuses a job whose pushes `config` would not take.
+    pub(super) fn require_admitted(&self, config: &Config) -> Result<(), Failure> {
+        let Some(name) = &self.stage else {
+            let remedy =
+                |_| Failure::Usage("the first stage takes its own pushes: name the job's stage with --ci-stage".into());
+            return config.line_from(None).map(drop).map_err(remedy);
+        };
+        let user = self.user();
+        match config.stages.iter().find(|(other, _)| other == name) {
+            Some((_, stage)) if stage.pushers.contains(&user) => Ok(()),
+            Some(_) => Err(Failure::Usage(format!(
+                "stage {name} does not take this job's pushes: write `from: push` and `pushers: [\"{user}\"]` into it, and run this again"
+            ))),
+            None => Err(Failure::Usage(format!("there is no stage {name}: correct --ci-stage"))),
+        }
+    }
+
+    /// Returns a warning if its tokens may have another subject. Only GitHub knows that, and `init` does not ask it.
+    pub(super) fn doubt(&self) -> Option<String> {
+        let repository = &self.repository;
+        (self.is_of_github && !repository.contains('@')).then(|| {
+            format!(
+                "the job is refused if {repository} was made or renamed since 15 July 2026, because its tokens then have ids: in \
+                 that case give --ci what `gh api repos/{repository} --jq '\"github=\\(.owner.login)@\\(.owner.id)/\\(.name)@\\(.id)\"'` prints"
+            )
+        })
     }
 
     /// Returns its file, at the top of the repository. An application in a folder gets a job with that folder's name.
     pub(super) fn path(&self) -> String {
-        let (up, name) = ("../".repeat(folders().len()), Self::name());
+        let (up, name) = ("../".repeat(folders().len()), self.name());
         if self.is_of_github {
             format!("{up}.github/workflows/{name}.yml")
         } else {
@@ -64,8 +136,8 @@ impl Job {
         }
     }
 
-    fn name() -> String {
-        ["konfidence".to_owned()].into_iter().chain(folders()).collect::<Vec<_>>().join("-")
+    fn name(&self) -> String {
+        ["konfidence".to_owned()].into_iter().chain(folders()).chain(self.stage.clone()).collect::<Vec<_>>().join("-")
     }
 
     pub(super) fn text(&self, config: &Config) -> String {
@@ -89,19 +161,25 @@ impl Job {
             "ghcr.io" => ("github.actor", "github.token"),
             _ => ("vars.REGISTRY_USER", "secrets.REGISTRY_PASSWORD"),
         };
-        let name = Self::name();
+        let name = self.name();
         let file = if folders().is_empty() { String::new() } else { format!(" --file {}/{FILE}", folders().join("/")) };
+        let file = file + &self.stage.as_ref().map(|stage| format!(" --stage {stage}")).unwrap_or_default();
+        let of_cloud = self.cloud.as_ref().map(|cloud| cloud.job(host));
         let fields = [
+            ("LOGIN", include_str!("github-registry.yml").trim_end()),
             ("NAME", &*name),
             ("FILE", &file),
             ("COMMAND", &*command),
             ("BRANCH", &self.branch),
             ("HOST", host),
             ("SUBJECT", &self.user()),
+            ("TRUSTED", &self.subject()),
             ("USER", user),
             ("PASSWORD", password),
         ];
-        fields.iter().fold(template.to_owned(), |text, (name, value)| text.replace(&format!("@{name}@"), value))
+        fields.iter().fold(of_cloud.unwrap_or_else(|| template.to_owned()), |text, (name, value)| {
+            text.replace(&format!("@{name}@"), value)
+        })
     }
 }
 

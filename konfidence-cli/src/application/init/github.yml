@@ -16,12 +16,8 @@ jobs:
     steps:
     - uses: actions/checkout@v4
     - @COMMAND@
-    # For a cloud's registry, use that cloud's own login action here, which also takes the job's token.
-    - name: Log in to the registry
-      run: printenv REGISTRY_PASSWORD | docker login @HOST@ --username "$REGISTRY_USER" --password-stdin
-      env:
-        REGISTRY_USER: ${{ @USER@ }}
-        REGISTRY_PASSWORD: ${{ @PASSWORD@ }}
+    # For a cloud's cluster and registry, `konfidence init --ci-login` writes the steps that log in there.
+@LOGIN@
     # After you have built an image, add --image NAME=REF to the last line, and for a private authority --ca-file.
     - name: Release
       run: |

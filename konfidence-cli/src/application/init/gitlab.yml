@@ -6,6 +6,7 @@
   image: alpine:3
   rules:
   - if: $CI_COMMIT_BRANCH == "@BRANCH@"
+  environment: @NAME@
   resource_group: @NAME@
   id_tokens:
     KONFIDENCE_ID_TOKEN: {aud: konfidence}
@@ -18,6 +19,13 @@
     mkdir -p ~/.docker && printf '{"auths": {"@HOST@": {"auth": "%s"}}}' "$login" >~/.docker/config.json
   # After you have built an image, add --image NAME=REF to the last line, and for a private authority --ca-file.
   script:
+  # The jobs of a resource group run one at a time, but in any order, so that of an older commit has to stand back.
+  - |
+    newest=$(git ls-remote --exit-code "$CI_REPOSITORY_URL" "refs/heads/$CI_COMMIT_BRANCH") || exit 1
+    if [ "${newest%%[!0-9a-f]*}" != "$CI_COMMIT_SHA" ]; then
+      echo "Nothing is released, because $CI_COMMIT_BRANCH has a newer commit."
+      exit 0
+    fi
   - printenv KONFIDENCE_SERVER_CA >~/ca.crt
   - konfidence ci kubeconfig --url "$KONFIDENCE_SERVER" --ca-file ~/ca.crt >~/kubeconfig
   - konfidence push@FILE@ --wait --kubeconfig ~/kubeconfig

@@ -13,23 +13,23 @@ const DEPLOYER: &str = "system:serviceaccount:shop-dev:konfidence-deployer";
 const INSTALL: &str = "konfidence install --registry registry.example --image registry.example/konfidence:1 --no-login";
 
 /// A user's folder, with a registry and a real API server.
-struct Admin {
+pub(super) struct Admin {
     work: Work,
     server: Server,
 }
 
 impl Admin {
-    fn start(work: Work, flags: &[&str]) -> Option<Self> {
+    pub(super) fn start(work: Work, flags: &[&str]) -> Option<Self> {
         let server = real_apiserver::is_available().then(|| Server::start_with(Disk::Unsynced, flags).unwrap())?;
         Some(Self { work: work.serving(), server })
     }
 
-    fn sh(&self, script: &str) -> Ended {
+    pub(super) fn sh(&self, script: &str) -> Ended {
         self.work.sh(&format!("export KUBECONFIG={}\n{script}", self.server.kubeconfig(Role::Admin).display()))
     }
 
     /// Applies the definitions of Flux and the manifests that `install` exports.
-    fn equip(&self) {
+    pub(super) fn equip(&self) {
         for definitions in [FLUX_SOURCE, FLUX_KUSTOMIZE, FLUX_HELM, GATEWAY_API] {
             self.sh(&format!("kubectl apply --server-side -f {}", definitions.fetch().unwrap().display())).ok();
         }
@@ -124,7 +124,9 @@ async fn d146_the_written_job_pushes_with_its_openid_token_and_cannot_approve() 
     let flag = format!("--authentication-config={}/authentication.yaml", work.folder.display());
     let Some(admin) = Admin::start(work, &[&flag]) else { return };
     admin.equip();
-    admin.sh("init --ci github=acme/shop; konfidence setup --yes; actionlint .github/workflows/konfidence.yml").ok();
+    admin
+        .sh("init --ci github=acme@1/shop@2; konfidence setup --yes; actionlint .github/workflows/konfidence.yml")
+        .ok();
 
     let workflow = admin.work.objects("cat .github/workflows/konfidence.yml").remove(0);
     // No controller runs, so there is nothing to wait for.
@@ -132,16 +134,71 @@ async fn d146_the_written_job_pushes_with_its_openid_token_and_cannot_approve() 
     let job = |branch: &str, script: &str| {
         admin.work.sh(&format!(
             "export RUNNER_TEMP=$PWD SSL_CERT_FILE=$PWD/tls.crt SERVER={} SERVER_CA=\"$(cat {})\" ACTIONS_ID_TOKEN_REQUEST_TOKEN=job \
-                ACTIONS_ID_TOKEN_REQUEST_URL='{issuer}/job?subject=repo:acme/shop:ref:refs/heads/{branch}'\n{script}",
+                ACTIONS_ID_TOKEN_REQUEST_URL='{issuer}/job?subject=repo:acme@1/shop@2:ref:refs/heads/{branch}'\n{script}",
             admin.server.url(),
             admin.server.certificate().display()
         ))
     };
     eventually("the server knows the issuer", || {
-        job("other", &step).stderr.contains("github:repo:acme/shop:ref:refs/heads/other")
+        job("other", &step).stderr.contains("github:repo:acme@1/shop@2:ref:refs/heads/other")
     });
     assert_has(&job("main", &step).ok(), &["published it to project shop"]);
     let may = "kubectl --kubeconfig kubeconfig -n shop auth can-i patch vectorpromotions --subresource status";
     assert_eq!(job("main", may).stdout, "no\n");
     assert!(!admin.work.sh("cat kubeconfig").ok().contains("token:"));
+}
+
+/// D263, D264
+#[test]
+fn setup_gives_flux_an_empty_login_and_the_private_authority() {
+    let work =
+        Work::with(&[("app/a.yaml", CONFIG)]).filter(|_| real_apiserver::tools::has(&["openssl"], "an authority"));
+    let Some(admin) = work.and_then(|work| Admin::start(work, &[])) else { return };
+    admin.equip();
+    admin
+        .sh("openssl req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.crt -subj /CN=ca; init --stages dev")
+        .ok();
+    assert_has(
+        &admin.sh("konfidence setup --yes --ca-file ca.crt").ok(),
+        &["Flux trusts the authority of --ca-file in shop-dev"],
+    );
+    // A later run without the option takes nothing away.
+    admin.sh("konfidence setup --yes").ok();
+    let entry = |secret: &str| {
+        admin.sh(&format!("kubectl -n shop-dev get secret {secret} -o 'jsonpath={{.data.*}}' | base64 -d")).ok()
+    };
+    let named =
+        admin.sh("kubectl -n shop-dev get deploymenttarget application -o 'jsonpath={.spec.registryCaSecret}'").ok();
+    assert_eq!(entry(&named), admin.sh("cat ca.crt").ok());
+    assert_eq!(entry("registry-login"), r#"{"auths":{}}"#);
+}
+
+/// The test answers in Flux's place, with the messages of source-controller 1.9.
+#[test]
+fn d265_doctor_has_flux_fetch_and_leaves_nothing_behind() {
+    let Some(admin) = Work::with(&[("app/a.yaml", CONFIG)]).and_then(|work| Admin::start(work, &[])) else { return };
+    admin.equip();
+    admin.sh(r#"init --stages dev; konfidence setup --yes
+        kubectl create deployment source-controller --image none
+        kubectl label deployment source-controller app.kubernetes.io/part-of=flux
+        kubectl patch deployment source-controller --subresource status -p '{"status": {"replicas": 1, "readyReplicas": 1, "availableReplicas": 1}}'"#)
+        .ok();
+    let doctor = |status: &str, message: &str| {
+        let ready = serde_json::json!({"type": "Ready", "status": status, "reason": "Any", "message": message, "lastTransitionTime": "2026-01-01T00:00:00Z"});
+        let script = format!(
+            "konfidence doctor & until source=$(kubectl -n shop-dev get ocirepositories -o name | grep .); do kill -0 $!; sleep 0.1; done
+            kubectl -n shop-dev patch $source --subresource status --type merge -p '{{\"status\": {{\"conditions\": [{ready}]}}}}'; wait"
+        );
+        admin.sh(&script).ok()
+    };
+    let absent = "failed to determine artifact digest: MANIFEST_UNKNOWN: manifest unknown";
+    assert_has(&doctor("False", absent), &["ok       Flux in shop-dev reaches"]);
+    let untrusted = doctor("False", "tls: failed to verify certificate: x509: certificate signed by unknown authority");
+    assert_has(&untrusted, &["missing  Flux in shop-dev cannot fetch", "--ca-file to `konfidence setup`"]);
+    admin.sh("konfidence push --no-publish").ok();
+    assert_has(&doctor("False", absent), &["missing  Flux in shop-dev cannot fetch"]);
+    assert_has(&doctor("True", "stored artifact"), &["ok       Flux in shop-dev has fetched"]);
+    assert_eq!(admin.sh("kubectl get ocirepositories -A -o name").ok(), "");
+    let lacking = admin.sh("kubectl -n shop-dev delete secret registry-login; konfidence doctor");
+    assert_has(&lacking.stdout, &["needs the Secret registry-login"]);
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::source::{VectorSource, open};
 use konfidence_sdk_core::internal::list;
-use konfidence_sdk_core::registry::{Failure, Reference, vector};
+use konfidence_sdk_core::registry::{Failure, Reference, RegistryError, vector};
 use konfidence_sdk_core::store::Key;
 use konfidence_types::delivery::DeliveredStage;
 
@@ -29,6 +29,18 @@ pub struct ReadApplication {
 pub(super) const KEEP_NAMESPACES: &str = "neither can change, so restore them in konfidence.yaml and push, or to move the stage run `konfidence detach` first";
 const NOT_PUSHED: &str = "the vector has no application, or several; make one with `konfidence push`";
 
+/// Returns the message of a failed read, with the command by which an admin gives the controllers what they lack (D263).
+pub(super) fn with_remedy(failure: &Failure) -> String {
+    foreign(&match &failure.error {
+        RegistryError::Certificate { why } if why == RegistryError::UNKNOWN_AUTHORITY => {
+            format!(
+                "{failure}: have an admin pass that authority with --ca-file to `konfidence install` and `konfidence setup`"
+            )
+        }
+        _ => failure.with_flag_remedy(),
+    })
+}
+
 impl ReadApplication {
     /// Fails if another attempt may succeed.
     pub(super) async fn run(self, source: Option<VectorSource>) -> Result<Arc<Found>, String> {
@@ -42,7 +54,7 @@ impl ReadApplication {
     /// Returns the application of the vector and where it is, if the vector has one.
     async fn read(&self, source: Option<&VectorSource>) -> Result<Option<(Reference, Application)>, String> {
         let namespace = self.stage.namespace();
-        let describe = |failure: Failure| foreign(&failure.with_flag_remedy());
+        let describe = |failure: Failure| with_remedy(&failure);
         let Some(reference) = self.vector.parse::<Reference>().ok().filter(|it| it.component().is_none()) else {
             return Ok(None);
         };
@@ -102,4 +114,20 @@ impl ReadApplication {
 
 fn is_id_of_copy(id: &str) -> bool {
     id.len() == ID_LENGTH && id.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
+}
+
+#[cfg(test)]
+mod tests {
+    use konfidence_sdk_core::registry::{Access, Action, Location};
+
+    use super::*;
+
+    #[test]
+    fn d263_an_unknown_authority_gets_the_flag_of_install() {
+        let vector: Reference = "registry.example/shop/vector".parse().unwrap();
+        let at = Location::new(vector.repository(), Access::default());
+        let error = RegistryError::Certificate { why: RegistryError::UNKNOWN_AUTHORITY.into() };
+        let message = with_remedy(&error.during(Action::Pull, &at, "1"));
+        assert!(message.contains("with --ca-file to `konfidence install`"), "{message}");
+    }
 }

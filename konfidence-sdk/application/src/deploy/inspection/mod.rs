@@ -100,7 +100,7 @@ impl Inspect {
         let reference: Reference = reference.parse().map_err(|why| format!("{reference}: {why}"))?;
         let (registry, keyring) = open(source, &reference, &self.project, self.stage.namespace())?;
         let read = format::read_parts(registry, &keyring, &reference, self.stage.name()).await;
-        let (_, mut parts) = read.map_err(|failure| foreign(&failure.with_flag_remedy()))?;
+        let (_, mut parts) = read.map_err(|failure| super::read::with_remedy(&failure))?;
         let stage = StoredStage::new(release.plan.clone(), std::mem::take(&mut parts.objects));
         let contents = Contents::of(&stage, &parts);
         Ok((stage, contents))
