@@ -15,6 +15,8 @@ use crate::object::{Edit, Kind, Object};
 #[derive(Clone, Debug)]
 pub struct RenderedStage {
     pub(crate) name: String,
+    pub(crate) follows: Option<String>,
+    pub(crate) takes_own_pushes: bool,
     pub(crate) cluster: Option<String>,
     pub(crate) installation: String,
     pub(crate) route: Option<Route>,
@@ -64,6 +66,8 @@ impl RenderedStage {
         let entry = config.stage(name)?;
         Ok(Self {
             name: name.into(),
+            follows: config.source_of(name).map(str::to_owned),
+            takes_own_pushes: entry.takes_own_pushes(),
             cluster: entry.cluster.clone(),
             installation: config.installation_of(entry).to_owned(),
             route: entry.route.clone(),
@@ -93,6 +97,16 @@ impl RenderedStage {
     /// Returns its name, which is also that of its Stage and its Landscape.
     pub fn name(&self) -> &str {
         &self.name
+    }
+
+    /// Returns the stage whose vectors it gets, or `None` if it takes pushes.
+    pub fn follows(&self) -> Option<&str> {
+        self.follows.as_deref()
+    }
+
+    /// Returns whether it has `from: push`.
+    pub fn takes_own_pushes(&self) -> bool {
+        self.takes_own_pushes
     }
 
     /// Returns the namespace in which it runs.

@@ -17,6 +17,7 @@
 mod cluster;
 mod comparison;
 mod files;
+pub mod given;
 mod lookup;
 mod package;
 mod probes;

@@ -51,6 +51,8 @@ fn keys_of(path: &str) -> Vec<String> {
 }
 
 /// Reads each key of `set` with a dot as a path, unless the chart has a value of that very name, such as `grafana.ini` (D124).
+///
+/// The values of the command line take precedence over the result (D220).
 pub(super) fn with_paths(package: &Package, stage: &Stage, given: &Value) -> Result<Value, String> {
     let mut values = given.clone();
     for (path, value) in stage.set.iter().filter(|(path, _)| path.contains(['.', '['])) {
@@ -63,6 +65,11 @@ pub(super) fn with_paths(package: &Package, stage: &Stage, given: &Value) -> Res
             remove(&mut values, path);
             set(&mut values, &keys_of(path).iter().map(String::as_str).collect::<Vec<_>>(), value.clone());
         }
+    }
+    merge(&mut values, stage.given.clone().into());
+    // Flux may prefer a value of the release to one from a Secret, and a file has `${NAME}` there.
+    for path in stage.from_ci.values.keys() {
+        unset(&mut values, &keys_of(path).iter().map(String::as_str).collect::<Vec<_>>());
     }
     Ok(values)
 }

@@ -2,6 +2,8 @@
 
 mod cluster;
 mod forms;
+mod from_ci;
+mod lines;
 mod namespaces;
 
 use std::collections::BTreeMap;
@@ -19,6 +21,10 @@ pub use self::cluster::{Capabilities, ClusterObjects, PodSecurity};
 use self::forms::{
     ShortOr, StagesOrNames, read_names, read_optional_names, read_short, read_side_by_side, read_stages, write_stages,
 };
+pub use self::from_ci::{CI_VALUES, FromCi};
+pub(crate) use self::from_ci::{Piece, WATCHED_BY_FLUX, pieces};
+pub(crate) use self::lines::PUSHER;
+pub use self::lines::{TEMPLATE, is_template_of_pushes, template_of};
 use crate::error::ApplicationError;
 use crate::format::SecretKey;
 use crate::rule::Rule;
@@ -92,6 +98,9 @@ pub struct Config {
     /// The users who may push besides the account `konfidence-push`, such as the OpenID subjects of CI jobs.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_names")]
     pub pushers: Vec<String>,
+    /// Whether it is one line of a file that has further stages.
+    #[serde(skip)]
+    pub(crate) lacks_stages: bool,
 }
 
 /// A chart in a folder, an archive, a registry or a repository.
@@ -128,6 +137,15 @@ pub enum Paths {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Stage {
+    /// The earlier stage whose vectors it gets, or `push` if it takes its own pushes. Absent: the stage before it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<String>,
+    /// With `from: push`: the users who may push to it besides the account `konfidence-push-STAGE`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_names")]
+    pub pushers: Vec<String>,
+    /// For a chart: the name of its Helm release, which cannot change later. Absent: `chart.release`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<String>,
     /// The namespace in which it runs. Absent: `PROJECT-STAGE`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
@@ -152,6 +170,12 @@ pub struct Stage {
     /// For a chart: the values that come from Secrets of the stage's namespace, by their path, such as `db.password`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<String, SecretKey>,
+    /// The values and the keys of Secrets that `konfidence secrets` takes from the variables of a CI job.
+    #[serde(default, skip_serializing_if = "FromCi::is_empty")]
+    pub from_ci: FromCi,
+    /// The values of the command line.
+    #[serde(skip)]
+    pub(crate) given: Map<String, Value>,
     /// For a chart: the version and the APIs of its cluster, in place of those for all stages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capabilities: Option<Capabilities>,
@@ -213,7 +237,7 @@ impl Config {
             return Err("write exactly one of chart and manifests".to_owned().into());
         }
         self.chart.iter().try_for_each(ChartSource::check)?;
-        if let Some(release) = self.release() {
+        for release in self.stages.iter().filter_map(|(_, stage)| self.release_of(stage)) {
             check_name("the release", release, MAX_RELEASE_NAME)?;
         }
         if !(1..=MAX_STAGES).contains(&self.stages.len()) {
@@ -230,8 +254,10 @@ impl Config {
         for (name, stage) in &self.stages {
             check_name("the stage", name, MAX_LANDSCAPE_NAME)?;
             stage.check(name, self.chart.is_some())?;
+            stage.check_from_ci(name, self.chart.is_some())?;
             self.check_cluster_of(name, stage)?;
         }
+        self.check_lines()?;
         Ok(self.check_namespaces()?)
     }
 
@@ -263,8 +289,10 @@ impl Config {
         found.map(|(_, stage)| stage).ok_or_else(|| format!("there is no stage {name}: add it to `stages`"))
     }
 
-    pub(crate) fn release(&self) -> Option<&str> {
-        Some(self.chart.as_ref()?.release.as_ref().unwrap_or(&self.project))
+    /// Returns the name of the Helm release of `stage`, or `None` for manifests.
+    pub(crate) fn release_of<'a>(&'a self, stage: &'a Stage) -> Option<&'a str> {
+        let of_chart = self.chart.as_ref()?.release.as_ref();
+        Some(stage.release.as_ref().or(of_chart).unwrap_or(&self.project))
     }
 
     /// Returns whether the objects outside of a stage's namespace are left to the set-up files.
@@ -302,6 +330,9 @@ impl Stage {
         }
         if is_chart && self.path.is_some() {
             return Err(format!("stages.{name}.path is for manifests: remove it"));
+        }
+        if !is_chart && self.release.is_some() {
+            return Err(format!("stages.{name}.release is for a chart: remove it"));
         }
         if let Some(secret) = &self.sops_secret {
             check_object_name(secret).map_err(|why| format!("stages.{name}.sopsSecret is invalid: {why}"))?;

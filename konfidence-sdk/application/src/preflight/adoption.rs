@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::error::ApplicationError;
 use crate::format::{Chart, Patch};
-use crate::object::json::{decoded, fields, leaves, path_of, spelling, text, value_at};
+use crate::object::json::{decoded, fields, leaves, path_of, pointer_of, spelling, text, value_at};
 use crate::object::{Kind, Object, Owner};
 use crate::stage::RenderedStage;
 
@@ -97,7 +97,9 @@ impl Adoption {
             // Neighbours often install the same chart.
             let has_same_chart = release["chart"]["metadata"]["name"] == stage.chart_name && !stage.is_shared();
             if has_same_chart || installed.iter().any(is_wanted) {
-                self.losses.push(format!("it is installed as the release {name}, so write that in chart.release"));
+                self.losses.push(format!(
+                    "it is installed as the release {name}, so write that in chart.release or in the stage's `release`"
+                ));
             }
             return Ok(());
         }
@@ -114,9 +116,10 @@ impl Adoption {
         if !lost.is_empty() {
             self.losses.push(format!(
                 "it was installed with other values for {}, so copy those of `helm get values {name} -n {}` into the stage's \
-                 values or secrets",
+                 values or secrets (`konfidence secrets --stage {} --from-release` copies the secret ones)",
                 lost.join(", "),
-                stage.namespace()
+                stage.namespace(),
+                stage.name
             ));
         }
         Ok(())
@@ -157,19 +160,26 @@ pub(crate) fn objects_of_release(stored: &Secret) -> Vec<Object> {
     Object::parse_all(text(&release["manifest"]), "").unwrap_or_default()
 }
 
-fn read_release(secret: &Secret) -> Option<Value> {
+pub(super) fn read_release(secret: &Secret) -> Option<Value> {
     let packed = STANDARD.decode(&secret.data.as_ref()?.get("release")?.0).ok()?;
     serde_json::from_str(&std::io::read_to_string(GzDecoder::new(&packed[..])).ok()?).ok()
 }
 
 /// Returns the paths of the installed values that `chart` would not have.
 fn lost_values(release: &Value, chart: &Chart, sources: &[Secret]) -> Vec<String> {
+    // A list is compared as a whole, with the secret values in it.
+    let mut values = chart.values.clone();
+    for (path, source) in chart.secrets.iter().filter(|(path, _)| path.contains('[')) {
+        if let Some(value) = values.pointer_mut(&pointer_of(path)) {
+            *value = entry_of(sources, &source.name, &source.key).into();
+        }
+    }
     let mut lost = Vec::new();
     for (keys, installed) in leaves(&release["config"]).into_iter().filter(|(_, value)| !value.is_null()) {
         let path = path_of(&keys);
         let wanted = match chart.secrets.get(&path) {
             Some(source) => entry_of(sources, &source.name, &source.key),
-            None => value_at(&chart.values, &keys).or(value_at(&release["chart"]["values"], &keys)).map(spelling),
+            None => value_at(&values, &keys).or(value_at(&release["chart"]["values"], &keys)).map(spelling),
         };
         // `--set` makes a number of what a file may have as text.
         if wanted != Some(spelling(installed)) {

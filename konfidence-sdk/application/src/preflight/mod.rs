@@ -4,12 +4,16 @@ mod adoption;
 mod login;
 mod namespace;
 mod quota;
+mod secrets;
+mod registries;
 
 pub(crate) use self::adoption::objects_of_release;
 pub use self::adoption::{Adoption, compared_objects};
 pub use self::login::expiry;
 pub use self::namespace::{openings, refusals};
 pub use self::quota::{Shortage, shortages};
+pub use self::registries::{missing_repository, nested_path};
+pub use self::secrets::{SecretContent, check_secrets_from_ci};
 use crate::object::Object;
 
 /// Returns a warning for each image that a workload with a claim would go back to, because it may not read its data (D15).

@@ -87,11 +87,11 @@ fn images_of<'a>(source: &'a StageSource, plan: &'a StagePlan) -> BTreeMap<&'a s
 }
 
 /// Another tag does not make another image.
-fn is_same_image(one: &str, other: &str) -> bool {
+pub(super) fn is_same_image(one: &str, other: &str) -> bool {
     split_image(one).2.zip(split_image(other).2).map_or(one == other, |(one, other)| one == other)
 }
 
-fn active_in(stage: &Stage) -> &str {
+pub(super) fn active_in(stage: &Stage) -> &str {
     stage.status.as_ref().and_then(|status| status.active.as_ref()).map_or("", |active| &active.vector)
 }
 
@@ -132,7 +132,7 @@ impl Origins {
     }
 
     /// Returns the origin of `vector`, that of its base, and so on.
-    fn line(&self, vector: &str) -> impl Iterator<Item = &Origin> {
+    pub(super) fn line(&self, vector: &str) -> impl Iterator<Item = &Origin> {
         std::iter::successors(self.of(vector), |origin| self.of(&origin.base)).take(self.0.len())
     }
 
@@ -142,7 +142,7 @@ impl Origins {
     }
 
     /// Returns each image that `vector` has in `stage`, with the push that has brought it.
-    fn images(&self, stage: &str, vector: &str) -> BTreeMap<&str, (&str, &Origin)> {
+    pub(super) fn images(&self, stage: &str, vector: &str) -> BTreeMap<&str, (&str, &Origin)> {
         let mut images = BTreeMap::new();
         for origin in self.line(vector) {
             for (key, image) in &origin.images {
@@ -156,7 +156,7 @@ impl Origins {
     }
 
     /// Returns the push that has brought the files of `vector`.
-    fn files(&self, vector: &str) -> Option<&Origin> {
+    pub(super) fn files(&self, vector: &str) -> Option<&Origin> {
         self.line(vector).find(|origin| !origin.composed)
     }
 
@@ -247,7 +247,9 @@ impl Origins {
         let own = own.filter(|own| changes.iter().all(|change| change.provenance != *own)).map(|own| own.to_string());
         let files = self.files_rolled_back(stage, vector);
         let files = files.map(|push| format!("the files that this stage has rolled back from, {push}"));
-        own.into_iter().chain(files).chain(changes.iter().map(ToString::to_string)).collect()
+        let hotfixes = self.lost_hotfixes(stage, &[], vector).into_iter();
+        let hotfixes = hotfixes.map(|hotfix| format!("the end of the hotfix {hotfix}, which an approval has to name"));
+        own.into_iter().chain(hotfixes).chain(files).chain(changes.iter().map(ToString::to_string)).collect()
     }
 }
 

@@ -9,15 +9,12 @@ use konfidence_types::{annotation, label};
 use serde_json::{Value, json};
 
 use super::{grants, outside, pod_security, rights};
-use crate::config::{Config, Route, SETUP_FILE};
+use crate::config::{CI_VALUES, Config, PUSHER, Route, SETUP_FILE, TEMPLATE, WATCHED_BY_FLUX, template_of};
 use crate::error::ApplicationError;
 use crate::object::{Object, RBAC, own_name};
-use crate::render::fingerprint;
+use crate::render::{CLOUD_KEYS, fingerprint};
 use crate::stage::ENFORCE;
 use crate::stage::RenderedStage;
-
-/// The name of the VectorTemplate to which the vectors of an application are published.
-pub const TEMPLATE: &str = "application";
 
 const HEADER: &str = "\
 # What Konfidence needs for this application; `konfidence init --setup-only` writes it again. Apply it as an admin.
@@ -26,11 +23,11 @@ const HEADER: &str = "\
 # If you have applied one of these namespaces from a file of your own, copy its labels here, because kubectl drops the others.
 ";
 /// The Secret with the authority of the registry.
-pub(super) const AUTHORITY: &str = "konfidence-registry-ca";
+pub const AUTHORITY: &str = "konfidence-registry-ca";
 /// The Secret with the login for the registry, which a user creates.
 pub const LOGIN: &str = "registry-login";
-/// The account for a CI job.
-const PUSHER: &str = "konfidence-push";
+/// The Role by which a CI job stores the secrets of a stage.
+const STORING: &str = "konfidence-secrets";
 /// The Role by which Konfidence acts as the account of a stage.
 const IMPERSONATION: &str = "konfidence-impersonation";
 /// What follows the release's name in the account of the domain `application`, for each `layout` of Konfidence's chart.
@@ -117,11 +114,42 @@ impl SetupFile<'_> {
         self.objects.push((std::mem::take(&mut self.comment), fields));
     }
 
-    /// Adds a Role in `namespace` for the account of a CI job, and for the users of `pushers`.
-    fn grant_to_pushers(&mut self, namespace: &str, name: &str, rules: &[Value]) {
-        let users = self.config.pushers.iter().map(|name| json!({"apiGroup": RBAC, "kind": "User", "name": name}));
-        let subjects: Vec<_> = [subject(&self.config.project, PUSHER)].into_iter().chain(users).collect();
-        self.bind(namespace, name, rules, &subjects);
+    /// Returns the account of the CI job whose vectors reach `stage`, and then the users who may push like it.
+    fn pushers(&self, stage: &str) -> Vec<Value> {
+        let (account, users) = self.config.pushers_of(stage);
+        let users = users.iter().map(|name| json!({"apiGroup": RBAC, "kind": "User", "name": name}));
+        [subject(&self.config.project, &account)].into_iter().chain(users).collect()
+    }
+
+    /// Adds a Role in `namespace` for those who push the vectors that reach `stage`.
+    fn grant_to_pushers(&mut self, stage: &str, namespace: &str, name: &str, rules: &[Value]) {
+        self.bind(namespace, name, rules, &self.pushers(stage));
+    }
+
+    /// Adds the rights to store the secrets of `stage`, if its `fromCi` asks for that (D228).
+    fn grant_secrets(&mut self, stage: &RenderedStage) {
+        let Some(from_ci) = self.config.stage(&stage.name).ok().map(|it| &it.from_ci).filter(|it| it.grant) else {
+            return;
+        };
+        // The job's account does not exist in an agent's cluster.
+        let subjects = self.pushers(&stage.name).split_off(usize::from(stage.cluster.is_some()));
+        let mut names = BTreeMap::<&str, Vec<&str>>::new();
+        if !from_ci.values.is_empty() {
+            self.comment("`konfidence secrets` fills this Secret. The job may not create one.");
+            let metadata = json!({"labels": {WATCHED_BY_FLUX.0: WATCHED_BY_FLUX.1}});
+            self.add("Secret", stage.landscape_namespace(), CI_VALUES, json!({"metadata": metadata}));
+            names.entry(stage.landscape_namespace()).or_default().push(CI_VALUES);
+        }
+        for secret in from_ci.secrets.keys() {
+            names.entry(stage.namespace()).or_default().push(secret);
+        }
+        for (namespace, names) in names.into_iter().filter(|_| !subjects.is_empty()) {
+            self.comment(&format!(
+                "`fromCi.grant`: a changed secret changes stage {} without an approval.",
+                stage.name
+            ));
+            self.bind(namespace, &name_for(stage, STORING), &[rights::to_store_secrets(&names)], &subjects);
+        }
     }
 
     /// Adds the application's objects outside of the namespaces of its stages in `cluster`.
@@ -170,17 +198,27 @@ impl SetupFile<'_> {
         annotate_with_hosts(&mut namespace, ALLOWED_HOSTS, &hosts);
         self.comment("The project.");
         self.add("Namespace", "", project, namespace);
+        config.lines().iter().try_for_each(|line| self.line(line))
+    }
 
-        let followed = format!("{}:*", config.repository("application")?);
-        let spec =
-            json!({"uploadTarget": config.repository("vector")?.to_string(), "components": [{"name": followed}]});
+    /// Adds the template to which the pushes of one `line` publish, and the account that may do so (D234).
+    fn line(&mut self, line: &Config) -> Result<(), ApplicationError> {
+        let Some((first, _)) = line.stages.first() else { return Ok(()) };
+        let project = &line.project;
+        let template = line.template();
+        let followed = format!("{}:*", line.repository("application")?);
+        let spec = json!({"uploadTarget": line.repository("vector")?.to_string(), "components": [{"name": followed}]});
         let metadata = json!({"annotations": {annotation::MODE: annotation::MODE_EXTERNAL}});
-        self.comment("`konfidence push` publishes each vector here.");
-        self.add("VectorTemplate", project, TEMPLATE, json!({"metadata": metadata, "spec": spec}));
+        let option = line.branch_of(first).map(|stage| format!(" --stage {stage}")).unwrap_or_default();
+        self.comment(&format!("`konfidence push{option}` publishes each vector here."));
+        self.add("VectorTemplate", project, &template, json!({"metadata": metadata, "spec": spec}));
 
         self.comment("The account for a CI job: it can push and follow a release, and cannot approve one.");
-        self.add("ServiceAccount", project, PUSHER, json!({}));
-        self.grant_to_pushers(project, PUSHER, &rights::of_pusher_in_project());
+        let (account, _) = self.config.pushers_of(first);
+        self.add("ServiceAccount", project, &account, json!({}));
+        let mut rules = rights::of_pusher_in_project(&template);
+        rules.extend(line.stages.iter().any(|(_, stage)| stage.from_ci.grant).then(rights::to_record_secrets));
+        self.grant_to_pushers(first, project, &account, &rules);
         Ok(())
     }
 
@@ -199,9 +237,14 @@ impl SetupFile<'_> {
             self.deployer(stage);
         }
         if stage.cluster.is_none() && stage.is_shared() {
-            self.grant_to_pushers(stage.namespace(), &name_for(stage, PUSHER), &rights::of_pusher_beside_neighbours());
+            self.grant_to_pushers(
+                name,
+                stage.namespace(),
+                &name_for(stage, PUSHER),
+                &rights::of_pusher_beside_neighbours(),
+            );
         }
-        self.grant_to_pushers(landscape, PUSHER, &rights::of_pusher_in_stage());
+        self.grant_to_pushers(name, landscape, PUSHER, &rights::of_pusher_in_stage());
         self.add("DeploymentTarget", landscape, TEMPLATE, json!({"spec": self.target(stage)}));
     }
 
@@ -220,7 +263,7 @@ impl SetupFile<'_> {
         if let Some(login) = self.config.registry_login {
             target["registryLogin"] = json!(login);
         }
-        if let Some(secret) = self.config.stage(&stage.name).ok().and_then(|entry| entry.sops_secret.as_deref()) {
+        if let Some(secret) = stage.sops_secret(self.config) {
             target["sopsSecret"] = secret.into();
         }
         if let Some((namespace, name, listener)) = stage.route().and_then(Route::gateway) {
@@ -257,7 +300,7 @@ impl SetupFile<'_> {
             Some(_) => ("Flux applies vectors as this account.".to_owned(), json!([])),
             None => (
                 format!(
-                    "Flux fetches and applies vectors as this account. If the registry needs a login, create the Secret {LOGIN}."
+                    "Flux fetches and applies vectors as this account. It needs the Secret {LOGIN}, which `konfidence setup` creates."
                 ),
                 json!([{"name": LOGIN}]),
             ),
@@ -290,8 +333,15 @@ impl SetupFile<'_> {
         self.comment("Konfidence acts as that account to see what a release would harm, and to stop stores in order.");
         self.comment("Its own account has one of these names. `installation` in konfidence.yaml says where it runs.");
         self.bind(namespace, IMPERSONATION, &rights::of_controllers(), &controllers);
+        self.grant_secrets(stage);
         if let Some(authority) = self.authority {
             self.add("Secret", namespace, AUTHORITY, json!({"stringData": {"ca.crt": authority}}));
+        }
+        if stage.sops_secret(self.config) == Some(CLOUD_KEYS) {
+            self.comment(
+                "It stays empty: Flux decrypts with the identity that kustomize-controller has in your cloud.",
+            );
+            self.add("Secret", namespace, CLOUD_KEYS, json!({}));
         }
         for redirect in &stage.redirects {
             self.comment("A redirect of the application's Ingress, for the hosts of the stage's route.");
@@ -320,9 +370,9 @@ impl SetupFile<'_> {
 
     /// Adds the policy, the Stages and the flows. No vector can move before the flows, which come last.
     fn flows(&mut self, stages: &[RenderedStage]) {
-        let project = &self.config.project;
-        let guarded = stages.last().filter(|_| stages.len() > 1).map(RenderedStage::name);
-        if let Some(name) = guarded {
+        let config = self.config;
+        let project = &config.project;
+        for name in stages.iter().map(RenderedStage::name).filter(|name| config.needs_approval(name)) {
             let target = json!({"landscape": name, "stages": [name]});
             let gate = json!({"name": "approval", "approvals": {"required": 1}});
             self.comment("The last stage needs an approval. Add windows, further approvers and checks here.");
@@ -333,19 +383,19 @@ impl SetupFile<'_> {
             annotate_with_hosts(&mut fields, HOSTS, &stage.hosts);
             self.add("Stage", stage.landscape_namespace(), &stage.name, fields);
         }
-        let mut source = json!({"kind": "VectorTemplate", "name": TEMPLATE});
-        for (index, name) in stages.iter().map(RenderedStage::name).enumerate() {
-            let target = json!({"kind": "Stage", "landscape": name, "name": name});
-            let mut flow =
-                json!({"spec": {"source": source, "target": target, "requireApproval": guarded == Some(name)}});
-            if index > 0 {
+        let end = |name: &str| json!({"kind": "Stage", "landscape": name, "name": name});
+        for stage in stages {
+            let name = stage.name();
+            let template = json!({"kind": "VectorTemplate", "name": template_of(config.branch_of(name))});
+            let source = stage.follows().map_or(template, end);
+            let mut flow = json!({"spec": {"source": source, "target": end(name), "requireApproval": config.needs_approval(name)}});
+            if stage.follows().is_some() {
                 self.comment(
                     "A vector goes on only once the stage before has served it. A longer time here is a soak.",
                 );
                 flow["metadata"]["annotations"][annotation::REQUIRE_SOURCE_ACTIVE] = "0s".into();
             }
             self.add("VectorPromotionConfig", project, &format!("to-{name}"), flow);
-            source = target;
         }
     }
 

@@ -11,7 +11,7 @@ mod rights;
 mod summary;
 mod survey;
 
-pub use self::files::{LOGIN, TEMPLATE, authority_in, file_of, files, is_own_file};
+pub use self::files::{AUTHORITY, LOGIN, authority_in, file_of, files, is_own_file};
 pub use self::grants::{Right, rights_handed_on};
 pub use self::neighbours::{
     neighbours, require_own_namespace, require_same_landscape, require_shareable, require_unshared, shared_namespaces,
@@ -24,3 +24,5 @@ pub use self::proposal::{
 };
 pub use self::summary::summary;
 pub use self::survey::survey;
+pub use crate::config::TEMPLATE;
+pub use crate::render::CLOUD_KEYS;

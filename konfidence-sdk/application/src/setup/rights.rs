@@ -69,8 +69,8 @@ fn may_delete(object: &Object, stage: &RenderedStage) -> bool {
     holds_no_data || object.is(Kind::Secret) || (stage.is_chart() && object.is_disposable_hook())
 }
 
-/// Returns the rules of the account for a CI job in the namespace of the project.
-pub(super) fn of_pusher_in_project() -> Vec<Value> {
+/// Returns the rules of the account for a CI job in the namespace of the project, where it publishes to `template`.
+pub(super) fn of_pusher_in_project(template: &str) -> Vec<Value> {
     let followed = [
         "gaterecords",
         "landscapes",
@@ -82,8 +82,20 @@ pub(super) fn of_pusher_in_project() -> Vec<Value> {
     ];
     // Another template of the project may feed a flow that needs no approval.
     let mut publishing = rule("konfidence.cloud", &["vectortemplates/status"], &["get", "patch"]);
-    publishing["resourceNames"] = json!([super::files::TEMPLATE]);
+    publishing["resourceNames"] = json!([template]);
     vec![rule("konfidence.cloud", &followed, &READ), publishing, rule("", &["namespaces"], &["get"])]
+}
+
+/// Returns the rule with which it stores the Secrets of these `names`. With `create` it could get the token of an account.
+pub(super) fn to_store_secrets(names: &[&str]) -> Value {
+    let mut storing = rule("", &["secrets"], &["get", "update"]);
+    storing["resourceNames"] = json!(names);
+    storing
+}
+
+/// Returns the rule with which it records that for the history.
+pub(super) fn to_record_secrets() -> Value {
+    rule("konfidence.cloud", &["gaterecords"], &["create"])
 }
 
 /// Returns its rules in a shared namespace, which show it nothing of the neighbours.

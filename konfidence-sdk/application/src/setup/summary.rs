@@ -8,6 +8,7 @@ use konfidence_sdk_core::internal::first_of;
 use konfidence_types::delivery::annotation::{ALLOWED_HOSTS, BOUND_HOSTS};
 use serde_json::Value;
 
+use crate::config::TEMPLATE;
 use crate::object::json::{items, text};
 use crate::object::{Kind, Object, Property, kinds_with};
 use crate::stage::ENFORCE;
@@ -39,22 +40,30 @@ pub fn summary(objects: &[Object]) -> Vec<String> {
         grants.iter().map(|((holders, rights), places)| format!("in {}, {holders} may {rights}", places.join(" and "))),
     );
 
-    let flows = objects.iter().filter(|object| object.kind_name() == "VectorPromotionConfig").map(|flow| {
-        let spec = &flow.json()["spec"];
-        format!(
-            "{}{}",
-            text(&spec["target"]["name"]),
-            if spec["requireApproval"] == true { " after an approval" } else { "" }
-        )
-    });
-    lines.extend(
-        Some(first_of(flows, usize::MAX, ", then to "))
-            .filter(|it| !it.is_empty())
-            .map(|it| format!("a push goes to {it}")),
-    );
+    lines.extend(flows(objects));
     let others =
         first_of(objects.iter().filter(|object| !is_described(object, objects)).map(Object::title), usize::MAX, ", ");
     lines.extend((!others.is_empty()).then(|| format!("it also applies {others}")));
+    lines
+}
+
+/// Returns a line for each way of a vector. A way that branches off from another begins at that stage.
+fn flows(objects: &[Object]) -> Vec<String> {
+    let mut lines = Vec::<String>::new();
+    let mut before = "";
+    for flow in objects.iter().filter(|object| object.kind_name() == "VectorPromotionConfig") {
+        let spec = &flow.json()["spec"];
+        let source = text(&spec["source"]["name"]);
+        let target = text(&spec["target"]["name"]);
+        let end = format!("to {target}{}", if spec["requireApproval"] == true { " after an approval" } else { "" });
+        match (spec["source"]["kind"] == "Stage", lines.last_mut()) {
+            (true, Some(line)) if source == before => line.extend([", then ", &end]),
+            (true, _) => lines.push(format!("from {source} it also goes {end}")),
+            (false, _) if source == TEMPLATE => lines.push(format!("a push goes {end}")),
+            (false, _) => lines.push(format!("a push with --stage {target} goes {end}")),
+        }
+        before = target;
+    }
     lines
 }
 

@@ -11,6 +11,8 @@ use crate::stage::RenderedStage;
 /// The files do not show what a program does when it starts.
 const NO_MIGRATION: &str = "no Job was found; name one with --migration. If the application migrates when its pod starts, it \
                             changes the database under the version that serves, and no abort undoes that";
+const FROM_CI: &str =
+    "`konfidence secrets` stores these from the job's variables; take any out of `fromCi` that the program fills in";
 const APPLIED_LATE: &str =
     "applied after migrations and copies, except in a first release; name any that those need in `neededEarly`";
 
@@ -45,6 +47,7 @@ pub fn survey(config: &Config, stages: &[RenderedStage]) -> Vec<String> {
     survey.list("an admin applies these with the set-up, and no release changes them", for_admin(stages), None);
     survey.list_objects("an admin has to grant the rights for", beyond_account, None);
     survey.list("create in each stage's namespace", secrets(config), None);
+    survey.list(FROM_CI, from_ci(config), None);
     survey.lines
 }
 
@@ -195,4 +198,11 @@ fn secrets(config: &Config) -> impl Iterator<Item = String> {
     let values = values
         .map(|(path, source)| format!("Secret {} with the key {}, for the value {path}", source.name, source.key));
     values.chain(keys.map(|name| format!("Secret {name} with the keys of SOPS, such as identity.agekey")))
+}
+
+fn from_ci(config: &Config) -> impl Iterator<Item = String> {
+    config.stages.iter().flat_map(|(name, stage)| {
+        let values = stage.from_ci.values.keys().map(move |path| format!("stage {name}: the value {path}"));
+        values.chain(stage.from_ci.secrets.keys().map(move |secret| format!("stage {name}: Secret {secret}")))
+    })
 }

@@ -63,7 +63,7 @@ impl Pinned {
         // Other images change nothing about what the push of the files has checked.
         if let Some(inherited) = &self.inherited {
             components.extend(inherited.charts.iter().cloned());
-        } else {
+        } else if !config.lacks_stages {
             check_stages(config, &self.stages)?;
             shared_hosts(&self.stages).pop().map_or(Ok(()), Err)?;
         }

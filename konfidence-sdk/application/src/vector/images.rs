@@ -114,7 +114,9 @@ impl Unpinned {
         let running: BTreeSet<_> = self.stages.iter().flat_map(|(_, replacements)| replacements.values()).collect();
         self.known.retain(|image, _| running.contains(image));
         let is_wanted = |image: &&String| {
-            !self.known.contains_key(*image) && !config.unpinned.iter().any(|name| is_named(image, name))
+            // Istio puts its own image in place of this word (D258).
+            let is_placeholder = *image == "auto";
+            !is_placeholder && !self.known.contains_key(*image) && !config.unpinned.iter().any(|name| is_named(image, name))
         };
         self.wanted = running.into_iter().filter(is_wanted).cloned().collect();
     }

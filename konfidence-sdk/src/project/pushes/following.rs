@@ -13,7 +13,6 @@ use konfidence_types::{Conditions, StageReason};
 use super::Pushes;
 use crate::application::RenderedStage;
 use crate::application::services::Origins;
-use crate::application::setup::TEMPLATE;
 use crate::delivery::remote::where_to_look;
 use crate::kernel::Remedy;
 use crate::policy::{GateKind, GateState, StageName};
@@ -68,6 +67,14 @@ impl<'a> Follower<'a> {
     /// Returns the impact and the remarks that the last look has found on the Stage.
     pub fn notes(&self) -> &[String] {
         &self.notes
+    }
+
+    /// Returns whether the vector waits for a person's approval to enter the stage `name`.
+    pub async fn awaits_approval(&self, name: &str) -> Result<bool, StoreError> {
+        let overview = self.pushes.promotions.overview(self.pushes.project).await?;
+        let stages = overview.chains.iter().flat_map(|chain| &chain.stages).filter(|stage| stage.name == name);
+        let mut promotions = stages.flat_map(|stage| &stage.flows).flat_map(|flow| &flow.promotions);
+        Ok(promotions.any(|promotion| promotion.vector == self.vector && awaits_approval(promotion)))
     }
 
     /// Returns where the vector stands with a stage, which `is_first` or follows another.
@@ -167,7 +174,8 @@ impl<'a> Follower<'a> {
     /// Fails, unless services take turns, and `later` was made from this vector after that had served (D158).
     async fn overtaken(&self, later: &str, stage: &str, is_first: bool) -> Result<Standing, StoreError> {
         let vector = self.vector;
-        let template = self.pushes.store.get(&Key::<PushedTemplate>::new(self.pushes.project, TEMPLATE)).await?;
+        let template =
+            self.pushes.store.get(&Key::<PushedTemplate>::new(self.pushes.project, &self.pushes.template)).await?;
         let origins = Origins::new(template.and_then(|it| it.status.clone()).unwrap_or_default().origins);
         if origins.of(later).is_some_and(|origin| origin.remembers) && origins.descends(later, vector) {
             return Ok(if is_first {

@@ -3,7 +3,9 @@
 //! Each operation makes one look or one conditional write. The caller waits between them, and prints.
 
 mod following;
+mod hotfixes;
 mod publishing;
+mod secrets;
 
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::DeliveredStage;
@@ -13,8 +15,10 @@ use konfidence_types::{Conditions, StageReason, VectorPromotion, VectorPromotion
 
 pub use self::following::{Follower, Standing};
 pub use self::publishing::{Publication, Snapshot};
+pub use self::secrets::SecretChange;
 use crate::application::RenderedStage;
 use crate::application::services::Origins;
+use crate::application::setup::TEMPLATE;
 use crate::kernel::{Reconciler, domain_store};
 use crate::policy::{self, Policies, StageName};
 use crate::promotion::{self, Promotions, requires_approval};
@@ -31,6 +35,7 @@ pub struct Pushes<'a> {
     promotions: Reconciler<Promotions>,
     policies: Reconciler<Policies>,
     project: &'a str,
+    template: String,
 }
 
 /// Why an operation of a push was not done.
@@ -43,6 +48,9 @@ pub enum PushesError {
     /// The Stage with this key does not exist.
     #[error("Stage {0} was deleted")]
     StageDeleted(String),
+    /// The rules forbid it. The text has the remedy.
+    #[error("{0}")]
+    Refused(String),
     /// A request has failed.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -76,7 +84,13 @@ impl<'a> Pushes<'a> {
         policies: Reconciler<Policies>,
         project: &'a str,
     ) -> Self {
-        Self { store, promotions, policies, project }
+        Self { store, promotions, policies, project, template: TEMPLATE.into() }
+    }
+
+    /// Returns those that publish to the template `name`, as for a stage that takes its own pushes.
+    #[must_use]
+    pub fn to_template(self, name: &str) -> Self {
+        Self { template: name.into(), ..self }
     }
 
     /// `konfidence init` names each Landscape as its Stage.

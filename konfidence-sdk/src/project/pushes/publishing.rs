@@ -12,7 +12,6 @@ use serde_json::{Value, json};
 
 use super::{Pushes, PushesError, active_vector};
 use crate::application::services::{Move, Origins, Turn, has_ended};
-use crate::application::setup::TEMPLATE;
 use crate::policy::StageName;
 use crate::store::{Key, Patch, Query, StoreError, Version};
 
@@ -45,14 +44,17 @@ impl Pushes<'_> {
     /// Returns the key of the stage to which the project's template leads.
     pub async fn first_stage(&self) -> Result<Key<DeliveredStage>, PushesError> {
         let flows = self.flows().await?;
-        let first = flows.iter().find(|flow| flow.spec.source == SourceRef::template(TEMPLATE));
+        let first = flows.iter().find(|flow| flow.spec.source == SourceRef::template(&self.template));
         let name = &first.ok_or(PushesError::NoApplication)?.spec.target.name;
         let stage = self.policies.stage(&self.stage_name(name)).await?;
         Ok(Key::new(stage.namespace().unwrap_or_default(), name))
     }
 
-    async fn template(&self) -> Result<Arc<PushedTemplate>, PushesError> {
-        self.store.get(&Key::<PushedTemplate>::new(self.project, TEMPLATE)).await?.ok_or(PushesError::NoApplication)
+    pub(super) async fn template(&self) -> Result<Arc<PushedTemplate>, PushesError> {
+        self.store
+            .get(&Key::<PushedTemplate>::new(self.project, &self.template))
+            .await?
+            .ok_or(PushesError::NoApplication)
     }
 
     /// Reads the template and then the `first` stage, so that the stage is at least as new as the latest vector.
@@ -92,7 +94,7 @@ impl Pushes<'_> {
     }
 
     /// Writes the status of `template` as it was read, and returns whether it was still so.
-    async fn write(&self, template: &PushedTemplate, status: Value) -> Result<bool, StoreError> {
+    pub(super) async fn write(&self, template: &PushedTemplate, status: Value) -> Result<bool, StoreError> {
         let patch = Patch::new(Version::of(template), json!({"status": status}));
         match self.store.patch_status(&Key::of(template), &patch).await {
             Err(StoreError::Conflict { .. }) => Ok(false),
@@ -120,6 +122,11 @@ impl Pushes<'_> {
         stages
     }
 
+    pub(super) async fn pruned(&self, origins: Vec<Origin>) -> Vec<Origin> {
+        let stages = if origins.len() > MAX_ORIGINS { self.stages().await } else { Vec::new() };
+        Origins::new(origins).pruned(&stages)
+    }
+
     /// Makes the vector of `origin` the latest, unless another one has been published since `snapshot`.
     pub async fn publish(&self, turn: &Turn, snapshot: &Snapshot, origin: &Origin) -> Result<Publication, PushesError> {
         let result = |is_new| if is_new { Publication::New } else { Publication::Unchanged };
@@ -127,7 +134,7 @@ impl Pushes<'_> {
         // That operation has the refusal for a template which Konfidence assembles.
         if extension::MODE.read(&template.metadata) == Some(Ok(extension::Mode::Assemble)) {
             return Ok(result(
-                self.promotions.publish(&Key::new(self.project, TEMPLATE), &origin.vector).await?.changed,
+                self.promotions.publish(&Key::new(self.project, &self.template), &origin.vector).await?.changed,
             ));
         }
         loop {
@@ -136,8 +143,7 @@ impl Pushes<'_> {
                 return Ok(Publication::Overtaken(status.latest_vector));
             };
             let is_new = status.latest_vector != origin.vector;
-            let stages = if next.origins.len() > MAX_ORIGINS { self.stages().await } else { Vec::new() };
-            next.origins = Origins::new(next.origins).pruned(&stages);
+            next.origins = self.pruned(next.origins).await;
             let mut fields =
                 json!({"latestVector": next.latest_vector, "origins": next.origins, "waiting": next.waiting});
             if is_new {

@@ -1,0 +1,133 @@
+//! The reads and writes that bring a hotfix to its stage, and that keep it there (D237 to D239).
+
+use std::sync::Arc;
+
+use konfidence_sdk_core::internal::marks::{Marked, ROLLBACK};
+use konfidence_types::delivery::DeliveredStage;
+use konfidence_types::pushes::{Origin, PushedTemplate};
+use konfidence_types::{SourceKind, VectorPromotion};
+use kube::ResourceExt;
+use serde_json::json;
+
+use super::{Pushes, PushesError};
+use crate::application::config::is_template_of_pushes;
+use crate::application::services::Origins;
+use crate::policy::{self, StageName};
+use crate::promotion::{Phase, split_vector};
+use crate::store::{Key, Query, StoreError};
+
+impl Pushes<'_> {
+    /// Returns the pushes whose vectors reach the stage `name`, and the key of that stage.
+    ///
+    /// # Errors
+    /// If no flow leads from a template of pushes to that stage.
+    pub async fn reaching(self, name: &str) -> Result<(Self, Key<DeliveredStage>), PushesError> {
+        let flows = self.flows().await?;
+        let flow_into = |stage: &str| flows.iter().find(|flow| flow.spec.target.name == stage);
+        let upstream = std::iter::successors(flow_into(name), |flow| flow_into(&flow.spec.source.name));
+        let mut sources = upstream.take(flows.len()).map(|flow| &flow.spec.source);
+        let template = sources.find(|source| source.kind != SourceKind::Stage);
+        let Some(template) = template.filter(|template| is_template_of_pushes(&template.name)) else {
+            let stages: Vec<_> = flows.iter().map(|flow| flow.spec.target.name.as_str()).collect();
+            return Err(match stages.join(", ") {
+                stages if stages.is_empty() => PushesError::NoApplication,
+                stages => PushesError::Refused(format!("no push reaches a stage {name}: name one of {stages}")),
+            });
+        };
+        let stage = self.policies.stage(&self.stage_name(name)).await?;
+        Ok((self.to_template(&template.name), Key::new(stage.namespace().unwrap_or_default(), name)))
+    }
+
+    /// Returns the origins of all templates of the project to which pushes publish.
+    pub async fn all_origins(&self) -> Result<Vec<Origin>, StoreError> {
+        let templates = self.store.list(&Query::<PushedTemplate>::within(self.project)).await?.items;
+        let of_pushes = templates.iter().filter(|template| is_template_of_pushes(&template.name_any()));
+        Ok(of_pushes.flat_map(|template| template.status.clone().unwrap_or_default().origins).collect())
+    }
+
+    /// Stores the `origin` of a hotfix. The latest vector stays, so no flow takes the hotfix by itself.
+    pub async fn note_hotfix(&self, origin: &Origin) -> Result<(), PushesError> {
+        loop {
+            let template = self.template().await?;
+            let mut origins = template.status.clone().unwrap_or_default().origins;
+            // The same content may have been composed from another base before.
+            origins.retain(|known| known.vector != origin.vector);
+            origins.insert(0, origin.clone());
+            if self.write(&template, json!({"origins": self.pruned(origins).await})).await? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Returns the name of the flow into the stage `name`.
+    pub async fn flow_into(&self, name: &str) -> Result<String, PushesError> {
+        let flow = self.flows().await?.into_iter().find(|flow| flow.spec.target.name == name);
+        Ok(flow.ok_or(PushesError::NoApplication)?.name_any())
+    }
+
+    /// Returns the promotion of the hotfix of `origin` into the stage `name`, which `by` creates unless one is under way.
+    pub async fn promote_hotfix(
+        &self,
+        name: &str,
+        origin: &Origin,
+        by: &str,
+    ) -> Result<Arc<VectorPromotion>, PushesError> {
+        let live = self.live_promotions(&self.stage_name(name)).await?;
+        if let Some(promotion) = live.into_iter().find(|promotion| promotion.spec.vector == origin.vector) {
+            return Ok(promotion);
+        }
+        let flow = Key::new(self.project, self.flow_into(name).await?);
+        let reason = format!("hotfix of {}", origin.base);
+        Ok(self.promotions.promote_as(&flow, &origin.vector, by, Some(&reason), &|_| true).await?)
+    }
+
+    async fn live_promotions(&self, stage: &StageName) -> Result<Vec<Arc<VectorPromotion>>, StoreError> {
+        let mut all = self.store.list(&Query::<VectorPromotion>::within(self.project)).await?.items;
+        all.retain(|it| StageName::target_of(it) == *stage && !Phase::of_promotion(it).is_terminal());
+        Ok(all)
+    }
+
+    /// Checks that the promotion `name` may be approved with this `comment`. Call it before the approval.
+    ///
+    /// # Errors
+    /// [`PushesError::Refused`] if its vector lacks a hotfix that the comment does not name, or is a hotfix of what the stage no
+    /// longer serves. What the approval itself refuses is no error here.
+    pub async fn check_hotfixes(&self, name: &str, comment: &str) -> Result<(), PushesError> {
+        let Some(promotion) = self.store.get(&Key::<VectorPromotion>::new(self.project, name)).await? else {
+            return Ok(());
+        };
+        let vector = &promotion.spec.vector;
+        let is_pushed = split_vector(vector).is_some_and(|(repository, _)| repository.ends_with("/vector"));
+        if !is_pushed || promotion.has(&ROLLBACK) || Phase::of_promotion(&promotion).is_terminal() {
+            return Ok(());
+        }
+        let target = StageName::target_of(&promotion);
+        let stage = match self.policies.stage(&target).await {
+            Err(policy::Refusal::Rule { .. } | policy::Refusal::Store(StoreError::Forbidden { .. })) => return Ok(()),
+            stage => stage?,
+        };
+        let origins = Origins::new(self.all_origins().await.unwrap_or_default());
+        let stage_name = &target.name;
+        if let Some(base) = origins.outdated_base(&stage, vector) {
+            return Err(PushesError::Refused(format!(
+                "promotion {name} is a hotfix of {base}, and would undo what {stage_name} has got since: reject it, and run \
+                 `konfidence push --hotfix {stage_name}` again"
+            )));
+        }
+        let live = match self.live_promotions(&target).await {
+            Err(StoreError::Forbidden { .. }) => Vec::new(),
+            live => live?,
+        };
+        let earlier = live.iter().filter(|other| other.spec.sequence < promotion.spec.sequence);
+        let waiting: Vec<_> = earlier.map(|other| other.spec.vector.as_str()).collect();
+        let lost = origins.lost_hotfixes(&stage, &waiting, vector);
+        if lost.iter().all(|hotfix| comment.contains(hotfix)) {
+            return Ok(());
+        }
+        let lost = lost.join(" and ");
+        Err(PushesError::Refused(format!(
+            "promotion {name} is not known to have the hotfix {lost}, and would take it out of {stage_name}: check that the \
+             correction is in it, and name the hotfix in the comment, as in -m 'replaces {lost}'"
+        )))
+    }
+}
