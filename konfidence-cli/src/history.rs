@@ -8,8 +8,9 @@ use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk::store::{ObjectStore, StoreError};
 use konfidence_sdk::text::OneLine;
 use konfidence_types::Time;
-use konfidence_types::history::{Lift, Release};
+use konfidence_types::history::Release;
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
@@ -76,6 +77,9 @@ struct Row<'a> {
     release: &'a Release,
     #[serde(skip_serializing_if = "Option::is_none")]
     origin: Option<Provenance>,
+    /// The changes of secrets until the next release. The oldest release also has those before it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    secrets: Vec<Value>,
 }
 
 impl History {
@@ -104,10 +108,23 @@ impl History {
         let releases = &history.spec.releases;
         let origins = crate::application::origins::read(&cluster).await;
         let origin = |release: &Release| origins.provenance(&release.vector, &release.previous);
+        // Roles from before policies cannot read the records.
+        let changes = cluster.pushes().secret_changes(&unit.to_string()).await.unwrap_or_default();
+        let secrets = |index: usize| {
+            let during =
+                |time| releases.iter().position(|it| it.promoted_at <= Some(Time(time))).unwrap_or(releases.len() - 1);
+            let own = changes.iter().filter(|change| during(change.time) == index);
+            own.map(|change| json!({"by": change.by, "time": change.time, "keys": change.keys})).collect()
+        };
         let mut rows: Vec<_> = releases
             .iter()
             .enumerate()
-            .map(|(index, release)| Row { outcome: outcome(releases, index), release, origin: origin(release) })
+            .map(|(index, release)| Row {
+                outcome: outcome(releases, index),
+                release,
+                origin: origin(release),
+                secrets: secrets(index),
+            })
             .collect();
         rows.retain(|row| row.release.promoted_at >= self.since.map(instant).map(Time));
         if let Some(time) = self.at.map(instant) {
@@ -129,8 +146,12 @@ impl History {
             Some(Format::Csv) => data(spreadsheet(&rows).map_err(Failure::other)?.trim_end()),
             None => {
                 let since = self.since.map(instant).map(Time);
-                let lifts = history.spec.lifts.iter().filter(|lift| self.at.is_none() && lift.time >= since);
-                say_lines(&table(&rows, lifts))
+                let lifts = history.spec.lifts.iter().map(|lift| (lift.time.clone(), lift.to_string()));
+                let mut notes: Vec<_> =
+                    lifts.chain(changes.iter().map(|it| (Some(Time(it.time)), it.to_string()))).collect();
+                notes.retain(|(time, _)| self.at.is_none() && *time >= since);
+                notes.sort_by(|(one, _), (other, _)| other.cmp(one));
+                say_lines(&table(&rows, &notes))
             }
         }
     }
@@ -140,10 +161,11 @@ fn time(time: Option<&Time>) -> String {
     time.map(|time| time.0.to_string()).unwrap_or_default()
 }
 
-/// Returns a row for each release, and below it a line for each thing that people have written. The lifts of policies stand between them.
-fn table<'a>(rows: &[Row<'_>], lifts: impl Iterator<Item = &'a Lift>) -> String {
-    let (mut lifts, line_of) =
-        (lifts.peekable(), |lift: &Lift| format!("{}   {}", time(lift.time.as_ref()), OneLine(lift)));
+/// Returns a row for each release, and below it a line for each thing that people have written. The `events`, such as the lift of a
+/// policy, stand between them.
+fn table(rows: &[Row<'_>], events: &[(Option<Time>, String)]) -> String {
+    let mut events = events.iter().peekable();
+    let line_of = |(when, text): &(Option<Time>, String)| format!("{}   {}", time(when.as_ref()), OneLine(text));
     let usual = rows.first().and_then(|row| split_vector(&row.release.vector)).map(|(component, _)| component);
     let cells = |Row { outcome, release: it, .. }: &Row<'_>| {
         let (promoted, served, approvers) =
@@ -164,7 +186,7 @@ fn table<'a>(rows: &[Row<'_>], lifts: impl Iterator<Item = &'a Lift>) -> String 
     let table = columns(&headers, &rows.iter().map(cells).collect::<Vec<_>>());
     let mut lines: Vec<_> = table.lines().take(1).map(str::to_owned).collect();
     for (line, Row { release, origin, .. }) in table.lines().skip(1).zip(rows) {
-        lines.extend(std::iter::from_fn(|| lifts.next_if(|lift| lift.time > release.promoted_at)).map(line_of));
+        lines.extend(std::iter::from_fn(|| events.next_if(|(when, _)| *when > release.promoted_at)).map(line_of));
         lines.push(line.into());
         lines.extend(origin.iter().map(|origin| format!("  {}", OneLine(origin))));
         let notes = [
@@ -180,7 +202,7 @@ fn table<'a>(rows: &[Row<'_>], lifts: impl Iterator<Item = &'a Lift>) -> String 
         );
         lines.extend(release.overrides.iter().map(|it| format!("  {}", OneLine(it))));
     }
-    lines.extend(lifts.map(line_of));
+    lines.extend(events.map(line_of));
     lines.join("\n")
 }
 
@@ -229,7 +251,8 @@ mod tests {
     fn h8_a_text_is_no_formula_and_stays_in_its_cell() {
         let mut release = Release::default();
         (release.requested_by, release.reason) = ("@anna".into(), " =SUM(A1),\"x\";+1\nnext".into());
-        let sheet = spreadsheet(&[Row { outcome: "Served", release: &release, origin: None }]).expect("a sheet");
+        let sheet = spreadsheet(&[Row { outcome: "Served", release: &release, origin: None, secrets: Vec::new() }])
+            .expect("a sheet");
         assert_eq!(sheet.lines().nth(1), Some(r#",,,Served,,,,'@anna,"' =SUM(A1),""x"";'+1\nnext",,,false,,"#));
     }
 }

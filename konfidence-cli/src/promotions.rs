@@ -69,6 +69,7 @@ pub(crate) async fn approve(
     let stored = if vector.is_some_and(is_version) { cluster.store.get(&key).await? } else { None };
     let whole = stored.as_ref().map(|it| &*it.spec.vector).filter(|it| split_vector(it).map(|it| it.1) == vector);
     let vector = whole.or(vector);
+    Box::pin(cluster.pushes().check_hotfixes(name, comment)).await?;
     let approving = cluster.act(async |caller, promotions, policies| {
         Ok(Releases::new(promotions, policies).approve(&key, vector, caller, comment).await?)
     });
@@ -195,7 +196,8 @@ impl Promote {
                 ))
             })
             .await?;
-        if !is_known {
+        // Only its origin names a hotfix that a CI job has stored.
+        if !is_known && application::origins::read(&cluster).await.of(&created.spec.vector).is_none() {
             complain(format!(
                 "warning: no template, stage or earlier promotion of project {} names vector {}: check its spelling",
                 cluster.namespace, created.spec.vector

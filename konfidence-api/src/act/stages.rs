@@ -3,6 +3,7 @@
 use konfidence_sdk::kernel::Reconciler;
 use konfidence_sdk::policy::{CheckReport, Policies, StageName};
 use konfidence_sdk::project::Releases;
+use konfidence_sdk::project::pushes::{Pushes, PushesError};
 use konfidence_sdk::promotion::{Refusal, RollbackRequest};
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_sdk::types::policy::{Author, GateRecord, PolicyTarget, StagePolicy};
@@ -80,6 +81,16 @@ impl Performer<'_> {
     }
 
     pub(super) async fn approve(&self, comment: &str) -> Performed {
+        // A page asks whether the user could approve before there is a comment.
+        if !self.store.is_dry() || !comment.is_empty() {
+            let pushes = Pushes::new(&self.store, self.promotions(), self.policies(), &self.action.project);
+            match Box::pin(pushes.check_hotfixes(&self.action.name, comment)).await {
+                Ok(()) => {}
+                Err(PushesError::Store(error)) => return Err(error.into()),
+                Err(PushesError::Policy(refusal)) => return Err(refusal.into()),
+                Err(refusal) => return Err(Refused { code: "HotfixAtStake", message: refusal.to_string() }.into()),
+            }
+        }
         match Releases::new(&self.promotions(), &self.policies())
             .approve(&self.key(), None, &self.author(), comment)
             .await

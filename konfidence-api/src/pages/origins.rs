@@ -1,8 +1,9 @@
 //! Who pushed a vector and each image that it changes, with links to the run and to the comparison (D141, D156).
 
+use konfidence_sdk::ResourceExt;
+use konfidence_sdk::application::config::is_template_of_pushes;
 use konfidence_sdk::application::services::{Origins, Provenance};
-use konfidence_sdk::application::setup::TEMPLATE;
-use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk::store::{ObjectStore, Query};
 use konfidence_sdk::types::pushes::PushedTemplate;
 use konfidence_sdk::types::{Stage, VectorTemplate};
 use maud::{Markup, html};
@@ -15,8 +16,9 @@ pub(super) async fn read(call: &Call) -> Answer<Origins> {
     if !call.may_list::<VectorTemplate>(&call.project).await? {
         return Ok(Origins::default());
     }
-    let template = call.service.store.get(&Key::<PushedTemplate>::new(&*call.project, TEMPLATE)).await?;
-    Ok(Origins::new(template.and_then(|it| it.status.clone()).unwrap_or_default().origins))
+    let templates = call.service.store.list(&Query::<PushedTemplate>::within(&*call.project)).await?.items;
+    let of_pushes = templates.iter().filter(|template| is_template_of_pushes(&template.name_any()));
+    Ok(Origins::new(of_pushes.flat_map(|template| template.status.clone().unwrap_or_default().origins).collect()))
 }
 
 /// Shows where `vector` came from, and the images that it would change in `stage`.
@@ -24,9 +26,13 @@ pub(super) fn section(origins: &Origins, stage: &Stage, vector: &str) -> Markup 
     let active = stage.status.as_ref().and_then(|status| status.active.as_ref()).map_or("", |it| &it.vector);
     let own = origins.provenance(vector, active);
     let changes = origins.changes_in(stage, vector);
-    html! { @if own.is_some() || !changes.is_empty() { section data-key="origin" {
+    let hotfixes = origins.lost_hotfixes(stage, &[], vector);
+    html! { @if own.is_some() || !changes.is_empty() || !hotfixes.is_empty() { section data-key="origin" {
         h3 { "Origin" }
         @if let Some(own) = &own { p { "The vector was " (pushed(own)) } }
+        @for hotfix in &hotfixes {
+            p { span.badge.failed { "Ends a hotfix" } " It is not known to have " code { (hotfix) } ". An approval has to name that in its comment." }
+        }
         @if let Some(files) = origins.files_rolled_back(stage, vector) {
             p { span.badge.failed { "Rolled back here" } " Its files were " (pushed(&files)) }
         }

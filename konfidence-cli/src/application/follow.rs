@@ -19,21 +19,31 @@ const PACE: Duration = Duration::from_millis(250);
 /// Number of looks for which a vector may be neither in a Stage nor on its way there, while the controllers catch up.
 const PATIENCE: u32 = 120;
 
-/// Follows `vector` through the `stages`, of which it has just been `retried` in some.
+/// Follows `vector`, which `template` has, through the `stages`, of which it has just been `retried` in some.
 pub(super) async fn release(
     cluster: &Cluster,
     (vector, retried): (&str, Vec<String>),
+    template: &str,
     stages: &[RenderedStage],
     limit: GoDuration,
     report: &impl Fn(String) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let pushes = cluster.pushes();
+    let pushes = cluster.pushes().to_template(template);
     let mut follower = Follower::new(&pushes, vector, retried);
     let following = async {
-        for (index, stage) in stages.iter().enumerate() {
+        // The stages that the vector does not pass without a person. It may still reach their siblings.
+        let mut unreached = BTreeSet::new();
+        for stage in stages {
             let name = stage.name();
-            match through_stage(cluster, &mut follower, vector, stage, index == 0).await? {
-                Some(why) => return report(format!("{name}: {why}")),
+            if stage.follows().is_some_and(|source| unreached.contains(source)) {
+                unreached.insert(name);
+                continue;
+            }
+            match through_stage(cluster, &mut follower, vector, stage).await? {
+                Some(why) => {
+                    unreached.insert(name);
+                    report(format!("{name}: {why}"))?;
+                }
                 None => report(format!("{name} serves {vector}"))?,
             }
         }
@@ -59,8 +69,8 @@ async fn through_stage(
     follower: &mut Follower<'_>,
     vector: &str,
     stage: &RenderedStage,
-    is_first: bool,
 ) -> Result<Option<String>, Failure> {
+    let is_first = stage.follows().is_none();
     let name = stage.name();
     let mut shown = BTreeSet::new();
     let mut show_once = |line: &str| {
@@ -78,6 +88,11 @@ async fn through_stage(
             Ok(Standing::Serves) => return Ok(None),
             // A release that has not reached its first stage is no success, so that wait goes on.
             Ok(Standing::Rests(why)) if !is_first => return Ok(Some(why)),
+            Ok(Standing::Rests(why))
+                if stage.takes_own_pushes() && matches!(follower.awaits_approval(name).await, Ok(true)) =>
+            {
+                return Ok(Some(why));
+            }
             Ok(Standing::Failed(why)) => return Err(Failure::Unsuccessful(why)),
             Ok(Standing::Moves(line) | Standing::Rests(line)) => line,
             Ok(Standing::Queues(line)) => format!("{line}; {}", queue::remedy(cluster, name)),

@@ -1,4 +1,4 @@
-//! A team's own application: `konfidence init`, `render`, `push`, `preview`, `diff`, `detach`, `doctor` and `schema`.
+//! A team's own application: `konfidence init`, `render`, `push`, `secrets`, `preview`, `diff`, `detach`, `doctor` and `schema`.
 //!
 //! The rules are in `konfidence_sdk::application`. These modules read what those need, call them, and print the result.
 //!
@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `config` | `konfidence.yaml` |
 //! | `source` | the manifests or the chart, through Kustomize or Helm |
+//! | `values` | the values on the command line |
 //! | `images` | the digests of the images, from their registries |
 //! | `preflight` | what a cluster has before a release |
 //! | `change` | what a vector changes, from the stored vectors |
@@ -28,10 +29,13 @@ mod preview;
 mod push;
 mod queue;
 mod render;
+mod secrets;
 mod source;
+mod values;
 
 use k8s_openapi::api::authorization::v1::SelfSubjectAccessReview;
 use konfidence_sdk::application::{ApplicationError, PushError};
+use konfidence_sdk::project::pushes::PushesError;
 use kube::Api;
 use kube::api::{ApiResource, PostParams};
 use serde_json::{Value, json};
@@ -45,6 +49,7 @@ pub(crate) use self::preflight::flux;
 pub(crate) use self::preview::Preview;
 pub(crate) use self::push::Push;
 pub(crate) use self::render::Render;
+pub(crate) use self::secrets::Secrets;
 pub(crate) use self::source::{has_kustomization, render};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
@@ -60,6 +65,18 @@ impl From<PushError> for Failure {
         match error {
             PushError::Registry(failure) => failure.into(),
             refusal => Self::Refused(refusal.to_string()),
+        }
+    }
+}
+
+impl From<PushesError> for Failure {
+    fn from(error: PushesError) -> Self {
+        match error {
+            PushesError::Refused(why) => Self::Refused(why),
+            PushesError::Store(error) => error.into(),
+            PushesError::Policy(refusal) => refusal.into(),
+            PushesError::Promotion(refusal) => refusal.into(),
+            other => Self::other(other),
         }
     }
 }

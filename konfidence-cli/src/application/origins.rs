@@ -1,18 +1,15 @@
 //! Where the vectors of a project came from, for `status` (D141, D156).
 
 use konfidence_sdk::application::services::Origins;
-use konfidence_sdk::application::setup::TEMPLATE;
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::promotion::{Overview, split_vector};
-use konfidence_sdk::store::{Key, ObjectStore};
-use konfidence_types::pushes::{Origin, PushedTemplate};
+use konfidence_types::pushes::Origin;
 
 use crate::cluster::Cluster;
 
 /// Returns those of the command's project. They only inform, so a failure to read them gives none.
 pub(crate) async fn stored(cluster: &Cluster) -> Vec<Origin> {
-    let template = cluster.store.get(&Key::<PushedTemplate>::new(&cluster.namespace, TEMPLATE)).await;
-    template.ok().flatten().and_then(|it| it.status.clone()).unwrap_or_default().origins
+    cluster.pushes().all_origins().await.unwrap_or_default()
 }
 
 pub(crate) async fn read(cluster: &Cluster) -> Origins {

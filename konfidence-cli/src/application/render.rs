@@ -6,6 +6,7 @@ use konfidence_sdk::application::{Object, RenderedStage};
 use super::config::FileArgs;
 use super::images::ImageArgs;
 use super::source;
+use super::values::ValueArgs;
 use crate::failure::Failure;
 use crate::format::{complain, data};
 use crate::name;
@@ -33,6 +34,9 @@ pub(crate) struct Render {
     file: FileArgs,
 
     #[command(flatten)]
+    values: ValueArgs,
+
+    #[command(flatten)]
     images: ImageArgs,
 
     #[command(flatten)]
@@ -42,7 +46,7 @@ pub(crate) struct Render {
 impl Render {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let file = self.file.load()?;
+        let file = self.values.apply(self.file.load()?).await?;
         let all = &file.config.stages;
         let Some(index) = all.iter().position(|(name, _)| self.stage.as_ref().is_none_or(|wanted| wanted == name))
         else {
@@ -55,6 +59,7 @@ impl Render {
             )));
         };
         let stages = source::render_some(&file, &all[index..=index]).await?;
+        super::values::check(&file, &stages)?;
         // Another stage may have the Deployment, and only all stages together show that a name is a mistake.
         let has_migrations = file.config.migrations.iter().all(|name| stages[0].plan().migrations.contains(name));
         if !has_migrations || !file.config.side_by_side.iter().all(|name| is_copied(&stages[0], name)) {

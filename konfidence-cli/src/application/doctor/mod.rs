@@ -1,6 +1,7 @@
 //! `konfidence doctor`: whether a cluster can release an application, and the remedy for each lack (D18).
 
 mod agent;
+mod fetch;
 mod gateway;
 mod installation;
 mod logins;
@@ -18,6 +19,7 @@ use super::config::{ConfigFile, FileArgs};
 use super::items;
 use super::preflight::{self, APPLY_SETUP, Finding, State, get};
 use super::source;
+use super::values::{self, ValueArgs};
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, say};
@@ -29,7 +31,8 @@ const ATTEMPTS: u32 = 25;
 /// Check that a cluster has all that `push` needs, and say how to get what it lacks
 ///
 /// It checks Flux, the definitions and the domains. With a konfidence.yaml it also checks each stage's namespace, account and
-/// running installation, and the logins for the registry. It changes nothing, and needs an admin's rights to see everything.
+/// running installation, and the logins for the registry. It needs an admin's rights to see everything. To prove that Flux can
+/// fetch, it creates a source of Flux in each stage and removes it again; it changes nothing else.
 /// In an agent's cluster it checks the contact with the hub, and the stages that run there.
 ///
 /// With --gateway it instead sends requests through that Gateway, and reports which parts of a release work there. For that
@@ -47,6 +50,9 @@ pub(crate) struct Doctor {
     file: FileArgs,
 
     #[command(flatten)]
+    values: ValueArgs,
+
+    #[command(flatten)]
     registry: RegistryArgs,
 
     #[command(flatten)]
@@ -60,7 +66,8 @@ impl Doctor {
             let findings = self.gateway.examine(&self.cluster.connect().await?, self.registry.ca_files()).await?;
             return self.report(&findings);
         }
-        let file = (!self.file.is_absent()).then(|| self.file.load()).transpose()?;
+        let has_file = !self.file.is_absent() || self.values.is_given();
+        let file = if has_file { Some(self.values.apply(self.file.load()?).await?) } else { None };
         let config = file.as_ref().map(|file| &file.config);
         self.cluster.namespace = self.cluster.namespace.take().or(config.map(|config| config.project.clone()));
         let cluster = self.cluster.connect().await?;
@@ -115,18 +122,23 @@ impl Doctor {
         file: &ConfigFile,
     ) -> Result<Vec<Finding>, Failure> {
         let stages = source::render(file).await?;
+        values::check(file, &stages)?;
+        let lines = file.config.lines();
         let reader = self.registry.reader()?;
-        let repository = file.config.repository("application")?;
+        let repository = lines[0].repository("application")?;
         reader.admit(&repository)?;
         let logins =
             logins::Check { cluster, reader: &reader, repository: &repository, identity: file.config.registry_login };
         if let Some(deployment) = installation.agent() {
             return agent::application(&logins, installation, deployment, &stages).await;
         }
-        let mut findings = vec![
-            preflight::project(cluster).await.unwrap_or_else(|why| Finding::unknown("the project", why)),
-            logins.of_user().await,
-        ];
+        let mut findings = Vec::new();
+        for line in &lines {
+            findings.push(
+                preflight::project(cluster, line).await.unwrap_or_else(|why| Finding::unknown("the project", why)),
+            );
+        }
+        findings.push(logins.of_user().await);
         findings.extend(shared_hosts(&stages).into_iter().map(|conflict| Finding::new(State::Missing, conflict)));
         if !installation.is_embedded && stages.iter().any(|stage| stage.cluster().is_none()) {
             findings.extend(logins.of_controllers(installation, &cluster.namespace).await);
@@ -141,7 +153,8 @@ impl Doctor {
                         .await
                         .unwrap_or_else(|why| vec![Finding::unknown(format!("stage {}", stage.name()), why)]),
                 );
-                findings.push(logins.of_flux(installation, stage).await);
+                let repository = &file.config.line_with(stage.name())?.repository("application")?;
+                findings.extend(logins::Check { repository, ..logins }.of_flux(installation, stage).await);
             }
             // That server allows everything to everyone.
             if exists && !installation.is_embedded {

@@ -1,7 +1,9 @@
 //! What `init` concludes from a folder: its kind, and the overlays or values of each stage.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
+use konfidence_sdk::application::chart::given;
 use konfidence_sdk::application::config::{ChartSource, ClusterObjects, Paths, Route, Stage};
 use konfidence_sdk::application::format::SecretKey;
 use konfidence_sdk::application::{Config, RenderedStage, setup};
@@ -11,7 +13,7 @@ use super::Init;
 use super::folders::{find_paths, find_values, require_overlays};
 use crate::application::config::ConfigFile;
 use crate::application::source::{self, has_kustomization};
-use crate::application::usage;
+use crate::application::{usage, values};
 use crate::failure::Failure;
 use crate::format::complain;
 
@@ -29,6 +31,35 @@ async fn render(file: &ConfigFile) -> Result<Vec<RenderedStage>, Failure> {
     Err(Failure::Other(format!(
         "{failure}; to edit `route`, run `init` without --gateway, and add it to konfidence.yaml"
     )))
+}
+
+/// Has each value with a `${NAME}` come from a CI job.
+async fn propose_from_ci(file: &mut ConfigFile) -> Result<(), Failure> {
+    let mut stages = file.config.stages.clone();
+    let mut warnings = BTreeSet::new();
+    for (_, stage) in &mut stages {
+        // The rendering reports a file that cannot be read, with its stage.
+        let values = source::read_values(file, stage).unwrap_or_default();
+        warnings.extend(given::propose_from_ci(stage, &values));
+    }
+    for warning in warnings {
+        complain(format!("warning: {warning}"));
+    }
+    file.config.stages = stages;
+    if file.config.stages.iter().any(|(_, stage)| !stage.from_ci.values.is_empty()) {
+        let rendered = source::render_some(file, &file.config.stages).await?;
+        given::drop_idle_proposals(&mut file.config, &rendered);
+    }
+    Ok(())
+}
+
+/// Returns the folder of a chart for the path of its `Chart.yaml`, and any other path as it is.
+fn folder_of_chart(path: &str) -> String {
+    let file = Path::new(path);
+    match file.parent().and_then(Path::to_str).filter(|_| file.ends_with("Chart.yaml") && file.is_file()) {
+        Some("") => ".".into(),
+        folder => folder.unwrap_or(path).into(),
+    }
 }
 
 /// Returns the last value that an option of the form `STAGE=VALUE` has for `stage`.
@@ -51,7 +82,11 @@ impl Init {
         let mut file = ConfigFile { config: self.describe()?, ..ConfigFile::default() };
         file.config.check().map_err(usage)?;
         self.evaluate_set(&mut file).await?;
+        propose_from_ci(&mut file).await?;
         let stages = render(&file).await?;
+        for ((_, entry), stage) in file.config.stages.iter().zip(&stages) {
+            given::refuse_secrets(&entry.set, stage).map_err(usage)?;
+        }
 
         let before = json!(file.config);
         self.take_proposals(&mut file.config, &stages);
@@ -66,17 +101,18 @@ impl Init {
 
     /// Writes what `--set` and `--set-string` change into `set` of each stage.
     async fn evaluate_set(&self, file: &mut ConfigFile) -> Result<(), Failure> {
-        let mut options: Vec<_> = self.set.iter().map(|value| format!("--set={value}")).collect();
-        options.extend(self.set_string.iter().map(|value| format!("--set-string={value}")));
-        if options.is_empty() {
+        let assignments =
+            values::Assignments::new(&file.config, &[("--set", &self.set), ("--set-string", &self.set_string)]);
+        if assignments.is_empty() {
             return Ok(());
         }
         if file.config.chart.is_none() {
             return Err(Failure::Usage("--set is for a chart, and PATH has no Chart.yaml: leave it out".into()));
         }
         let mut stages = file.config.stages.clone();
-        for (_, stage) in &mut stages {
-            stage.set = source::evaluate_options(file, stage, &options).await.map_err(Failure::Other)?;
+        for (name, stage) in &mut stages {
+            let base = source::read_values(file, stage).map_err(Failure::Other)?;
+            stage.set = assignments.evaluate(name, base).await?;
         }
         file.config.stages = stages;
         Ok(())
@@ -102,7 +138,11 @@ impl Init {
 
     /// Returns what the options and the names of the files say.
     fn describe(&self) -> Result<Config, Failure> {
-        let paths = if self.paths.is_empty() { vec![".".to_owned()] } else { self.paths.clone() };
+        let paths = if self.paths.is_empty() {
+            vec![".".to_owned()]
+        } else {
+            self.paths.iter().map(|path| folder_of_chart(path)).collect()
+        };
         self.check_options(&paths)?;
         let mut config = Config::default();
         config.registry = self.registry.clone().unwrap_or_default();
@@ -111,10 +151,17 @@ impl Init {
             return Err(Failure::Usage(format!("--registry needs a path for this application, such as {example}")));
         }
         let name = config.application_name().replace(['.', '_'], "-");
-        let release = self.release.as_ref().unwrap_or(&name);
-        config.project.clone_from(self.project.as_ref().unwrap_or(&name));
+        let project = self.project.as_ref().unwrap_or(&name);
+        let release = self.release.iter().rfind(|text| !text.contains('=')).unwrap_or(project);
+        config.project.clone_from(project);
         config.migrations.clone_from(&self.migration);
-        config.pushers = self.ci.iter().map(super::ci::Job::user).chain(self.pusher.clone()).collect();
+        if !self.api_versions.is_empty() || self.kube_version.is_some() {
+            let capabilities = config.capabilities.get_or_insert_default();
+            capabilities.api_versions.clone_from(&self.api_versions);
+            capabilities.kube_version.clone_from(&self.kube_version);
+        }
+        config.pushers =
+            self.ci.iter().filter_map(super::ci::Job::pusher_of_project).chain(self.pusher.clone()).collect();
         let login =
             self.registry_provider.as_ref().map(|provider| serde_json::from_value(json!({"provider": provider})));
         config.registry_login = login.transpose().map_err(Failure::other)?;
@@ -131,6 +178,7 @@ impl Init {
         for name in &self.stages {
             config.stages.push((name.clone(), self.stage(name, release, chart, overlays)));
         }
+        self.ci.iter().for_each(|job| job.enter_into_stage(&mut config));
         if let Some(folder) = overlays.filter(|path| path.is_dir() && !has_kustomization(path)) {
             require_overlays(folder, &config.stages)?;
         }
@@ -163,10 +211,16 @@ impl Init {
             .chain(&self.shared_namespace)
             .chain(&self.overlay)
             .chain(&self.cluster)
+            .chain(&self.from)
             .chain(&self.host);
         let mut named: Vec<_> = for_stages.map(|(stage, _)| stage.as_str()).collect();
         let perhaps_for_stages = self.values.iter().filter(|file| !Path::new(file).exists()).chain(&self.gateway);
-        named.extend(perhaps_for_stages.chain(&self.installation).filter_map(|text| Some(text.split_once('=')?.0)));
+        named.extend(
+            perhaps_for_stages
+                .chain(&self.installation)
+                .chain(&self.release)
+                .filter_map(|text| Some(text.split_once('=')?.0)),
+        );
         match named.into_iter().find(|name| self.stages.iter().all(|stage| stage != name)) {
             Some(unknown) => Err(Failure::Usage(format!("there is no stage {unknown}: add it to --stages"))),
             None => Ok(()),
@@ -177,6 +231,8 @@ impl Init {
     fn stage(&self, name: &str, release: &str, chart: Option<&Path>, overlays: Option<&Path>) -> Stage {
         let mut stage = Stage::default();
         stage.namespace = given_for(name, &self.shared_namespace).or_else(|| given_for(name, &self.namespace));
+        stage.from = given_for(name, &self.from);
+        stage.release = self.release.iter().rev().find_map(|text| value_for(name, text)).map(str::to_owned);
         stage.cluster = given_for(name, &self.cluster);
         stage.installation = self.installation.iter().rev().find_map(|text| value_for(name, text)).map(str::to_owned);
         stage.path = Paths::of(all_for(name, &self.overlay)).or_else(|| Paths::of(find_paths(overlays?, name)));

@@ -1,6 +1,7 @@
 //! `konfidence init`: from a folder to `konfidence.yaml` and `setup.yaml` (D16).
 
 mod ci;
+mod cloud;
 mod detect;
 mod folders;
 
@@ -80,25 +81,37 @@ pub(crate) struct Init {
     #[arg(long, value_name = "VERSION", value_parser = name::text)]
     chart_version: Option<String>,
 
-    /// The name of the Helm release [default: the last part of --registry]
-    #[arg(long, value_name = "NAME", value_parser = name::text)]
-    release: Option<String>,
+    /// The name of the Helm release in all stages, or in one; may be repeated [default: that of the project]
+    #[arg(long, value_name = "[STAGE=]NAME", value_parser = name::text)]
+    release: Vec<String>,
+
+    /// The earlier stage that a stage follows, or `push` if it takes its own pushes; may be repeated [default: the one before it]
+    #[arg(long, value_name = "STAGE=SOURCE", value_parser = for_stage)]
+    from: Vec<(String, String)>,
 
     /// A file of values for all stages, or for one; may be repeated [default: values-STAGE.yaml, or a file like it]
     #[arg(short = 'f', long, value_name = "[STAGE=]FILE", value_parser = name::text)]
     values: Vec<String>,
 
-    /// Values for all stages, as Helm takes them; may be repeated
-    #[arg(long, value_name = "PATH=VALUE", value_parser = name::text)]
+    /// Values for all stages or for one, as Helm takes them; one with `${NAME}` comes from a CI job; may be repeated
+    #[arg(long, value_name = "[STAGE=]PATH=VALUE", value_parser = name::text)]
     set: Vec<String>,
 
     /// The same for values that are always text
-    #[arg(long, value_name = "PATH=VALUE", value_parser = name::text)]
+    #[arg(long, value_name = "[STAGE=]PATH=VALUE", value_parser = name::text)]
     set_string: Vec<String>,
 
     /// A value that comes from a Secret in each stage's namespace, such as db.password; may be repeated
     #[arg(long, value_name = "PATH", value_parser = name::text)]
     secret: Vec<String>,
+
+    /// The APIs of your cluster that the chart asks for, such as monitoring.coreos.com/v1
+    #[arg(long, value_name = "APIS", value_delimiter = ',', value_parser = name::text, conflicts_with = "setup_only")]
+    api_versions: Vec<String>,
+
+    /// The version of Kubernetes for which the chart is rendered [default: that of Helm]
+    #[arg(long, value_name = "VERSION", value_parser = name::text, conflicts_with = "setup_only")]
+    kube_version: Option<String>,
 
     /// A Job that has to succeed before new pods start; may be repeated [default: those that look like migrations]
     #[arg(long, value_name = "JOB", value_parser = name::object)]
@@ -136,9 +149,18 @@ pub(crate) struct Init {
     #[arg(long, value_name = "CLOUD", value_parser = ["aws", "gcp", "azure"])]
     registry_provider: Option<String>,
 
-    /// Let the CI jobs of a repository's branch push with their OpenID token, and write that job
+    /// Let the CI jobs of a repository's branch push with their OpenID token, and write that job. PATH is OWNER@ID/NAME@ID for a
+    /// repository on GitHub that was made since July 2026
     #[arg(long, value_name = "github|gitlab=PATH[@BRANCH]", value_parser = ci::Job::parse)]
     ci: Option<ci::Job>,
+
+    /// Have GitHub's job log in to EKS, GKE or AKS as this identity: aws=ROLE-ARN, gcp=SERVICE-ACCOUNT or azure=OBJECT-ID
+    #[arg(long, value_name = "CLOUD=IDENTITY", value_parser = cloud::CloudLogin::parse, requires = "ci")]
+    ci_login: Option<cloud::CloudLogin>,
+
+    /// The stage with `from: push` to which that job pushes; it can then push to no other
+    #[arg(long, value_name = "STAGE", value_parser = name::namespace, requires = "ci")]
+    ci_stage: Option<String>,
 
     /// A further user who may push, as the API server names it, such as the job of a service's repository; may be repeated
     #[arg(long, value_name = "USER", value_parser = name::text)]
@@ -149,7 +171,7 @@ pub(crate) struct Init {
     ca_file: Option<PathBuf>,
 
     /// Write only setup.yaml again, from the present konfidence.yaml, as after a new stage or a new kind of object; --ci and --pusher add to that file
-    #[arg(long, conflicts_with_all = ["paths", "registry", "stages", "project", "namespace", "shared_namespace", "cluster", "installation", "overlay", "release", "values", "set", "set_string", "secret", "migration", "side_by_side", "gateway", "repo", "chart_version", "host", "sops_secret", "cluster_objects", "registry_provider"])]
+    #[arg(long, conflicts_with_all = ["paths", "registry", "stages", "project", "namespace", "shared_namespace", "cluster", "installation", "overlay", "release", "from", "values", "set", "set_string", "secret", "migration", "side_by_side", "gateway", "repo", "chart_version", "host", "sops_secret", "cluster_objects", "registry_provider"])]
     setup_only: bool,
 
     /// Replace files that exist
@@ -171,7 +193,11 @@ fn other_host(text: &str) -> Result<(String, String), String> {
 
 impl Init {
     /// Runs the command.
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    pub(crate) async fn run(mut self) -> Result<(), Failure> {
+        if let Some(job) = &mut self.ci {
+            job.stage = self.ci_stage.take();
+            self.ci_login.take().map_or(Ok(()), |cloud| job.log_in_with(cloud))?;
+        }
         let own = [FILE, SETUP_FILE].map(String::from).into_iter().filter(|_| !self.setup_only);
         let mut written = own.chain(self.ci.as_ref().map(ci::Job::path));
         let existing = written.find(|file| Path::new(file).symlink_metadata().is_ok());
@@ -196,12 +222,14 @@ impl Init {
         }
         let unread = source::unread(&file);
         let mut config = file.config;
-        let pushers = self.ci.iter().map(ci::Job::user).chain(self.pusher.clone());
+        self.ci.iter().try_for_each(|job| job.require_admitted(&config))?;
+        let pushers = self.ci.iter().filter_map(ci::Job::pusher_of_project).chain(self.pusher.clone());
         let with_pushers = ci::add_pushers(&mut config, pushers)?;
         setup::survey(&config, &stages).iter().try_for_each(say)?;
         let refused =
             shared_hosts(&stages).into_iter().map(|conflict| format!("{conflict}; until then `push` refuses"));
-        for warning in warnings(&stages).into_iter().chain(unread).chain(refused) {
+        let of_logins = self.ci.iter().filter_map(ci::Job::doubt).chain(cloud::needs(&config, &stages));
+        for warning in warnings(&stages).into_iter().chain(unread).chain(refused).chain(of_logins) {
             complain(format!("warning: {warning}"));
         }
 
@@ -236,7 +264,11 @@ impl Init {
         if files.iter().any(|(_, text)| text.split("\n---\n").any(|object| object.len() > MAX_FOR_KUBECTL)) {
             say("an object is too large for kubectl's annotation, so `kubectl apply` needs --server-side")?;
         }
-        say("next: `konfidence setup` as an admin, and then `konfidence push --wait`")
+        let option = config.line_from(None).is_err().then(|| format!(" --stage {}", stages[0].name()));
+        say(format!(
+            "next: `konfidence setup` as an admin, and then `konfidence push{} --wait`",
+            option.unwrap_or_default()
+        ))
     }
 }
 

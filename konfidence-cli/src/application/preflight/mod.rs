@@ -7,12 +7,14 @@ pub(crate) mod flux;
 mod remote;
 mod rights;
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::{Namespace, ResourceQuota, Secret};
+use konfidence_sdk::application::config::CI_VALUES;
 use konfidence_sdk::application::preflight::{openings, refusals, shortages};
-use konfidence_sdk::application::setup::{TEMPLATE, file_of};
+use konfidence_sdk::application::setup::{CLOUD_KEYS, TEMPLATE, file_of};
 use konfidence_sdk::application::{Config, RenderedStage};
 use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::DeploymentTarget;
@@ -103,7 +105,7 @@ pub(super) async fn require(
     skips_adoption: bool,
 ) -> Result<Vec<Handover>, Failure> {
     let examining = join_all(stages.iter().map(|stage| examine(cluster, stage)));
-    let (project, flux, examined) = tokio::join!(project(cluster), flux::lack(cluster, stages), examining);
+    let (project, flux, examined) = tokio::join!(project(cluster, config), flux::lack(cluster, stages), examining);
     let mut findings = vec![project?];
     findings.extend(flux);
     let mut handovers = Vec::new();
@@ -148,11 +150,20 @@ fn refuse_lacks(findings: Vec<Finding>) -> Result<(), Failure> {
     Err(Failure::Refused(format!("{last}; nothing was pushed")))
 }
 
-pub(super) async fn project(cluster: &Cluster) -> Result<Finding, Failure> {
+/// Checks that the project has the template to which the pushes of `line` publish.
+pub(super) async fn project(cluster: &Cluster, line: &Config) -> Result<Finding, Failure> {
     let project = &cluster.namespace;
-    let template = get(cluster, &ApiResource::erase::<VectorTemplate>(&()), project, TEMPLATE).await?;
-    let lack = template.is_none().then(|| format!("project {project} has no VectorTemplate {TEMPLATE}: {APPLY_SETUP}"));
-    Ok(Finding::unless(lack, format!("project {project} exists")))
+    let name = line.template();
+    let template = get(cluster, &ApiResource::erase::<VectorTemplate>(&()), project, &name).await?;
+    let (writing, fine) = match &line.stages[..] {
+        [(stage, _), ..] if name != TEMPLATE => {
+            ("run `konfidence init --setup-only`, and ", format!("stage {stage} takes its own pushes"))
+        }
+        _ => ("", format!("project {project} exists")),
+    };
+    let lack =
+        template.is_none().then(|| format!("project {project} has no VectorTemplate {name}: {writing}{APPLY_SETUP}"));
+    Ok(Finding::unless(lack, fine))
 }
 
 /// Checks one stage. Until its first release, it also compares what runs there with what is to run.
@@ -277,10 +288,10 @@ pub(super) async fn exposure(cluster: &Cluster, stage: &RenderedStage) -> Vec<Fi
 
 /// Checks that Flux is told to decrypt. A target that cannot be read is no finding, because an older set-up file hides it.
 async fn decryption(cluster: &Cluster, config: &Config, stage: &RenderedStage) -> Option<Finding> {
-    let wanted = config.stages.iter().find(|(name, _)| name == stage.name())?.1.sops_secret.as_ref()?;
+    let wanted = stage.sops_secret(config)?;
     // A CI job may not read Secrets, and the keys of a later stage can still be created before its approval.
     let keys = get(cluster, &ApiResource::erase::<Secret>(&()), stage.landscape_namespace(), wanted).await;
-    if stage.cluster().is_none() && keys.is_ok_and(|keys| keys.is_none()) {
+    if stage.cluster().is_none() && wanted != CLOUD_KEYS && keys.is_ok_and(|keys| keys.is_none()) {
         let grade = if config.stages[0].0 == stage.name() { State::Missing } else { State::Note };
         let text =
             format!("there is no Secret {wanted} with the keys of SOPS in {}: create it", stage.landscape_namespace());
@@ -289,7 +300,7 @@ async fn decryption(cluster: &Cluster, config: &Config, stage: &RenderedStage) -
     let target = get(cluster, &ApiResource::erase::<DeploymentTarget>(&()), stage.landscape_namespace(), TEMPLATE)
         .await
         .ok()??;
-    (target.data["spec"]["sopsSecret"] != *wanted).then(|| {
+    (target.data["spec"]["sopsSecret"] != wanted).then(|| {
         let remedy = format!("run `konfidence init --setup-only`, and {APPLY_SETUP}");
         Finding::new(
             State::Missing,
@@ -320,14 +331,31 @@ fn lacking_host<'a>(stage: &'a RenderedStage, stored: &DynamicObject) -> Option<
 pub(super) async fn secret_values(cluster: &Cluster, stage: &RenderedStage) -> Result<Vec<Finding>, Failure> {
     let namespace = stage.landscape_namespace();
     let mut findings = Vec::new();
+    let mut read = BTreeMap::new();
+    let mut unstored = Vec::new();
     for (path, source) in stage.plan().chart.iter().flat_map(|chart| &chart.secrets) {
         let secret = &source.name;
         let key = &source.key;
-        let stored = get(cluster, &ApiResource::erase::<Secret>(&()), namespace, secret).await?;
-        let lack = stored.is_none_or(|it| it.data["data"][key].is_null()).then(|| {
+        if !read.contains_key(secret) {
+            read.insert(secret, get(cluster, &ApiResource::erase::<Secret>(&()), namespace, secret).await?);
+        }
+        let is_missing = read[secret].as_ref().is_none_or(|it| it.data["data"][key].is_null());
+        if secret == CI_VALUES {
+            unstored.extend(is_missing.then_some(path));
+            continue;
+        }
+        let lack = is_missing.then(|| {
             format!("the value {path} has no source: run `kubectl -n {namespace} create secret generic {secret} --from-literal={key}=VALUE`")
         });
         findings.push(Finding::unless(lack, format!("Secret {secret} in {namespace} has the value {path}")));
+    }
+    if read.keys().any(|secret| *secret == CI_VALUES) {
+        let name = stage.name();
+        let lack = unstored.first().map(|first| {
+            let more = if unstored.len() > 1 { format!(" and {} more", unstored.len() - 1) } else { String::new() };
+            format!("stage {name} lacks the value {first}{more} from CI: run `konfidence secrets --stage {name}`")
+        });
+        findings.push(Finding::unless(lack, format!("stage {name} has its values from CI")));
     }
     Ok(findings)
 }

@@ -1,5 +1,6 @@
 //! `konfidence push` (D11, D12, D107): of the files, or with `--project` of a service's image alone.
 
+mod hotfix;
 mod markdown;
 mod origin;
 mod services;
@@ -7,8 +8,8 @@ mod turn;
 
 use clap::Args;
 use futures::future::join_all;
-use konfidence_sdk::application::services::{Base, Composition};
-use konfidence_sdk::application::{Artifacts, Config, Pinned, RenderedStage, warnings};
+use konfidence_sdk::application::services::{Base, Composition, hotfix_version};
+use konfidence_sdk::application::{Artifacts, Config, Pinned, RenderedStage, shared_hosts, warnings};
 use konfidence_sdk::policy::StageName;
 use konfidence_types::pushes::Origin;
 use serde_json::{Value, json};
@@ -19,6 +20,7 @@ use super::change::{self, Change, Content, Running};
 use super::config::{ConfigFile, FileArgs};
 use super::images::{self, ImageArgs};
 use super::preflight::Handover;
+use super::values::{self, ValueArgs};
 use super::{follow, preflight, queue, source, usage};
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
@@ -34,6 +36,8 @@ use crate::wait::WaitArgs;
 ///
 /// With --project and --image it needs no files: it replaces that image in what the project's first stage serves. Such pushes
 /// take turns, and later pushes keep their images.
+///
+/// With --hotfix and --image it replaces that image in what a later stage serves, and asks for that stage's approval.
 #[derive(Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Push {
@@ -42,8 +46,20 @@ pub(crate) struct Push {
     version: Option<String>,
 
     /// Release only the images of --image into this project, from the vector that its first stage serves
-    #[arg(long, value_name = "NAME", value_parser = name::namespace, conflicts_with_all = ["file", "no_publish", "skip_adoption_check"])]
+    #[arg(long, value_name = "NAME", value_parser = name::namespace, conflicts_with_all = ["file", "no_publish", "skip_adoption_check", "ValueArgs"])]
     project: Option<String>,
+
+    /// Push to this stage, which has `from: push`, and so to those that follow it [default: the first stage]
+    #[arg(long, value_name = "NAME", value_parser = name::namespace)]
+    stage: Option<String>,
+
+    /// Release the images of --image to this stage alone, from the vector that it serves and through its gates
+    #[arg(long, value_name = "STAGE", value_parser = name::namespace, conflicts_with_all = ["stage", "no_publish", "replace", "allow_rolled_back", "skip_adoption_check"])]
+    hotfix: Option<String>,
+
+    /// With --hotfix: also release the files of this checkout. The images that services have pushed stay as that stage has them
+    #[arg(long, requires = "hotfix", conflicts_with = "project")]
+    with_files: bool,
 
     /// Run the image that the files name again, in place of one that a service has pushed; may be repeated
     #[arg(long, value_name = "NAME", value_parser = name::text, conflicts_with = "no_publish")]
@@ -85,6 +101,9 @@ pub(crate) struct Push {
     file: FileArgs,
 
     #[command(flatten)]
+    values: ValueArgs,
+
+    #[command(flatten)]
     images: ImageArgs,
 
     #[command(flatten)]
@@ -106,12 +125,17 @@ struct Candidate {
     artifacts: Artifacts,
     changes: Vec<Change>,
     origin: Origin,
+    /// The name of the VectorTemplate to which it belongs.
+    template: String,
 }
 
 impl Push {
     /// Runs the command. All that can be refused is checked before the first write.
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
         let reader = self.registry.reader()?;
+        if let Some(stage) = self.hotfix.clone() {
+            return Box::pin(self.push_hotfix(&stage, &reader)).await;
+        }
         if let Some(project) = self.project.clone() {
             self.cluster.namespace = Some(project);
             return Box::pin(self.push_images(&self.cluster.connect().await?, &reader)).await;
@@ -120,25 +144,31 @@ impl Push {
             let remedy = "name the project with --project to release an image alone, or the file with --file";
             return Err(Failure::Usage(format!("there is no konfidence.yaml here: {remedy}")));
         }
-        let file = self.file.load()?;
-        reader.admit(&file.config.repository("vector")?)?;
+        let file = self.values.apply(self.file.load()?).await?;
+        let line = file.config.line_from(self.stage.as_deref()).map_err(usage)?;
+        reader.admit(&line.repository("vector")?)?;
         if self.no_publish {
-            let composition = self.compose(&file.config, render(&file).await?, None)?;
-            let artifacts =
-                self.pin(&file.config, composition, &reader).await?.pack(&file.config, self.version.as_deref())?;
+            let composition = self.compose(&line, render(&file, &line).await?, None)?;
+            let artifacts = self.pin(&line, composition, &reader).await?.pack(&line, self.version.as_deref())?;
             self.store(&artifacts, &reader).await?;
             self.report(format!("a VectorTemplate can follow its application, {}", artifacts.application()))?;
             return self.print_data(&artifacts, false, &[]);
         }
         self.cluster.namespace.get_or_insert_with(|| file.config.project.clone());
-        Box::pin(self.push_files(&self.cluster.connect().await?, &reader, &file)).await
+        Box::pin(self.push_files(&self.cluster.connect().await?, &reader, &file, &line)).await
     }
 
-    async fn push_files(&self, cluster: &Cluster, reader: &Reader, file: &ConfigFile) -> Result<(), Failure> {
-        let config = &file.config;
+    /// Pushes the stages of `config`, which is a line of `file`.
+    async fn push_files(
+        &self,
+        cluster: &Cluster,
+        reader: &Reader,
+        file: &ConfigFile,
+        config: &Config,
+    ) -> Result<(), Failure> {
         let mut project = Project::of_files(cluster, config).for_version(self.version.as_deref());
         let (stages, running, place, origin) = tokio::join!(
-            render(file),
+            render(file, config),
             running(cluster, reader, config),
             project.look(),
             self.origin.read(cluster, &file.folder)
@@ -243,14 +273,19 @@ impl Push {
         };
         let (pinned, running) = tokio::join!(self.pin(config, composition, reader), reading);
         let pinned = pinned?;
-        let artifacts = pinned.pack(config, self.version.as_deref())?;
+        let mut artifacts = pinned.pack(config, self.version.as_deref())?;
+        if let Some(stage) = &self.hotfix {
+            let version = hotfix_version(artifacts.vector().version().unwrap_or_default(), stage);
+            artifacts = pinned.pack(config, Some(&version))?;
+        }
         let mut origin = origin.clone();
         origin.vector = artifacts.vector().to_string();
         origin.base.clone_from(&place.active);
         origin.composed = self.project.is_some();
         pinned.describe(&mut origin, &place.origins());
-        let changes = compare(pinned.stages(), running, &origin.vector);
-        Ok(Candidate { pinned, artifacts, changes, origin })
+        let mut changes = compare(pinned.stages(), running, &origin.vector);
+        changes.retain(|change| self.hotfix.as_ref().is_none_or(|stage| *stage == change.stage));
+        Ok(Candidate { pinned, artifacts, changes, origin, template: config.template() })
     }
 
     async fn announce_and_store(
@@ -285,8 +320,7 @@ impl Push {
         } else {
             format!("it is the latest vector of project {project} already")
         })?;
-        let outcome =
-            Box::pin(self.follow(cluster, candidate.pinned.stages(), &candidate.origin.vector, retried)).await;
+        let outcome = Box::pin(self.follow(cluster, candidate, retried)).await;
         // A job needs the vector also if its release has failed.
         self.print_data(&candidate.artifacts, is_new, &candidate.changes)?;
         outcome
@@ -328,13 +362,9 @@ impl Push {
     }
 
     /// Deals with a rollout that comes first, and with `--wait` waits for the release.
-    async fn follow(
-        &self,
-        cluster: &Cluster,
-        stages: &[RenderedStage],
-        vector: &str,
-        retried: Vec<String>,
-    ) -> Result<(), Failure> {
+    async fn follow(&self, cluster: &Cluster, candidate: &Candidate, retried: Vec<String>) -> Result<(), Failure> {
+        let stages = candidate.pinned.stages();
+        let vector = &candidate.origin.vector;
         // The vector is published already, so no other that has waited can take the place.
         let line = match self.wait.limit() {
             _ if self.replace => queue::replace(cluster, &stages[0], vector).await?,
@@ -343,7 +373,7 @@ impl Push {
         };
         line.into_iter().try_for_each(|line| self.report(line))?;
         let Some(limit) = self.wait.limit() else { return Ok(()) };
-        follow::release(cluster, (vector, retried), stages, limit, &|line| self.report(line)).await
+        follow::release(cluster, (vector, retried), &candidate.template, stages, limit, &|line| self.report(line)).await
     }
 
     /// Prints the result of `--dry-run`.
@@ -386,14 +416,21 @@ impl Push {
     }
 }
 
-async fn render(file: &ConfigFile) -> Result<Vec<RenderedStage>, Failure> {
-    let stages = source::render(file).await?;
+/// Renders and checks all stages of `file`, and returns those of its `line`.
+async fn render(file: &ConfigFile, line: &Config) -> Result<Vec<RenderedStage>, Failure> {
+    let mut stages = source::render(file).await?;
+    values::check(file, &stages)?;
+    // The vector of one line cannot show that it takes the host of another.
+    if line.stages.len() < stages.len() {
+        shared_hosts(&stages).pop().map_or(Ok(()), |conflict| Err(Failure::Other(conflict)))?;
+    }
     for stage in &stages {
         complain(format!("rendered {}: {} objects", stage.name(), stage.objects().len()));
     }
     for warning in warnings(&stages) {
         complain(format!("warning: {warning}"));
     }
+    stages.retain(|stage| line.stages.iter().any(|(name, _)| name == stage.name()));
     Ok(stages)
 }
 

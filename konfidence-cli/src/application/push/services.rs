@@ -20,7 +20,7 @@ impl Push {
                 "--project releases images alone: add --image NAME=REF, or --forget-image NAME".into(),
             ));
         }
-        let mut project = Project::find(cluster).await?.for_version(self.version.as_deref());
+        let mut project = Project::find(cluster, self.stage.as_deref()).await?.for_version(self.version.as_deref());
         let (place, origin) = tokio::join!(project.look(), self.origin.read(cluster, "".as_ref()));
         let mut place = place?;
         let mut base = place.base(reader).await?;
@@ -49,7 +49,15 @@ impl Push {
                 self.report(format!("{} has that already, so nothing was pushed", place.active))?;
                 if let Some(limit) = self.wait.limit() {
                     let vector = (place.active.as_str(), Vec::new());
-                    Box::pin(follow::release(cluster, vector, base.stages(), limit, &|line| self.report(line))).await?;
+                    Box::pin(follow::release(
+                        cluster,
+                        vector,
+                        &base.config().template(),
+                        base.stages(),
+                        limit,
+                        &|line| self.report(line),
+                    ))
+                    .await?;
                 }
                 return self.print_data(&candidate.artifacts, false, &[]);
             }
@@ -65,7 +73,11 @@ impl Push {
     }
 
     /// Returns the images of `--image`, each with its digest.
-    async fn with_digests(&self, config: &Config, reader: &Reader) -> Result<Vec<(String, String)>, Failure> {
+    pub(super) async fn with_digests(
+        &self,
+        config: &Config,
+        reader: &Reader,
+    ) -> Result<Vec<(String, String)>, Failure> {
         let pin = async |(name, image): &(String, String)| {
             let (repository, tag, own) = split_image(image);
             if self.no_pin

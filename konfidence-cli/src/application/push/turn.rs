@@ -33,7 +33,7 @@ const DEFAULT_LIMIT: GoDuration = GoDuration::from_secs(600);
 /// The first stage of a project, and the turn of this push there.
 pub(super) struct Project<'a> {
     cluster: &'a Cluster,
-    pushes: Pushes<'a>,
+    pub(super) pushes: Pushes<'a>,
     first: Key<DeliveredStage>,
     turn: Turn,
 }
@@ -61,22 +61,21 @@ pub(super) fn failure(cluster: &Cluster, error: PushesError) -> Failure {
         )),
         PushesError::StageDeleted(_) => Failure::NotFound(format!("{error}: {APPLY_SETUP}")),
         PushesError::Store(error) => cluster.read_failure(error),
-        PushesError::Policy(refusal) => refusal.into(),
-        PushesError::Promotion(refusal) => refusal.into(),
-        other => Failure::other(other),
+        other => other.into(),
     }
 }
 
 impl<'a> Project<'a> {
-    fn new(cluster: &'a Cluster, first: Key<DeliveredStage>) -> Self {
+    fn new(cluster: &'a Cluster, pushes: Pushes<'a>, first: Key<DeliveredStage>) -> Self {
         let id = format!("{:016x}", RandomState::new().hash_one(std::process::id()));
-        Self { cluster, pushes: cluster.pushes(), first, turn: Turn::new(&id) }
+        Self { cluster, pushes, first, turn: Turn::new(&id) }
     }
 
     /// Takes the stage's namespace from the files, because a Landscape that was just applied does not name it yet.
     pub(super) fn of_files(cluster: &'a Cluster, config: &Config) -> Self {
         let (name, stage) = &config.stages[0];
-        Self::new(cluster, Key::new(config.landscape_namespace(name, stage), name))
+        let pushes = cluster.pushes().to_template(&config.template());
+        Self::new(cluster, pushes, Key::new(config.landscape_namespace(name, stage), name))
     }
 
     /// Asks the others for more patience if the push has a `version`.
@@ -84,9 +83,29 @@ impl<'a> Project<'a> {
         Self { turn: if version.is_some() { self.turn.with_version() } else { self.turn }, ..self }
     }
 
-    /// Finds the first stage by the flow from the project's template.
-    pub(super) async fn find(cluster: &'a Cluster) -> Result<Self, Failure> {
-        Ok(Self::new(cluster, cluster.pushes().first_stage().await.map_err(|error| failure(cluster, error))?))
+    /// Finds the first stage by the flow from the project's template, or checks that the `named` one takes pushes.
+    pub(super) async fn find(cluster: &'a Cluster, named: Option<&str>) -> Result<Self, Failure> {
+        let Some(name) = named else {
+            let first = cluster.pushes().first_stage().await.map_err(|error| match error {
+                PushesError::NoApplication => failure(cluster, error)
+                    .within(|why| format!("{why}; name a stage that takes its own pushes with --stage")),
+                error => failure(cluster, error),
+            })?;
+            return Ok(Self::new(cluster, cluster.pushes(), first));
+        };
+        let project = Self::at(cluster, name).await?;
+        let first = project.pushes.first_stage().await.map_err(|error| failure(cluster, error))?;
+        if first != project.first {
+            let remedy = format!("name that with --stage, or release a correction with --hotfix {name}");
+            return Err(Failure::Usage(format!("stage {name} gets what is pushed to {}: {remedy}", first.name())));
+        }
+        Ok(project)
+    }
+
+    /// Looks at the stage `name` in place of the first, as a hotfix does.
+    pub(super) async fn at(cluster: &'a Cluster, name: &str) -> Result<Self, Failure> {
+        let (pushes, stage) = cluster.pushes().reaching(name).await.map_err(|error| failure(cluster, error))?;
+        Ok(Self::new(cluster, pushes, stage))
     }
 
     pub(super) async fn look(&self) -> Result<Place<'a>, Failure> {

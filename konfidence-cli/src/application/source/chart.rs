@@ -111,7 +111,7 @@ pub(super) async fn render(
     };
     let (installation, outputs, probed) =
         tokio::join!(helm(&rendering.releases()[0], REMEDIES), run_both(upgrades, reads_clock), probing);
-    let installation = installation?;
+    let installation = installation.map_err(|why| rendering.explain_failure(&why))?;
     rendering.note_probes(probed);
     match outputs {
         [Ok(first), Ok(second)] => {
@@ -132,17 +132,16 @@ async fn run_both([first, second]: &[Release; 2], reads_clock: bool) -> [Result<
     [first, helm(second, REMEDIES).await]
 }
 
-/// Returns what the `options` of Helm, such as `--set`, change in the values of `stage`.
+/// Returns what the `options` of Helm, such as `--set`, change in the values `base`.
 pub(in crate::application) async fn evaluate_options(
-    file: &ConfigFile,
-    stage: &Stage,
+    base: Value,
     options: &[String],
 ) -> Result<Map<String, Value>, String> {
-    let probe = values::probe(read_values(file, stage)?, options)?;
+    let probe = values::probe(base, options)?;
     Ok(values::changed_by(&probe, &helm(&probe, "correct --set").await?)?)
 }
 
-fn read_values(file: &ConfigFile, stage: &Stage) -> Result<Value, String> {
+pub(in crate::application) fn read_values(file: &ConfigFile, stage: &Stage) -> Result<Value, String> {
     let mut contents = Vec::new();
     for path in stage.values.iter().flat_map(Paths::all).map(|path| locate_values(file, path)) {
         let text = manifest::read_text(&path).map_err(|why| format!("{why}; correct the stage's values"))?;

@@ -15,7 +15,7 @@ use konfidence_sdk::application::format::MAX_BYTES;
 use konfidence_sdk::application::{RenderedStage, chart::Package, check_stages};
 use walkdir::{DirEntry, WalkDir};
 
-pub(super) use self::chart::{evaluate_options, helm};
+pub(super) use self::chart::{evaluate_options, helm, read_values};
 pub(crate) use self::kustomize::has_kustomization;
 pub(super) use self::manifests::{has_manifests, unread_folders};
 pub(super) use self::unread::unread;

@@ -3,8 +3,12 @@
 
 mod admin;
 mod charts;
+mod ci_jobs;
 mod folders;
+mod hotfixes;
+mod generators;
 mod layout;
+mod logins;
 mod pushing;
 mod reading;
 mod returns;
