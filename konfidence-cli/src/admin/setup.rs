@@ -112,8 +112,8 @@ impl Setup {
             if !ask("Apply it?", self.yes, "--yes")? {
                 return Err(Failure::Refused("nothing was changed".into()));
             }
-            self.apply(&cluster, objects.iter().zip(&kinds), login, &lacking, &authority).await?;
-            self.report(&format!("applied {} objects; next: `konfidence push --wait`", objects.len()))?;
+            let changes = self.apply(&cluster, objects.iter().zip(&kinds), login, &lacking, &authority).await?;
+            self.report(&format!("{changes}; next: `konfidence push --wait`"))?;
         }
         self.output.map_or(Ok(()), |format| format.print(&json!({"summary": lines, "applied": is_applied})))
     }
@@ -150,7 +150,7 @@ impl Setup {
         Ok((Login::find(&reader, &repository).await?, lacking))
     }
 
-    /// Applies the objects in their order, which leaves no Stage open. The logins come before the flows.
+    /// Applies the objects in their order, which leaves no Stage open. The logins come before the flows. Returns what has changed.
     async fn apply(
         &self,
         cluster: &Cluster,
@@ -158,14 +158,22 @@ impl Setup {
         login: Option<Login>,
         lacking: &[String],
         authority: &Authority,
-    ) -> Result<(), Failure> {
+    ) -> Result<String, Failure> {
         let logins = Vec::from_iter(login);
+        let mut created = 0;
+        let mut changed = Vec::new();
         for (object, kind) in objects {
-            let written =
-                api(cluster, object, kind).patch(object.name(), &applying(), &Patch::Apply(object.json())).await;
-            written.map_err(|error| {
+            let api = api(cluster, object, kind);
+            let before = api.get_opt(object.name()).await.ok().flatten();
+            let written = api.patch(object.name(), &applying(), &Patch::Apply(object.json())).await;
+            let written = written.map_err(|error| {
                 refusal(cluster, object, error, "those before it are applied; correct that, and run this again")
             })?;
+            match before {
+                None => created += 1,
+                Some(before) if content(&before) != content(&written) => changed.push(object.title()),
+                Some(_) => {}
+            }
             authority.give_to(cluster, object).await?;
             // Without a login the Secret has no entry. Flux fails if a Secret of its account does not exist (D264).
             if kind.kind == "Namespace" && lacking.iter().any(|it| it == object.name()) {
@@ -174,8 +182,20 @@ impl Setup {
                 secrets.patch(LOGIN, &applying(), &Patch::Apply(secret)).await?;
             }
         }
-        Ok(())
+        Ok(match (created, changed.join(", ")) {
+            (0, changed) if changed.is_empty() => "the cluster has all objects of this file already".into(),
+            (0, changed) => format!("changed {changed}"),
+            (_, changed) if changed.is_empty() => format!("created {created} of its objects"),
+            (_, changed) => format!("created {created} of its objects, and changed {changed}"),
+        })
     }
+}
+
+/// Returns what an apply can change of an object.
+fn content(object: &DynamicObject) -> serde_json::Value {
+    let mut content = json!([object.data, object.metadata.labels, object.metadata.annotations]);
+    content[0]["status"].take();
+    content
 }
 
 fn api(cluster: &Cluster, object: &Object, kind: &ApiResource) -> Api<DynamicObject> {

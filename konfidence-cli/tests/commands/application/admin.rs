@@ -69,9 +69,11 @@ fn each_mistake_gets_its_cause_and_remedy_before_the_first_write() {
     assert_eq!(admin.sh("kubectl get namespace shop --ignore-not-found").ok(), "");
     let summary = admin.sh("echo y | konfidence setup").ok();
     assert!(
-        summary.lines().count() < 15 && summary.contains("a push goes to dev, then to prod after an approval"),
+        summary.lines().count() < 16 && summary.contains("a push goes to dev, then to prod after an approval"),
         "{summary}"
     );
+    assert_has(&summary, &["the policy prod has one approval for prod", "created "]);
+    assert_has(&admin.sh("konfidence setup --yes").ok(), &["has all objects of this file already"]);
     let neighbour = "sed -i 's/^project: .*/project: other/; s/^  dev:.*/  dev: {namespace: shop-dev}/' konfidence.yaml
         konfidence init --setup-only; konfidence setup --yes";
     assert_refused(&admin.sh(neighbour), &["shop-dev is a stage of the project shop", "nothing was changed"]);

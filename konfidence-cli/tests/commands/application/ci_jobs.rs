@@ -146,7 +146,6 @@ fn a_job_stores_secrets_only_on_request_and_pushes_only_to_its_own_stage() {
     let files = [CHART, SHOWING, ("konfidence.yaml", &config)];
     let Some(admin) = Work::with(&files).and_then(|work| Admin::start(work, &[])) else { return };
     admin.equip();
-    admin.sh("konfidence crds | kubectl apply --server-side --force-conflicts -f -").ok();
     let summary = admin.sh(&format!("kubectl create namespace live; {FILL}; konfidence setup --yes")).ok();
     assert_has(&summary, &["a push with --stage prod goes to prod after an approval", "write secrets api"]);
     let dev = "--as system:serviceaccount:shop:konfidence-push-dev";

@@ -4,8 +4,8 @@ mod adoption;
 mod login;
 mod namespace;
 mod quota;
-mod secrets;
 mod registries;
+mod secrets;
 
 pub(crate) use self::adoption::objects_of_release;
 pub use self::adoption::{Adoption, compared_objects};

@@ -41,6 +41,7 @@ pub fn summary(objects: &[Object]) -> Vec<String> {
     );
 
     lines.extend(flows(objects));
+    lines.extend(objects.iter().filter(|object| object.kind_name() == "StagePolicy").map(gates));
     let others =
         first_of(objects.iter().filter(|object| !is_described(object, objects)).map(Object::title), usize::MAX, ", ");
     lines.extend((!others.is_empty()).then(|| format!("it also applies {others}")));
@@ -65,6 +66,20 @@ fn flows(objects: &[Object]) -> Vec<String> {
         before = target;
     }
     lines
+}
+
+/// Names each gate of a policy.
+fn gates(policy: &Object) -> String {
+    let spec = &policy.json()["spec"];
+    let describe = |gate: &Value| match gate["approvals"]["required"].as_i64() {
+        Some(1) => "one approval".to_owned(),
+        Some(count) => format!("{count} approvals"),
+        None => format!("the gate {}", text(&gate["name"])),
+    };
+    let gates = first_of(items(&spec["gates"]).iter().map(describe), usize::MAX, " and ");
+    let stages = first_of(items(&spec["target"]["stages"]).iter().map(text), usize::MAX, " and ");
+    let place = if stages.is_empty() { text(&spec["target"]["landscape"]) } else { &stages };
+    format!("the policy {} has {} for {place}", policy.name(), if gates.is_empty() { "no gate" } else { &gates })
 }
 
 fn namespace(namespace: &Object) -> String {

@@ -116,7 +116,9 @@ impl Unpinned {
         let is_wanted = |image: &&String| {
             // Istio puts its own image in place of this word (D258).
             let is_placeholder = *image == "auto";
-            !is_placeholder && !self.known.contains_key(*image) && !config.unpinned.iter().any(|name| is_named(image, name))
+            !is_placeholder
+                && !self.known.contains_key(*image)
+                && !config.unpinned.iter().any(|name| is_named(image, name))
         };
         self.wanted = running.into_iter().filter(is_wanted).cloned().collect();
     }
