@@ -8,8 +8,10 @@ use konfidence_types::deployer::DeployerEvent::ObjectsKept;
 
 use super::pass::Pass;
 use super::{observation, secrets, stores};
+use crate::deploy::flux::Slot;
 use crate::deploy::live::{Change, ObjectName, PODS, STATEFUL_SETS};
 use crate::deploy::record::{Attempt, IN_PLACE, Phase, Release, Return, Way};
+use crate::deploy::serving::vector_of;
 use crate::object::{Kind, Object, Owner, Property, STOPPED};
 
 /// Maximum number of objects that are remembered as kept. Generated names would let the list grow with every release.
@@ -117,14 +119,31 @@ fn help_to_start(pass: &mut Pass<'_>, release: &Release) {
         }
     }
     // Such as a LimitRange, which may refuse those pods.
+    let is_early = awaits_database(pass, release);
     for object in pass.live_objects(pass.next.cleanup.dropped.iter().filter(|name| is_disposable(name)).cloned()) {
-        if is_removable(object, release) {
+        if is_removable(object, release) && !is_early {
             _ = pass.change(Change::delete(object), None);
         }
     }
     if way.goes_back() {
         _ = secrets::restore(pass, release);
     }
+}
+
+/// Returns whether a database still has the pods of another vector in its spec, although Flux is about to change that.
+///
+/// If such a pod were admitted now, it would convert the files on which the installed image starts next (D91).
+fn awaits_database(pass: &Pass<'_>, release: &Release) -> bool {
+    let Some(installed) = &pass.next.installed else { return false };
+    let is_applying = observation::slot(pass).is_none_or(Slot::is_at_work);
+    let is_applied_database = |workload: &&Object| {
+        let title = workload.title();
+        release.contents.store(&title).is_some_and(|store| store.is_database)
+            && !installed.precautions.left_out.contains(&title)
+    };
+    let lags =
+        |database: &Object| !database.is_observed() || (is_applying && vector_of(database) != Some(&installed.id));
+    pass.all_workloads().filter(is_applied_database).any(lags)
 }
 
 /// Returns the failing pods that keep `set` from its present revision (kubernetes/kubernetes#67250).
