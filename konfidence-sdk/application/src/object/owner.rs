@@ -1,6 +1,7 @@
 //! Whose a live object is (D160).
 
 use konfidence_types::deployer::APPLICATION_OBJECT;
+use serde_json::Value;
 
 use super::Object;
 use super::json::{items, text};
@@ -90,7 +91,7 @@ impl Object {
             && helm == release
             && self.annotation("meta.helm.sh/release-namespace").is_none_or(|home| home == namespace);
         // Neither Helm nor Flux removes the marks of the other when it takes an object over.
-        let is_taken_from_helm = is_applied_by_us && self.last_write_of("kustomize") > self.last_write_of("helm");
+        let is_taken_from_helm = is_applied_by_us && self.last_write_of("kustomize") > self.last_write_for_helm();
         if let Some(other) = helm.filter(|_| !is_in_our_release && !is_taken_from_helm) {
             return Owner::Foreign(format!("the Helm release {other}, by the annotation meta.helm.sh/release-name"));
         }
@@ -110,6 +111,16 @@ impl Object {
             }
             (None, None) => Owner::Nobody,
         }
+    }
+
+    /// Returns the time of the last write by Helm, or by a user who has set Helm's annotation so that a release can adopt it.
+    fn last_write_for_helm(&self) -> Option<&str> {
+        let has_mark = |entry: &&Value| {
+            entry["fieldsV1"]["f:metadata"]["f:annotations"]["f:meta.helm.sh/release-name"].is_object()
+                && !text(&entry["manager"]).starts_with("kustomize")
+        };
+        let marking = items(&self.json["metadata"]["managedFields"]).iter().filter(has_mark);
+        marking.filter_map(|entry| entry["time"].as_str()).max().max(self.last_write_of("helm"))
     }
 
     /// Returns the time of the last write by a field manager whose name begins with `tool`.

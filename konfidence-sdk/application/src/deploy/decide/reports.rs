@@ -113,7 +113,8 @@ fn verdict(pass: &Pass<'_>, id: &str) -> Verdict {
         return holdup.clone();
     }
     if let Some(abort) = pass.view.abort().filter(|_| is_current) {
-        let stays = pass.next.installed.as_ref().is_some_and(|installed| installed.id == id);
+        let is_installed = pass.next.installed.as_ref().is_some_and(|installed| installed.id == id);
+        let stays = is_installed && pass.next.active.as_ref().is_none_or(|active| *active == id);
         let stays = if stays { "; it stays installed, because no earlier vector is known" } else { "" };
         return (UpdateFailed, format!("{abort}{stays}"));
     }
