@@ -8,13 +8,15 @@ use crate::{TaskResult, pattern};
 const CRATES: [&str; 7] = ["api", "cli", "controllers", "kube", "registry", "sdk", "types"];
 
 /// The files that may, each with its number of such places.
-const EXCEPTIONS: [(&str, usize); 12] = [
+const EXCEPTIONS: [(&str, usize); 14] = [
     // They read the messages of another program or of a library.
     ("api/src/routes/mod.rs", 1),
     ("cli/src/admin/chart.rs", 1),
     ("cli/src/application/source/kustomize.rs", 2),
     ("cli/src/dev.rs", 1),
+    ("cli/src/failure.rs", 1),
     ("kube/src/store/answer.rs", 1),
+    ("sdk/application/src/chart/cluster.rs", 2),
     ("sdk/core/src/yaml.rs", 2),
     // They lay a message out in lines.
     ("cli/src/upgrade/draw.rs", 1),
