@@ -67,8 +67,8 @@ impl Config {
 
     /// Returns the file as a push sees it whose vector reaches `stage`: with the stages of that vector, and its path in the registry.
     ///
-    /// [`Pinned::pack`](crate::Pinned::pack) cannot check a line against the stages that it lacks, so call
-    /// [`check_stages`](crate::check_stages) and [`shared_hosts`](crate::shared_hosts) with all stages first.
+    /// `Pinned::pack` cannot check a line against the stages that it lacks, so call
+    /// `check_stages` and `shared_hosts` with all stages first.
     ///
     /// # Errors
     /// If there is no such stage.

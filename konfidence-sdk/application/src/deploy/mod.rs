@@ -22,7 +22,8 @@
 //! | `steps` | what the steps of a plan mean |
 //! | `load` | all that a decision reads |
 //! | `memory` | what a process remembers between passes |
-//! | `inspection` `read` `flux` | what a vector would do to the live objects; how it is read; which objects Flux gets |
+//! | `inspection` | what a vector would do to the live objects |
+//! | `read` `flux` | how a vector is read; which objects Flux gets |
 //! | `record` `serving` | what is stored; what serves |
 //! | `live` `progress` `results` `store` | how live objects are read and changed; the states of a wait; a vector's Services; the kinds |
 

@@ -176,6 +176,8 @@ fn measure_against_a_baseline() {
             [0, 1].map(|side| {
                 let sample = &samples[side];
                 let (go, address) = (take_turn(side) + &prepared(sample, version), sample.address());
+                // An earlier release does not know this field.
+                run(&format!("{go}sed -i '/^databases:/,+1d' konfidence.yaml"));
                 let time = timed(|| {
                     run(&format!("{go}konfidence push"));
                     until_it_answers(version, || request(&address));
