@@ -69,7 +69,11 @@ pub(crate) async fn approve(
     let stored = if vector.is_some_and(is_version) { cluster.store.get(&key).await? } else { None };
     let whole = stored.as_ref().map(|it| &*it.spec.vector).filter(|it| split_vector(it).map(|it| it.1) == vector);
     let vector = whole.or(vector);
-    Box::pin(cluster.pushes().check_hotfixes(name, comment)).await?;
+    if let Err(error) = Box::pin(cluster.pushes().check_hotfixes(name, comment)).await {
+        // This request has the better message if the server is the wrong one, or cannot be reached.
+        cluster.caller().await?;
+        return Err(error.into());
+    }
     let approving = cluster.act(async |caller, promotions, policies| {
         Ok(Releases::new(promotions, policies).approve(&key, vector, caller, comment).await?)
     });
