@@ -100,6 +100,10 @@ pub(super) fn observe<'a>(live: &Live<'a>, expected: &Expected<'_>) -> Observati
         };
         let backend = backends.iter().find(|backend| wants_pods(backend) && !spec.is_external() && !spec.is_alias());
         verdicts.extend(backend.map(|backend| endpoints(&title, backend, is_ready)));
+        let is_gone = |backend: &String| expected.copy.is_none() && !live.workloads.contains(backend);
+        let gone = backends.first().filter(|_| is_ready.is_none() && backends.iter().all(is_gone));
+        verdicts
+            .extend(gone.map(|gone| Progress::Working(format!("{title} has no pod, because {gone} does not exist"))));
     }
     Observation { readiness, services: Progress::worst(verdicts), intruders }
 }

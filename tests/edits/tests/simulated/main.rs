@@ -113,6 +113,18 @@ fn a_way_back_knows_the_image_that_ran_before_the_last_release() {
     assert_eq!(play(&sequence, &mut Simulated::for_app(&sequence.first)).faults, [].into());
 }
 
+#[test]
+fn d163_a_vector_does_not_serve_without_the_workload_of_its_service() {
+    let app = App::new(Form::Manifests, false);
+    let mut stage = Simulated::for_app(&app);
+    stage.push(&app, false);
+    stage.await_end();
+    stage.delete_by_hand("Deployment web");
+    stage.wait(1);
+    let said = stage.status().to_string();
+    assert!(said.contains("Deployment web does not exist; `flux -n"), "{said}");
+}
+
 /// D98, D163
 #[test]
 fn a_vector_whose_service_has_lost_its_pods_does_not_serve_and_explain_says_so() {

@@ -68,7 +68,7 @@ pub(super) fn spare(pass: &mut Pass<'_>, release: &Release, precautions: &Precau
         pass.next.cleanup.spared.insert(name.clone());
         if !object.has_mark(mark) {
             let change = Change::spare(object, mark);
-            let awaited = Err(format!("Konfidence is about to mark {name}"));
+            let awaited = Err(format!("{name} is being protected from deletion"));
             result =
                 result.and(if must_stay { pass.change(change, None).and(awaited) } else { pass.try_change(change) });
         }

@@ -79,9 +79,14 @@ pub(super) fn after_apply(pass: &Pass<'_>) -> Progress {
     }
 }
 
-/// Returns why a Deployment of the installed vector has no ready pod. A watch shows that, so nothing is read while all have one.
+/// Returns why a Deployment of the installed vector has no ready pod, or is gone from behind its Service, with the remedy.
+///
+/// A watch shows both, so nothing is read while all is well.
 pub(super) fn outage(pass: &Pass<'_>) -> Option<String> {
     let installed = pass.next.installed.as_ref()?;
+    if let Some(gone) = missing_backend(pass, installed) {
+        return Some(format!("{gone} does not exist; `{}` restores it at once", flux_command(pass, "reconcile")?));
+    }
     let down =
         pass.view.deployments_of(&installed.id).filter(|it| it.spec.replicas > 0 && it.status.ready_replicas == 0);
     let names = down.filter_map(|it| Some(ObjectName::new(DEPLOYMENTS, it.metadata.name.as_ref()?)));
@@ -89,7 +94,21 @@ pub(super) fn outage(pass: &Pass<'_>) -> Option<String> {
     let is_down = |live: &&Object| live.status()["readyReplicas"].as_i64().unwrap_or(0) == 0;
     let down = pass.live_objects(names).into_iter().find(is_down)?;
     let cause = serving::failure_among(pass.pods_of(&down.title())).map(|pod| format!(", and {pod}"));
-    Some(format!("{} has no ready pod{}", down.title(), cause.unwrap_or_default()))
+    let cause = cause.unwrap_or_default();
+    Some(format!("{} has no ready pod{cause}; check its pods, or push another vector", down.title()))
+}
+
+/// Returns a Deployment without which a Service that exists has no workload. A copy reports on its own Deployments.
+fn missing_backend(pass: &Pass<'_>, installed: &Installed) -> Option<ObjectName> {
+    let is_gone = |title: &String| {
+        let unwatched = title.strip_prefix("Deployment ").filter(|name| !pass.view.pods.contains_key(*name));
+        unwatched.map(|name| ObjectName::new(DEPLOYMENTS, name)).filter(|name| pass.live_object(name).is_none())
+    };
+    let mut backends = installed.backends.iter().filter(|_| !installed.adjustments.is_split && pass.has_access());
+    backends.find_map(|(service, titles)| {
+        let gone: Vec<_> = titles.iter().map(is_gone).collect::<Option<_>>()?;
+        gone.into_iter().next().filter(|_| pass.live_object(&ObjectName::new(SERVICES, service)).is_some())
+    })
 }
 
 /// Returns the workloads whose pods each Service of `release` should have.
@@ -125,7 +144,14 @@ pub(super) fn backends(pass: &Pass<'_>, release: &Release, way: Way) -> BTreeMap
 /// Returns a sentence with its remedy if a user has suspended the application's object of Flux.
 pub(super) fn suspension(pass: &Pass<'_>) -> Option<String> {
     let suspended = pass.view.slot(Role::Application).filter(|slot| slot.is_suspended())?;
-    let kind = if suspended.wanted.kind == WorkloadKind::HelmRelease { "helmrelease" } else { "kustomization" };
-    let command = format!("flux -n {} resume {kind} {}", pass.landscape(), suspended.name());
-    Some(format!("{} is suspended; run `{command}`", suspended.title()))
+    Some(format!("{} is suspended; run `{}`", suspended.title(), flux_command(pass, "resume")?))
+}
+
+/// Returns the command of Flux with this verb for the application's object.
+fn flux_command(pass: &Pass<'_>, verb: &str) -> Option<String> {
+    let slot = pass.view.slot(Role::Application)?;
+    let kind = if slot.wanted.kind == WorkloadKind::HelmRelease { "helmrelease" } else { "kustomization" };
+    // Without that option, Flux leaves a Helm release alone whose chart and values have not changed.
+    let force = if (verb, kind) == ("reconcile", "helmrelease") { " --force" } else { "" };
+    Some(format!("flux -n {} {verb} {kind} {}{force}", pass.landscape(), slot.name()))
 }

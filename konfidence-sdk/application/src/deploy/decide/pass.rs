@@ -275,7 +275,7 @@ impl<'a> Pass<'a> {
 
     /// Plans a write that improves on what Flux would do, and waits for it. If the server refuses it, the release goes on without it.
     pub(super) fn try_change(&mut self, change: Change) -> Awaiting {
-        let awaited = format!("Konfidence is about to {}", change.id());
+        let awaited = format!("the next step is to {}", change.id());
         self.change(change, None).map_or(Ok(()), |()| Err(awaited))
     }
 }

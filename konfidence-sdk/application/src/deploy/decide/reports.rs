@@ -104,8 +104,8 @@ fn verdict(pass: &Pass<'_>, id: &str) -> Verdict {
     match pass.next.returning.as_ref().filter(|_| is_active && pass.view.hindrance.is_none()) {
         Some(Return::Failed(failure)) => return (ReturnFailed, failure.clone()),
         Some(_) => {
-            let awaited = pass.awaited_by_return.as_deref().unwrap_or("Flux applies it");
-            return (Returning, format!("the application returns to this vector: {awaited}"));
+            let awaited = pass.awaited_by_return.as_deref().unwrap_or("Flux applies it again");
+            return (Returning, awaited.into());
         }
         None => {}
     }
@@ -197,7 +197,7 @@ fn health(pass: &Pass<'_>, installed: &Installed) -> Verdict {
     match slot.map_or(Progress::Working("it is being installed again".into()), Slot::progress) {
         Progress::Ready | Progress::Working(_) if was_ready || installed.way == Way::Adjust => {
             match observation::outage(pass).filter(|_| was_ready) {
-                Some(outage) => (Deploying, format!("{outage}; check its pods, or push another vector")),
+                Some(outage) => (Deploying, outage),
                 None => (VectorDeployed, "the application runs this vector".into()),
             }
         }
