@@ -12,7 +12,7 @@ use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say_lines};
 use crate::kind::Kind;
 use crate::upgrade::SettingsArgs;
-use crate::{hints, name};
+use crate::{hints, name, wording};
 
 /// The flags of the controllers that an explanation depends on. The others are accepted, and not shown.
 const RELEVANT: [&str; 4] = ["drain_period", "require_endpoints", "template_namespace", "warm_up"];
@@ -81,7 +81,10 @@ impl Explain {
         }
         match self.output {
             Some(format) => format.print(&explanation),
-            None => say_lines(&explanation.to_string()),
+            None => {
+                wording::adopt(&cluster).await;
+                say_lines(&explanation.to_string())
+            }
         }
     }
 }

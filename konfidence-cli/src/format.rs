@@ -10,6 +10,7 @@ use konfidence_sdk::text::OneLine;
 use serde::Serialize;
 
 use crate::failure::Failure;
+use crate::wording;
 
 /// Output formats of whole objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -32,7 +33,7 @@ impl ObjectFormat {
 
 /// Writes a line for users to stdout.
 pub(crate) fn say(text: impl Display) -> Result<(), Failure> {
-    data(OneLine(text))
+    wording::lines(text.to_string()).iter().try_for_each(|line| data(OneLine(line)))
 }
 
 /// Writes a text of several lines for users to stdout. Its line breaks are its own: strings of objects in it have been
@@ -52,6 +53,11 @@ pub(crate) fn data(text: impl Display) -> Result<(), Failure> {
 
 /// Writes a line for users to stderr. A closed stderr is ignored: a panic would hide the exit code.
 pub(crate) fn complain(text: impl Display) {
+    wording::lines(text.to_string()).iter().for_each(quote);
+}
+
+/// Writes a line of another program to stderr, in its own words.
+pub(crate) fn quote(text: impl Display) {
     let _ = writeln!(std::io::stderr().lock(), "{}", OneLine(text));
 }
 

@@ -44,6 +44,7 @@ mod vector;
 mod verbs;
 mod version;
 mod wait;
+mod wording;
 
 use std::ffi::OsString;
 use std::io::IsTerminal;

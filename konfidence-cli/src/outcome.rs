@@ -13,6 +13,7 @@ use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
 use crate::kind::full_name_of;
 use crate::wait::WaitArgs;
+use crate::wording;
 
 /// Output formats of an object that a command has changed or created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -94,6 +95,7 @@ impl OutcomeArgs {
         remarks: &[String],
     ) -> Result<(), Failure> {
         let (name, stage) = (promotion.name_any(), StageName::target_of(promotion));
+        wording::adopt(cluster).await;
         abort_in_source(cluster, promotion).await.iter().for_each(complain);
         if let Some(format) = self.result.output {
             remarks.iter().for_each(complain);

@@ -1,7 +1,6 @@
 //! `konfidence status`: the overview of a project, as a table of its stages and a line for each thing that waits.
 
 use clap::Args;
-use konfidence_sdk::application::services::Origins;
 use konfidence_sdk::delivery::remote::where_to_look;
 use konfidence_sdk::delivery::{release_steps, stage_reports};
 use konfidence_sdk::kernel::{Fact, FactState};
@@ -21,8 +20,8 @@ use crate::agents::anchored;
 use crate::application::origins;
 use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
-use crate::format::{ObjectFormat, columns, complain, say, say_lines, version};
-use crate::hints;
+use crate::format::{ObjectFormat, columns, complain, data, say, say_lines, version};
+use crate::{hints, wording};
 
 /// Maximum number of promotions that are shown for one config.
 const MAX_SHOWN: usize = 3;
@@ -99,7 +98,7 @@ impl Status {
         if let Some(format) = self.output {
             return format.print(&Printed { overview, policies, origins });
         }
-        let pushes = origins::of_stages(&cluster, &overview, &Origins::new(origins)).await;
+        let pushes = origins::of_stages(&cluster, &overview, origins).await;
         // The steps need `Ready` to show an abort, and that condition may be dropped below.
         let releases: Vec<_> = overview.chains.iter().flat_map(|chain| &chain.stages).filter_map(release).collect();
         for stage in overview.chains.iter_mut().flat_map(|chain| &mut chain.stages) {
@@ -120,12 +119,13 @@ impl Status {
             ));
             return Ok(());
         }
+        wording::adopt(&cluster).await;
         let failed_returns = failed_returns(&overview);
         failed_returns.iter().try_for_each(say)?;
         if !failed_returns.is_empty() {
             say("")?;
         }
-        say_lines(&table(&overview))?;
+        data(table(&overview))?;
         let notes: Vec<_> = overview.chains.iter().flat_map(notes).chain(pushes).collect();
         if !notes.is_empty() {
             say("")?;
@@ -270,7 +270,9 @@ fn notes(chain: &Chain) -> Vec<String> {
                 let command = waits.iter().find_map(command);
                 let waits: Vec<_> = waits.iter().map(|wait| wait.text.as_str()).collect();
                 let waits = if waits.is_empty() { format!("is {state}") } else { waits.join(", and ") };
-                note(format!("{} {waits}{}", version(vector, usual), command.unwrap_or_else(|| format!(" ({name})"))));
+                // The wording of a pushed vector adds the subject of its commit.
+                let shown = if wording::is_adopted() { vector } else { version(vector, usual) };
+                note(format!("{shown} {waits}{}", command.unwrap_or_else(|| format!(" ({name})"))));
             }
         }
     }
@@ -279,7 +281,11 @@ fn notes(chain: &Chain) -> Vec<String> {
 
 /// Returns what keeps a stage from serving the vector that it asks for, or will keep it from serving the next.
 fn serving_notes(overview: &ServingOverview) -> Vec<String> {
-    let line = |it: &Condition| format!("{} is {} ({}): {}", it.type_, it.status, it.reason, it.message);
+    // A team needs no names of conditions: the messages about an application stand by themselves.
+    let line = |it: &Condition| match it {
+        Condition { message, .. } if overview.has_application => message.clone(),
+        Condition { type_, status, reason, message, .. } => format!("{type_} is {status} ({reason}): {message}"),
+    };
     let reports = stage_reports(&overview.conditions);
     // The table shows that a stage has no vector, and that it has never had an active one.
     let ready = unmet(overview, condition_type::READY).filter(|it| it.reason != StageReason::VectorEmpty.as_str());
@@ -405,6 +411,19 @@ mod tests {
         assert_eq!(failed_returns(&overview), ["eu/dev: the return has failed; resume Flux"]);
         assert_eq!(rows_of(&overview.chains[0])[0][SERVING], "2 or 1 (ReturnFailed)");
         assert_eq!(notes(&overview.chains[0]), ["eu/dev: the return is incomplete: db stays"]);
+    }
+
+    #[tokio::test]
+    async fn a_first_release_that_answers_is_described_in_words() {
+        let overview = overview(&[
+            ("InPlace", "True InPlace a"),
+            ("Answering", r#"True SeveralVectors ["menu:1"]"#),
+            ("Ready", "False Deploying its pods start"),
+            ("Serving", "False NeverActivated not yet"),
+        ])
+        .await;
+        assert_eq!(rows_of(&overview.chains[0])[0][SERVING], "1 (first release, not verified)");
+        assert_eq!(notes(&overview.chains[0]), ["eu/dev: its pods start"]);
     }
 
     #[tokio::test]

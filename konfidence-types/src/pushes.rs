@@ -59,6 +59,9 @@ pub struct Origin {
     /// The hash of the commit.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub commit: String,
+    /// The first line of the commit's message.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub subject: String,
     /// Whether the files had changes that were not committed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub modified: bool,

@@ -547,6 +547,9 @@ spec:
                     run:
                       description: The web address of the CI run.
                       type: string
+                    subject:
+                      description: The first line of the commit's message.
+                      type: string
                     vector:
                       description: The vector.
                       pattern: ^[^\x00-\x1f\x7f-\x9f]*$

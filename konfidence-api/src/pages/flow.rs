@@ -18,7 +18,7 @@ use super::parts::{
     ACTIVE, BLOCKED, DONE, FAILED, Look, Opener, SKIPPED, WAITING, card, nothing, person, table, title,
 };
 use super::text::{Marks, at, plural, quoted, sentence, since};
-use super::{Page, flow_dialogs, policies, rollout};
+use super::{Page, flow_dialogs, origins, policies, rollout};
 use crate::act::{Action, Can, Operation};
 use crate::problem::Answer;
 use crate::read::{Call, Flow, Standing};
@@ -40,12 +40,13 @@ struct Live<'a> {
 
 pub(super) async fn page(call: &Call) -> Answer<Page> {
     let flow = Flow::named(call).await?;
-    let (explanation, promotions) = (call.explain(&*flow.config).await, flow.promotions());
+    let (mut explanation, promotions) = (call.explain(&*flow.config).await, flow.promotions());
     let can = async |operation, name: &str| Action::new(operation, &call.project, name).can(call).await;
     let (ended, unended): (Vec<_>, Vec<_>) =
         promotions.into_iter().partition(|it| Phase::of_promotion(it).is_terminal());
     let (mut live, differences) = (Vec::new(), Differences::of(call).await?);
-    let gates = target_gates(call, &flow).await?;
+    let (mut gates, wording) = (target_gates(call, &flow).await?, origins::wording(call).await?);
+    origins::reword(wording.as_ref(), &mut explanation, gates.as_mut());
     for promotion in unended {
         let (name, is) = (promotion.name_any(), |other: &Arc<VectorPromotion>| Arc::ptr_eq(other, promotion));
         let (waits, is_candidate) = (flow.waiting().any(is), flow.summary.candidates.iter().any(is));
@@ -76,7 +77,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let shows_authors = call.may_list::<VectorPromotion>(&call.project).await?;
     let dialog = flow_dialogs::dialog(call, &flow).await?;
 
-    let (now, marks, [source, target]) = (call.now(), marks(&flow), flow.ends());
+    let (now, marks, [source, target]) = (call.now(), marks(&flow).with(wording.as_ref()), flow.ends());
     let lead = html! {
         "Promotes from " (end_name(&source)) " to " (end_name(&target))
         (if requires_approval(&flow.config) { ", after approval." } else { ", automatically." })

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use konfidence_sdk::ResourceExt;
+use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::promotion::{FlowState, Phase, awaits_clearance, conditions_of, requires_approval};
 use konfidence_sdk::types::{SourceRef, VectorPromotionConfig, condition, condition_type};
 use maud::{Markup, html};
@@ -43,6 +44,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
             banners.extend(target_gates(call, &board.flows[*index]).await?.as_ref().map(super::policies::banner));
         }
     }
+    let wording = super::origins::wording(call).await?;
     let main = html! {
         (heading("Flows", "Which vector runs where, and what each promotion waits for."))
         @for banner in banners.iter().filter(|banner| !banner.0.is_empty()).take(MAX_ROWS) { (banner) }
@@ -56,7 +58,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
             })) }
         } @else {
             (filters(call, &board, filter))
-            @for set in shown { (show_set(call, &board, set, &fits)) }
+            @for set in shown { (show_set(call, &board, set, &fits, wording.as_ref())) }
             @if shown.is_empty() {
                 section.card aria-label="Flows" { (empty("flow", "No flow is in this state.", &html! {
                     a.button href=(call.path) { "Show all flows" }
@@ -81,7 +83,7 @@ fn filters(call: &Call, board: &Board, chosen: Option<usize>) -> Markup {
     tabs(call, "Filter by state", "state", &all)
 }
 
-fn show_set(call: &Call, board: &Board, set: &Set, fits: &dyn Fn(&Flow) -> bool) -> Markup {
+fn show_set(call: &Call, board: &Board, set: &Set, fits: &dyn Fn(&Flow) -> bool, wording: Option<&Wording>) -> Markup {
     let flows: Vec<_> = set.flows.iter().map(|index| &*board.flows[*index]).collect();
     let urgent = flows.iter().copied().filter(|flow| fits(flow)).min_by_key(|flow| urgency(flow));
     html! { section.card data-key=(set.name) {
@@ -91,7 +93,7 @@ fn show_set(call: &Call, board: &Board, set: &Set, fits: &dyn Fn(&Flow) -> bool)
             @if let Some((look, word)) = urgent.map(state) { span.end.row { (look.badge(word)) } }
         }
         @if set.nodes <= MAX_NODES && flows.len() <= MAX_EDGES {
-            (drawn(call, &set.name, &flows))
+            (drawn(call, &set.name, &flows, wording))
         } @else {
             (tabled(call, &set.name, &flows.iter().copied().filter(|flow| fits(flow)).collect::<Vec<_>>()))
         }
@@ -99,7 +101,7 @@ fn show_set(call: &Call, board: &Board, set: &Set, fits: &dyn Fn(&Flow) -> bool)
     } }
 }
 
-fn drawn(call: &Call, name: &str, flows: &[&Flow]) -> Markup {
+fn drawn(call: &Call, name: &str, flows: &[&Flow], wording: Option<&Wording>) -> Markup {
     let ends: Vec<_> = flows.iter().map(|flow| flow.ends()).collect();
     let nodes: Vec<_> = ends.iter().flatten().collect::<BTreeSet<_>>().into_iter().collect();
     let position = |end: &SourceRef| nodes.binary_search(&end).unwrap_or_default();
@@ -117,7 +119,7 @@ fn drawn(call: &Call, name: &str, flows: &[&Flow]) -> Markup {
         Some((node, end_state(flows[flow], nodes[node], call.now())))
     });
     let states: Vec<_> = states.collect();
-    let marks = Marks::new(states.iter().map(|(_, state)| state.0));
+    let marks = Marks::new(states.iter().map(|(_, state)| state.0)).with(wording);
     let content = html! { @for (node, (vector, look, text)) in &states {
         @for edge in (0..pairs.len()).filter(|edge| pairs[*edge].1 == *node) {
             (label(&drawing, &drawing.lines[edge], &edge_label(flows[edge])))

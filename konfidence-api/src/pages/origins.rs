@@ -3,22 +3,46 @@
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::application::config::is_template_of_pushes;
 use konfidence_sdk::application::services::{Origins, Provenance};
+use konfidence_sdk::kernel::Fact;
+use konfidence_sdk::policy::StageGates;
+use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::store::{ObjectStore, Query};
-use konfidence_sdk::types::pushes::PushedTemplate;
+use konfidence_sdk::types::pushes::{Origin, PushedTemplate};
 use konfidence_sdk::types::{Stage, VectorTemplate};
 use maud::{Markup, html};
 
 use crate::problem::Answer;
-use crate::read::Call;
+use crate::read::{Area, Call};
 
 /// Returns the origins of the project, if the user may read its templates.
 pub(super) async fn read(call: &Call) -> Answer<Origins> {
-    if !call.may_list::<VectorTemplate>(&call.project).await? {
-        return Ok(Origins::default());
+    stored(call).await.map(Origins::new)
+}
+
+/// Returns how the messages about the project are shown, if it has had a push.
+pub(super) async fn wording(call: &Call) -> Answer<Option<Wording>> {
+    Ok(Wording::of(&call.project, &stored(call).await?))
+}
+
+/// Has the messages of a page name vectors and commands as the team does (D172, D173).
+pub(super) fn reword(wording: Option<&Wording>, explanation: &mut Fact, gates: Option<&mut StageGates>) {
+    let Some(wording) = wording else { return };
+    wording.reword(explanation);
+    let Some(StageGates { rollout, promotions, holding_traffic, .. }) = gates else { return };
+    let of_rollout = rollout.iter_mut().flat_map(|rollout| [&mut rollout.failure, &mut rollout.waits_for]).flatten();
+    let closed = promotions.iter_mut().flat_map(|promotion| &mut promotion.gates).chain(holding_traffic);
+    for text in of_rollout.chain(closed.map(|gate| &mut gate.message)) {
+        *text = wording.text(text);
+    }
+}
+
+async fn stored(call: &Call) -> Answer<Vec<Origin>> {
+    if !call.service.serves(Area::Promotion) || !call.may_list::<VectorTemplate>(&call.project).await? {
+        return Ok(Vec::new());
     }
     let templates = call.service.store.list(&Query::<PushedTemplate>::within(&*call.project)).await?.items;
     let of_pushes = templates.iter().filter(|template| is_template_of_pushes(&template.name_any()));
-    Ok(Origins::new(of_pushes.flat_map(|template| template.status.clone().unwrap_or_default().origins).collect()))
+    Ok(of_pushes.flat_map(|template| template.status.clone().unwrap_or_default().origins).collect())
 }
 
 /// Shows where `vector` came from, and the images that it would change in `stage`.

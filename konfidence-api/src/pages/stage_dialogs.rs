@@ -130,7 +130,11 @@ async fn steer(call: &Call, name: &str, rollout: &RolloutState) -> Answer<Dialog
             html! {},
         ),
     };
-    let state = rollout::state(rollout, &Marks::new([&*rollout.vector]), call.now());
+    let state = rollout::state(
+        rollout,
+        &Marks::new([&*rollout.vector].into_iter().chain(rollout.active.as_deref())),
+        call.now(),
+    );
     asking(call, words, operation, fixed, html! { section.stack { (state) } (field) }).await
 }
 

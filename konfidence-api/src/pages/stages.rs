@@ -13,7 +13,7 @@ use super::links::{end_link, vector_link};
 use super::parts::{DONE, NOTE, Opener, card, empty, heading, nothing, paged, table, title};
 use super::states::{stage_look, stage_state, version_of};
 use super::text::{Marks, at, ends, plural, reference, sentence};
-use super::{Page, facts, policies, rollout, stage_dialogs, timeline, vectors};
+use super::{Page, facts, origins, policies, rollout, stage_dialogs, timeline, vectors};
 use crate::problem::{Answer, Problem};
 use crate::read::{self, Area, Call};
 
@@ -81,9 +81,11 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         (Err(problem), Some(history)) if problem.status == 404 => return Ok(history_alone(call, history)),
         (found, _) => found?,
     };
-    let explanation = call.explain(&*stage).await;
+    let mut explanation = call.explain(&*stage).await;
     let flows = flows_at(call, &SourceRef::stage(&*call.part, &*call.name)).await?;
-    let gates = read::gates(call, &call.project, &call.part, &stage).await?;
+    let mut gates = read::gates(call, &call.project, &call.part, &stage).await?;
+    let wording = origins::wording(call).await?;
+    origins::reword(wording.as_ref(), &mut explanation, gates.as_mut());
     let may_read = call.may_list::<VectorPromotion>(&call.project).await?;
     let serving = Some(read::serving_vector(&stage)).filter(|vector| may_read && !vector.is_empty());
     let dialog = Box::pin(stage_dialogs::dialog(call, &stage, gates.as_ref())).await?;
@@ -96,7 +98,9 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     };
     let (status, now, wanted) = (stage.status.clone().unwrap_or_default(), call.now(), &*stage.spec.vector);
     let active = status.active.as_ref().map(|active| &*active.vector);
-    let marks = Marks::new([wanted].into_iter().chain(active).chain(stage.answering()));
+    let earlier = status.vector_history.iter().map(String::as_str);
+    let marks =
+        Marks::new([wanted].into_iter().chain(active).chain(stage.answering()).chain(earlier)).with(wording.as_ref());
     let (failures, reports): (Vec<_>, Vec<_>) = ["return", "active", "impact", "remarks"]
         .into_iter()
         .flat_map(|topic| explanation.about(topic))
@@ -151,7 +155,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                     }
                 } }))
                 @if let Some(vector) = serving { (vectors::components(call, vector)) }
-                @if let Some(history) = &history { (timeline::show(call, history, &super::origins::read(call).await?)) }
+                @if let Some(history) = &history { (timeline::show(call, history, &origins::read(call).await?)) }
                 @if let Some(active) = status.active.as_ref().filter(|active| !active.rules.is_empty()) {
                     (card("Paths", "where requests go", &table("Paths", &["Path", "Component", "Service"], &html! {
                         @for rule in &active.rules {

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use konfidence_sdk::Timestamp;
+use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk::text::OneLine;
 use maud::{Markup, html};
 
-/// Number of colours that mark vectors. Further vectors share a grey.
+/// Number of colours that mark vectors.
 const COLOURS: usize = 8;
 
 /// Shows the control and invisible characters of a whole document as the command line does. No template has any of its
@@ -118,9 +119,13 @@ pub(super) struct Marks {
     component: Option<String>,
     /// The version of each revision of a Product.
     pub(super) versions: BTreeMap<String, String>,
+    /// The colours of the vectors that are shown together.
+    colours: BTreeMap<String, usize>,
+    /// The subject of the commit, for each vector whose version is a hash.
+    subjects: BTreeMap<String, String>,
 }
 
-/// Returns the colour of a vector, which is the same on every page. Versions that follow each other get different ones.
+/// Returns the colour that a vector has on every page, unless another there has it too. Successive versions get different ones.
 fn colour(vector: &str) -> usize {
     vector.bytes().fold(0, |colour, byte| (colour * 3 + usize::from(byte)) % COLOURS)
 }
@@ -133,11 +138,20 @@ pub(super) fn ends(name: &str) -> Markup {
 impl Marks {
     /// Takes the first of `vectors` for the source's.
     pub(super) fn new<'a>(vectors: impl IntoIterator<Item = &'a str>) -> Self {
-        let first = vectors.into_iter().find(|vector| !vector.is_empty());
-        Self {
-            component: first.and_then(split_vector).map(|(component, _)| component.to_owned()),
-            versions: BTreeMap::new(),
+        let mut vectors = vectors.into_iter().filter(|vector| !vector.is_empty()).peekable();
+        let component = vectors.peek().copied().and_then(split_vector).map(|(component, _)| component.to_owned());
+        let mut colours = BTreeMap::<String, usize>::new();
+        for vector in vectors {
+            let mut choices = (0..COLOURS).map(|step| (colour(vector) + step) % COLOURS);
+            let Some(free) = choices.find(|choice| colours.values().all(|taken| taken != choice)) else { break };
+            colours.entry(vector.into()).or_insert(free);
         }
+        Self { component, versions: BTreeMap::new(), colours, subjects: BTreeMap::new() }
+    }
+
+    /// Has each vector whose version is a hash show the subject of its commit too.
+    pub(super) fn with(self, wording: Option<&Wording>) -> Self {
+        Self { subjects: wording.map(|wording| wording.subjects().clone()).unwrap_or_default(), ..self }
     }
 
     /// Shows a vector. Its version stands for it only if the rest is that of the source's vector: the same version of
@@ -151,7 +165,8 @@ impl Marks {
         // In an assembled version, the time of day is what tells two of one day apart.
         let time = shown.rsplit_once('-').and_then(|(date, time)| Some((date, time.strip_suffix('Z')?)));
         let time = time.filter(|(_, time)| time.len() == 9 && time.bytes().all(|it| it.is_ascii_digit()));
-        html! { span class={ "version v" (colour(vector)) } title=(vector) {
+        let colour = self.colours.get(vector).copied().unwrap_or_else(|| colour(vector));
+        html! { span class={ "version v" (colour) } title=(vector) {
             @match (self.versions.get(vector), time) {
                 (Some(version), _) => code { (version) " " span.dim { (vector) } },
                 (None, None) => code { (ends(shown)) },
@@ -160,6 +175,7 @@ impl Marks {
                     span.dim { (time[6..]) "Z" }
                 },
             }
+            @if let Some(subject) = self.subjects.get(vector) { span.subject.dim title=(subject) { (subject) } }
         } }
     }
 }
@@ -197,6 +213,15 @@ mod tests {
         ] {
             assert_eq!(sentence(message).into_string(), shown);
         }
+    }
+
+    #[test]
+    fn vectors_that_are_shown_together_differ_in_colour() {
+        let vectors = ["example/menu:1", "example/menu:9"];
+        assert_eq!(colour(vectors[0]), colour(vectors[1]));
+        let marks = Marks::new([vectors, vectors].concat());
+        let [one, other] = vectors.map(|vector| marks.vector(vector).into_string()[21..23].to_owned());
+        assert_ne!(one, other);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use kube::{Api, ResourceExt};
 use serde_json::json;
 
 use crate::cluster::Cluster;
-use crate::format::complain;
+use crate::format::{complain, quote};
 
 /// Time between two lists of the pods.
 const PACE: SignedDuration = SignedDuration::from_secs(1);
@@ -85,7 +85,7 @@ impl<'a> Crashes<'a> {
                     key.0
                 ));
                 // The bar keeps a CI system from taking a line for a command.
-                log.lines().for_each(|line| complain(format!("  | {line}")));
+                log.lines().for_each(|line| quote(format!("  | {line}")));
                 self.shown.insert(key);
             }
         }

@@ -16,22 +16,31 @@ pub(crate) async fn read(cluster: &Cluster) -> Origins {
     Origins::new(stored(cluster).await)
 }
 
-/// Returns a line about the push that each stage serves, and lines about the newest vector on its way there.
-pub(crate) async fn of_stages(cluster: &Cluster, overview: &Overview, origins: &Origins) -> Vec<String> {
-    let version = |vector: &str| split_vector(vector).map_or(vector, |(_, version)| version).to_owned();
-    let mut lines = Vec::new();
+/// Returns a line about the push that each stage serves, and lines about a hotfix and the newest vector on its way there.
+pub(crate) async fn of_stages(cluster: &Cluster, overview: &Overview, origins: Vec<Origin>) -> Vec<String> {
+    if origins.is_empty() {
+        return Vec::new();
+    }
+    let (origins, mut lines) = (Origins::new(origins), Vec::new());
     for stage in overview.chains.iter().flat_map(|chain| &chain.stages) {
         let name = StageName::new(&cluster.namespace, &stage.landscape, &stage.name);
         let active = stage.serving.as_ref().and_then(|serving| serving.vector.as_deref()).unwrap_or_default();
-        lines.extend(origins.provenance(active, "").map(|push| format!("{name}: {} was {push}", version(active))));
+        lines.extend(origins.provenance(active, "").map(|push| format!("{name}: {active} was {push}")));
+        let Ok(stored) = cluster.policies().stage(&name).await else { continue };
+        let is_promoted =
+            |vector: &&str| stage.flows.iter().flat_map(|it| &it.promotions).any(|it| it.vector == *vector);
+        let hotfix = origins.pending_hotfix(&stored).filter(|hotfix| !is_promoted(hotfix));
+        if let Some(((_, version), flow)) = hotfix.and_then(split_vector).zip(stage.flows.first()) {
+            let command = format!("konfidence promote {} {version} -n {}", flow.config, name.project);
+            lines.push(format!("{name}: the hotfix {version} is pushed, but no promotion carries it: {command}"));
+        }
         let waiting =
             stage.flows.iter().filter_map(|flow| flow.promotions.first()).map(|promotion| promotion.vector.as_str());
         let mut coming =
             waiting.chain(stage.vector.as_deref()).filter(|vector| *vector != active && origins.of(vector).is_some());
         let Some(vector) = coming.next() else { continue };
-        let Ok(stored) = cluster.policies().stage(&name).await else { continue };
         let changes = origins.lines_for(&stored, vector);
-        lines.extend((!changes.is_empty()).then(|| format!("{name}: {} would bring", version(vector))));
+        lines.extend((!changes.is_empty()).then(|| format!("{name}: {vector} would bring")));
         lines.extend(changes.iter().map(|change| format!("  {change}")));
     }
     lines

@@ -15,8 +15,8 @@ use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
 use crate::kind::Kind;
-use crate::name;
 use crate::outcome::{OutcomeArgs, ResultArgs};
+use crate::{name, wording};
 
 /// How long an agent may take to confirm an abort. After 30 seconds of silence the hub names the cause.
 const CONFIRMATION: Duration = Duration::from_secs(35);
@@ -43,6 +43,7 @@ impl Pause {
         let (stage, reason) = (self.stage.stage(&cluster).await?, self.reason.as_deref().unwrap_or_default());
         let (done, _) =
             cluster.act(async |author, _, policies| Ok(policies.pause_rollout(&stage, author, reason).await?)).await?;
+        wording::adopt(&cluster).await;
         let change = if done.changed { "is paused" } else { "was paused already" };
         self.result.report(&*done.object, format!("the rollout of {} in {stage} {change}", done.object.spec.vector))
     }
@@ -79,6 +80,7 @@ impl Continue {
         let (record, by) = cluster
             .act(async |author, _, policies| Ok(policies.continue_rollout(&stage, &attempt, author, comment).await?))
             .await?;
+        wording::adopt(&cluster).await;
         self.outcome.result.report(&*record, format!("{by} {deed} of {} in {stage}", record.spec.vector))?;
         self.outcome.follow(&cluster, &stage, &record.spec.vector).await
     }
@@ -106,6 +108,7 @@ impl Abort {
         let (done, _) = cluster
             .act(async |author, _, policies| Ok(policies.abort(&stage, None, &author.name, &self.reason).await?))
             .await?;
+        wording::adopt(&cluster).await;
         let change = if done.changed { "is aborted" } else { "was aborted already" };
         let conditions = done.object.status.as_ref().map_or(&[][..], |status| &status.conditions);
         if condition(conditions, CONNECTED).is_some() {
@@ -158,6 +161,7 @@ pub(crate) async fn retry(
         })
     });
     let (retried, by) = retrying.await?;
+    wording::adopt(cluster).await;
     let begins = format!("the rollout of {} in {stage} begins again", retried.spec.vector);
     let message = match hash {
         Some(hash) => format!("{by} accepts the findings {hash}, and {begins}; any other findings stop it again"),

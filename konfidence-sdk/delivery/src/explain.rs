@@ -45,7 +45,7 @@ impl Explain for Delivery {
                     .with(wait)
                     .with(remembered.map(Fact::reported))
                     .with(next(plan))
-                    .with(others.into_iter().map(|(version, why)| kept(ObjectRef::of(version), why)))
+                    .with(others.into_iter().map(|(version, why)| kept(&rules, ObjectRef::of(version), why)))
             }
             Subject::Withheld(stage, refusal) => {
                 let stored = [READY, SERVING].into_iter().filter_map(|it| stage.condition(it));
@@ -152,7 +152,7 @@ fn next(plan: &Plan<Delivery>) -> Option<Fact> {
     Fact::next_steps(writes.map(|step| &step.action)).or_else(later)
 }
 
-fn kept(version: ObjectRef, why: Kept) -> Fact {
+fn kept(rules: &Rules<'_>, version: ObjectRef, why: Kept) -> Fact {
     let (reason, state, text) = match why {
         Kept::Active => ("Active", Note, "is the active vector".into()),
         Kept::Routed => ("Routed", Waiting, "stays while the route may send requests to it".into()),
@@ -166,10 +166,9 @@ fn kept(version: ObjectRef, why: Kept) -> Fact {
         Kept::Drained | Kept::Surplus => ("Retiring", Active, "is retired next".into()),
     };
     let until = if let Kept::Draining(end) = why { Some(end) } else { None };
-    Fact::new("kept", state, format!("StageVersion {} {text}", version.name))
-        .reason(reason)
-        .until(until)
-        .object(version)
+    let name = rules.name_of(&version.name);
+    let noun = if name == version.name { "StageVersion" } else { "vector" };
+    Fact::new("kept", state, format!("{noun} {name} {text}")).reason(reason).until(until).object(version)
 }
 
 fn target(target: &DeploymentTarget, targets: &Listed<DeploymentTarget>) -> Fact {

@@ -25,9 +25,9 @@ use super::{follow, preflight, queue, source, usage};
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, data, say};
-use crate::name;
 use crate::vector::{Reader, RegistryArgs};
 use crate::wait::WaitArgs;
+use crate::{name, wording};
 
 /// Render every stage of konfidence.yaml, pin the images, store one vector in the registry, and release it
 ///
@@ -365,6 +365,7 @@ impl Push {
     async fn follow(&self, cluster: &Cluster, candidate: &Candidate, retried: Vec<String>) -> Result<(), Failure> {
         let stages = candidate.pinned.stages();
         let vector = &candidate.origin.vector;
+        wording::adopt(cluster).await;
         // The vector is published already, so no other that has waited can take the place.
         let line = match self.wait.limit() {
             _ if self.replace => queue::replace(cluster, &stages[0], vector).await?,

@@ -13,6 +13,7 @@ use crate::name;
 
 /// Maximum length of each text of an origin, in characters.
 const MAX_TEXT: usize = 256;
+const MAX_SUBJECT: usize = 72;
 
 // No doc comment: clap would take it for the description of the command.
 #[derive(Args)]
@@ -58,8 +59,11 @@ impl OriginArgs {
     pub(super) async fn read(&self, cluster: &Cluster, folder: &Path) -> Origin {
         let actor = variable(&["GITHUB_ACTOR", "GITLAB_USER_LOGIN", "BUILD_USER_ID"]);
         let caller = async { if actor.is_some() { None } else { cluster.caller().await.ok() } };
-        let (commit, changes, remote, caller) = tokio::join!(
+        let named = self.commit.as_deref().unwrap_or("HEAD");
+        let show = ["show", "--no-patch", "--no-show-signature", "--format=%s", "--end-of-options", named, "--"];
+        let (commit, subject, changes, remote, caller) = tokio::join!(
             git(folder, &["rev-parse", "HEAD"]),
+            git(folder, &show),
             git(folder, &["--no-optional-locks", "status", "--porcelain", "--untracked-files=no"]),
             git(folder, &["remote", "get-url", "origin"]),
             caller
@@ -77,6 +81,8 @@ impl OriginArgs {
         origin.modified = self.commit.is_none() && changes.is_some_and(|changes| !changes.is_empty());
         origin.commit =
             cut(self.commit.clone().or(commit).or(variable(&["GITHUB_SHA", "CI_COMMIT_SHA", "GIT_COMMIT"])));
+        let subject = subject.or(variable(&["CI_COMMIT_TITLE"]).filter(|_| self.commit.is_none()));
+        origin.subject = subject.unwrap_or_default().chars().take(MAX_SUBJECT).collect();
         origin.repository = cut(repository);
         origin.run = cut(run.and_then(|run| web_address(&run)));
         origin.by = cut(actor.or(caller));

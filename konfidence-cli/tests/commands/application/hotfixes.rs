@@ -28,6 +28,15 @@ fn shown(work: &Work, stage: &str) -> String {
         .ok()
 }
 
+const UNPROMOTED: &str = "no promotion carries it: konfidence promote to-prod 1.0.1-hotfix.prod -n shop";
+
+#[test]
+fn d238_status_names_a_hotfix_without_a_promotion() {
+    let Some(work) = shop() else { return };
+    work.sh(&format!("{FIX}; konfidence reject to-prod-4 --as anna -m later")).ok();
+    eventually("the promotion has ended", || work.sh("konfidence status").ok().contains(UNPROMOTED));
+}
+
 /// D237, D238, D239
 #[test]
 fn a_hotfix_passes_the_gates_of_prod_and_ends_only_by_name() {
@@ -40,6 +49,7 @@ fn a_hotfix_passes_the_gates_of_prod_and_ends_only_by_name() {
     work.write("app/unfinished.yaml", &deployment("unfinished"));
 
     assert_has(&work.sh(&format!("{FIX} --wait")).ok(), &["vector:1.0.1-hotfix.prod", "konfidence approve to-prod-4"]);
+    assert!(!work.sh("konfidence status").ok().contains(UNPROMOTED));
     assert_has(&work.sh(FIX).ok(), &["promotion shop/to-prod-4 takes it"]);
     let approved = work.sh("konfidence approve to-prod-4 --as anna 2>&1").ok();
     assert_has(&approved, &["tested"]);

@@ -107,6 +107,22 @@ fn enforce(rollout: &str, verdict: &str) -> String {
     )
 }
 
+/// D172
+#[test]
+fn a_vector_without_a_version_is_shown_with_its_commit() {
+    let Some(work) = Work::with(&[("app/a.yaml", &WITH_CLAIM.replace("CLAIM", "a"))]).map(Work::serving) else {
+        return;
+    };
+    let commit = "git init -q; git add app; git -c user.name=a -c user.email=a@example.com commit -qm 'Mend <b>'";
+    let pushed = work.sh(&format!("init; {SET_UP}; {commit}; konfidence push --no-pin --wait")).ok();
+    let status = work.sh("konfidence status").ok();
+    assert_has(&pushed, &["dev serves ", r#" ("Mend <b>")"#]);
+    assert_has(&status, &[r#" ("Mend <b>") waits for approval"#]);
+    assert!(!status.contains("/vector:"), "{status}");
+    let page = format!("curl -sS http://{}/p/shop/stages/dev/dev", work.console);
+    eventually("the console has the subject", || work.sh(&page).ok().contains(">Mend &lt;b&gt;<"));
+}
+
 #[test]
 fn d107_the_impact_is_shown_before_a_release_or_an_approval() {
     let Some(work) = Work::with(&[("app/a.yaml", &WITH_CLAIM.replace("CLAIM", "a"))]).map(Work::serving) else {

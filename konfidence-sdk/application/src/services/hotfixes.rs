@@ -6,6 +6,7 @@
 use konfidence_sdk_core::internal::marks::Abort;
 use konfidence_sdk_core::promotion::split_vector;
 use konfidence_types::Stage;
+use konfidence_types::pushes::Origin;
 use kube::ResourceExt;
 
 use super::Origins;
@@ -60,6 +61,16 @@ impl Origins {
         let names: Vec<_> = brought.map(|(name, _)| name).collect();
         let has_files = if origin.composed { !names.is_empty() } else { has_same_files };
         has_files && names.into_iter().all(has_image)
+    }
+
+    /// Returns the newest hotfix of the vector that `stage` serves, unless the stage has asked for that hotfix already.
+    pub fn pending_hotfix(&self, stage: &Stage) -> Option<&str> {
+        let name = stage.name_any();
+        let is_of_active =
+            |origin: &&Origin| origin.base == active_in(stage) && as_hotfix(&origin.vector, &name).is_some();
+        let hotfix = &self.all().iter().find(is_of_active)?.vector;
+        let has_served = stage.status.as_ref().is_some_and(|status| status.vector_history.contains(hotfix));
+        (!has_served && stage.spec.vector != *hotfix).then_some(hotfix)
     }
 
     /// Returns the vector from which the hotfix `vector` was composed, if `stage` has gone on to another since.

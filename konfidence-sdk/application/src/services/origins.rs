@@ -126,6 +126,11 @@ impl Origins {
         Self(origins)
     }
 
+    /// Returns all, newest first.
+    pub(super) fn all(&self) -> &[Origin] {
+        &self.0
+    }
+
     /// Returns the origin of `vector`.
     pub fn of(&self, vector: &str) -> Option<&Origin> {
         self.0.iter().find(|origin| origin.vector == vector)

@@ -99,7 +99,7 @@ impl RolloutState {
                 .as_ref()
                 .map_or(("Approval", "waits for an approver".into()), |it| ("Paused", format!("is {it}")));
             root.facts.push(Fact::new("wait", Blocked, text).reason(reason).remedied([remedy]));
-        } else if self.is_aborted {
+        } else if self.is_aborted && !self.is_stopped {
             root.facts.push(
                 Fact::new("wait", Blocked, "promote another vector, or try again")
                     .remedied([Remedy::RetryRollout { namespace, stage }]),

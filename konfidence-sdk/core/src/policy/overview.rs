@@ -4,8 +4,9 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_types::delivery::ActivationReason::{
     GatewayRefusesRoute, RouteRejected, Settling, Verifying, WaitingForGateway, WarmingUp,
 };
+use konfidence_types::delivery::condition_type::IMPACT;
 use konfidence_types::policy::{PolicyTarget, RolloutStep, StagePolicy};
-use konfidence_types::{Landscape, Stage};
+use konfidence_types::{Landscape, Stage, condition};
 use kube::ResourceExt;
 use serde::Serialize;
 
@@ -104,6 +105,9 @@ pub struct RolloutState {
     pub failure: Option<String>,
     /// Whether that is an abort, which can be retried.
     pub is_aborted: bool,
+    /// Whether its impact has stopped it. A retry then has to accept the findings, as `failure` says.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_stopped: bool,
     /// Whether the Stage is updated in place, where the vector has all users from its first step on, and no preview.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_in_place: bool,
@@ -198,6 +202,7 @@ fn rollout(view: &StageView, now: Timestamp) -> Option<RolloutState> {
     } else {
         progress.readings.clone()
     };
+    let impact = view.stage.status.as_ref().and_then(|status| condition(&status.conditions, IMPACT));
     Some(RolloutState {
         vector: view.vector().into(),
         id: view.id(),
@@ -214,6 +219,7 @@ fn rollout(view: &StageView, now: Timestamp) -> Option<RolloutState> {
         ends: run.map(|run| run.end()),
         failure,
         is_aborted: view.abort().is_some(),
+        is_stopped: view.abort().is_some() && impact.is_some_and(|impact| impact.reason == "Stopped"),
         is_in_place: is_in_place(&view.stage),
         is_blue_green: view.is_blue_green(),
         is_watched,

@@ -21,6 +21,13 @@ impl Rules<'_> {
         application_target(&self.view.targets).is_some()
     }
 
+    /// Returns how messages name the vector with this id. A team knows the vectors of its application by their versions.
+    pub(crate) fn name_of(&self, id: &str) -> String {
+        let version =
+            self.view.own_versions().find(|it| self.has_application() && it.metadata.name.as_deref() == Some(id));
+        version.map_or(id, |version| &version.spec.vector).to_owned()
+    }
+
     /// Returns whether the current vector has users as soon as it is deployed.
     pub(super) fn is_in_place(&self) -> bool {
         self.has_application() && self.current.as_ref().and_then(step_of).is_none()
@@ -93,38 +100,39 @@ impl Rules<'_> {
         let Some(record) = record else { return (NeverActivated, "no vector has been active yet".into()) };
         let active = self.view.children(record.stage_generation, &record.vector);
         let (id, wanted) = (&active.id, self.current.as_ref().map_or("", |current| &current.id));
+        let (old, new) = (&record.vector, self.name_of(wanted));
         let report = active.deployment.own().and_then(|it| reported(it, VECTOR_DEPLOYED));
         match report.and_then(|it| it.reason.parse().ok()) {
             _ if !self.is_in_place() && self.is_settling() && self.abort().is_none() && wanted != id => {
-                (Updating, format!("users move to vector {wanted}; if it does not settle, {id} returns"))
+                (Updating, format!("users move to vector {new}; if it does not settle, {old} returns"))
             }
             Some(DeployerReason::Replaced)
                 if self.current.as_ref().and_then(Generation::ready_deployment).is_some() =>
             {
-                (Updating, format!("vector {wanted} serves while it is verified; if that fails, {id} returns"))
+                (Updating, format!("vector {new} serves while it is verified; if that fails, {old} returns"))
             }
             Some(DeployerReason::Replaced) => {
-                (Updating, format!("both versions serve while vector {id} is being replaced"))
+                (Updating, format!("both versions serve while vector {old} is being replaced"))
             }
             Some(DeployerReason::Returning) => {
-                (Updating, format!("both versions may serve while the application returns to vector {id}"))
+                (Updating, format!("both versions may serve while the application returns to vector {old}"))
             }
             Some(DeployerReason::ReturnFailed) => {
                 (ReturnFailed, report.map(|it| foreign(&it.message)).unwrap_or_default())
             }
             _ if let Some(other) = self.displacer(record) => {
-                (Updating, format!("both versions may serve: vector {id}, and {other}"))
+                (Updating, format!("both versions may serve: vector {old}, and {other}"))
             }
             _ if let Some(outage) = self.outage.as_ref().filter(|_| self.is_recorded(id)) => {
                 (BackendNotReady, outage.message.clone())
             }
             _ if active.ready_deployment().is_some() && step_of(&active).is_some() => {
-                (SideBySide, format!("serving vector {id} through the application's own Services"))
+                (SideBySide, format!("serving vector {old} through the application's own Services"))
             }
-            _ if active.ready_deployment().is_some() => (InPlace, format!("serving vector {id} in place")),
+            _ if active.ready_deployment().is_some() => (InPlace, format!("serving vector {old} in place")),
             _ => {
                 let why = report.map_or("its deployer has not reported".into(), |it| foreign(&it.message));
-                (BackendNotReady, format!("the active vector {id} is not ready: {why}"))
+                (BackendNotReady, format!("the active vector {old} is not ready: {why}"))
             }
         }
     }

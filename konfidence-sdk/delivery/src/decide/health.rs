@@ -75,8 +75,8 @@ impl Rules<'_> {
             return None;
         }
         let ready = active.deployment.own().and_then(|it| reported(it, READY)).filter(|it| it.status == "False");
-        let reported =
-            ready.map(|it| format!("the active vector {} is not ready: {}", active.id, foreign(&it.message)));
+        let reported = ready
+            .map(|it| format!("the active vector {} is not ready: {}", self.name_of(&active.id), foreign(&it.message)));
         let downtime = self.outage.as_ref().map(|outage| outage.message.clone()).or(reported);
         if !self.has_application() {
             return downtime;
@@ -136,7 +136,9 @@ impl Rules<'_> {
     }
 
     fn describe(&self, service: &str) -> String {
-        let id = self.record.map_or("", |record| &record.vector_deployment);
-        format!("{service} of the active vector {id} has no ready endpoint; check its pods, or promote another vector")
+        let vector = self.name_of(self.record.map_or("", |record| &record.vector_deployment));
+        format!(
+            "{service} of the active vector {vector} has no ready endpoint; check its pods, or promote another vector"
+        )
     }
 }

@@ -50,7 +50,7 @@ impl Rules<'_> {
         let ready = self.current.as_ref().and_then(Generation::ready_deployment);
         ready.is_none_or(|deployment| deployment.metadata.uid.as_ref() != Some(&plan.deployment_uid)).then(|| {
             let key = Key::<VectorDeployment>::new(self.view.namespace_name(), &plan.vector_deployment);
-            let message = format!("VectorDeployment {} is not ready: {}", key.name(), self.deployer_says());
+            let message = format!("{} is not ready: {}", self.subject(key.name()), self.deployer_says());
             Wait::new(DeploymentNotReady, message).on(ObjectRef::named(&key))
         })
     }

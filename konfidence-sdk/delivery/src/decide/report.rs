@@ -8,6 +8,7 @@ use konfidence_types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, DEPLOYMENT_
 use konfidence_types::delivery::{
     ActivationPhase, ActivationReason, ActiveVector, DeliveryEvent, DeploymentReason, SplitKind, VectorDeployment,
 };
+use konfidence_types::deployer::DeployerReason::{Deploying, Migrating, Preparing, Starting, Updating};
 use konfidence_types::gateway::HttpRoute;
 use konfidence_types::{Condition, Conditions, GROUP, ServingReason, StageReason, VectorDeploymentRef};
 use kube::ResourceExt;
@@ -157,7 +158,8 @@ impl Rules<'_> {
             if current.was_stopped() {
                 return (StageReason::ActivationFailed, abort.to_string());
             }
-            let remedy = format!("promote another vector, or run `konfidence retry stage/{}`", self.view.name());
+            let other = if self.has_application() { "push a correction" } else { "promote another vector" };
+            let remedy = format!("{other}, or run `konfidence retry stage/{}`", self.view.name());
             return (StageReason::ActivationFailed, format!("{abort}; {remedy}"));
         }
         if let Some(why) = version.occupied().or(deployment.occupied()).or(activation.occupied()) {
@@ -175,7 +177,7 @@ impl Rules<'_> {
         }
         match (self.record.filter(|record| record.vector_deployment == *id), &self.migration) {
             (Some(_), _) if current.ready_deployment().is_none() => {
-                (StageReason::ActiveVectorNotReady, format!("VectorDeployment {id}: {}", self.deployer_says()))
+                (StageReason::ActiveVectorNotReady, format!("{}: {}", self.subject(id), self.deployer_says()))
             }
             (Some(_), _) if let Some(outage) = &self.outage => {
                 (StageReason::ActiveVectorNotReady, outage.message.clone())
@@ -185,6 +187,11 @@ impl Rules<'_> {
             (None, None) if self.is_retrying() => (StageReason::Deploying, "the vector is tried again".into()),
             (None, None) => (StageReason::Deploying, self.deployer_says()),
         }
+    }
+
+    /// Returns what a deployer's report is about: the vector of an application, or else the object that has the report.
+    pub(super) fn subject(&self, id: &str) -> String {
+        if self.has_application() { format!("vector {}", self.name_of(id)) } else { format!("VectorDeployment {id}") }
     }
 
     /// Returns the condition in which the deployer says most about the current vector.
@@ -199,9 +206,14 @@ impl Rules<'_> {
 
     /// Returns the deployer's reason and message for the current vector.
     pub(super) fn deployer_says(&self) -> String {
+        // The Stage has the first reason itself, and the messages of an application's progress repeat the others.
+        let adds_nothing = |it: &Condition| match it.reason.parse() {
+            Ok(Deploying) => true,
+            Ok(Migrating | Preparing | Starting | Updating) => self.has_application(),
+            _ => false,
+        };
         match self.deployer_report() {
-            // The Stage has that reason itself.
-            Some(it) if it.reason == StageReason::Deploying.as_str() && !it.message.is_empty() => foreign(&it.message),
+            Some(it) if adds_nothing(it) && !it.message.is_empty() => foreign(&it.message),
             Some(it) => foreign(format!("{}: {}", it.reason, it.message).trim_end_matches([':', ' '])),
             None => "the deployment has yet to begin".into(),
         }
@@ -339,12 +351,15 @@ impl Rules<'_> {
         let (id, controller) = (route::served_id(route).unwrap_or_default(), self.controller(&gateway));
         let (namespace, name, paths) = (&gateway.namespace, &gateway.name, route::paths(route).join(", "));
         let candidate = self.candidate().filter(|it| route::names(route, &it.name_any()));
+        let old = self.name_of(id);
         let vectors = match candidate.and_then(|it| Some((it.name_any(), routed_step(it)?.traffic))) {
-            Some((new, traffic)) if new != id => format!("{id} ({}%) and vector {new} ({traffic}%)", 100 - traffic),
-            Some((_, 0)) if !route::has_users(route, id) => {
-                return (ServingReason::NeverActivated, format!("only previews reach the first vector {id}"));
+            Some((new, traffic)) if new != id => {
+                format!("{old} ({}%) and vector {} ({traffic}%)", 100 - traffic, self.name_of(&new))
             }
-            _ => id.to_owned(),
+            Some((_, 0)) if !route::has_users(route, id) => {
+                return (ServingReason::NeverActivated, format!("only previews reach the first vector {old}"));
+            }
+            _ => old.clone(),
         };
         let hosts = if route.spec.hostnames.is_empty() {
             String::new()
@@ -365,7 +380,7 @@ impl Rules<'_> {
                 (ServingReason::BackendNotReady, outage.message.clone())
             }
             Verdict::Silent if !was_serving => {
-                (ServingReason::RouteUpdating, format!("gateway {gateway} has not reported on the route of {id} yet"))
+                (ServingReason::RouteUpdating, format!("gateway {gateway} has not reported on the route of {old} yet"))
             }
             Verdict::Programmed | Verdict::Silent => (ServingReason::RouteProgrammed, serving),
         }

@@ -11,6 +11,7 @@ use konfidence_types::pushes::PushedTemplate;
 use konfidence_types::{Conditions, StageReason};
 
 use super::Pushes;
+use super::wording::with_project;
 use crate::application::RenderedStage;
 use crate::application::services::Origins;
 use crate::delivery::remote::where_to_look;
@@ -109,8 +110,7 @@ impl<'a> Follower<'a> {
             Ok(StageReason::Active) => Standing::Serves,
             _ if self.retried.iter().any(|retried| retried == name) => Standing::Moves(String::new()),
             _ if has_failed => {
-                let project = self.pushes.project;
-                let failure = format!("{name}: {} (the project is `-n {project}`){pod}{place}", ready.message);
+                let failure = format!("{name}: {}{pod}{place}", with_project(&ready.message, self.pushes.project));
                 way_back(&stage, self.vector, self.failure.insert(failure))
             }
             _ if stage.is(STALLED) => Standing::Failed(format!("{name}: {}{place}", ready.message)),

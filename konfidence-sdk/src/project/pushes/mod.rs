@@ -6,6 +6,7 @@ mod following;
 mod hotfixes;
 mod publishing;
 mod secrets;
+mod wording;
 
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::DeliveredStage;
@@ -16,6 +17,8 @@ use konfidence_types::{Conditions, StageReason, VectorPromotion, VectorPromotion
 pub use self::following::{Follower, Standing};
 pub use self::publishing::{Publication, Snapshot};
 pub use self::secrets::SecretChange;
+#[doc(hidden)]
+pub use self::wording::Wording;
 use crate::application::RenderedStage;
 use crate::application::services::Origins;
 use crate::application::setup::TEMPLATE;

@@ -350,6 +350,7 @@ fn d160_an_object_without_an_owner_is_taken_only_with_an_acceptance() {
     edit(&mut landscape, &[("config-a", "config-b")]);
     assert_eq!(landscape.push(2, ""), NOTHING);
     assert_has(&landscape.ready(), "ConfigMap config-b exists, and is no part of this application");
+    assert!(!landscape.explained().contains("try again"), "a retry without the acceptance would be stopped again");
     assert_eq!(accept(&mut landscape), ["2 all"]);
 }
 

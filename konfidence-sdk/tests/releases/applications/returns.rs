@@ -26,7 +26,7 @@ impl Landscape {
         self.world.condition::<Stage>("prod", type_)
     }
 
-    fn explained(&self) -> String {
+    pub(super) fn explained(&self) -> String {
         let delivery = Delivery::over(self.world.store.clone(), settings()).with_clock(self.world.clock.clone());
         block_on(delivery.explain(&Unit::Stage(self.world.key("prod")))).unwrap().to_string()
     }

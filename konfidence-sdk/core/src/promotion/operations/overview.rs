@@ -81,6 +81,9 @@ pub struct ServingOverview {
     /// The cluster whose agent acts for it. `None`: it is in this one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
+    /// Whether it runs a pushed application.
+    #[serde(skip)]
+    pub has_application: bool,
 }
 
 /// A config, and what waits in it.

@@ -152,5 +152,7 @@ fn serving(stage: &Stage) -> Option<ServingOverview> {
     let conditions: Vec<_> = types.filter_map(|type_| condition(&status.conditions, type_)).cloned().collect();
     let cluster = konfidence_types::cluster::CLUSTER.read(&stage.metadata).and_then(Result::ok);
     let answering = stage.answering().into_iter().filter(|_| is_trusted).map(str::to_owned).collect();
-    (vector.is_some() || !conditions.is_empty()).then_some(ServingOverview { vector, answering, conditions, cluster })
+    let has_application = crate::internal::marks::has_application(stage);
+    let is_reported = vector.is_some() || !conditions.is_empty();
+    is_reported.then_some(ServingOverview { vector, answering, conditions, cluster, has_application })
 }

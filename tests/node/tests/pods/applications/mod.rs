@@ -61,13 +61,9 @@ fn a_new_user_follows_the_guide() {
     ]
     .concat();
     let printed = run(&(script + "! konfidence approve to-prod-2 -n shop 2>&1"));
-    for line in [
-        "web 1, cart 1",
-        "prod: it waits for approval",
-        "Deployment web\n",
-        "dev serves registry.test/shop/vector:1.1.0",
-        "konfidence-push",
-    ] {
+    for line in
+        ["web 1, cart 1", "prod: it waits for approval", "Deployment web\n", "dev serves 1.1.0", "konfidence-push"]
+    {
         assert!(printed.contains(line), "{line}\n{printed}");
     }
     assert_eq!(run("kubectl get --raw /api/v1/namespaces/shop-prod/services/web:80/proxy/"), "web 1, cart 1\n");
