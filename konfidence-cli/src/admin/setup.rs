@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueHint};
 use k8s_openapi::api::core::v1::{Namespace, Secret};
 use konfidence_sdk::application::config::{FILE, SETUP_FILE};
+use konfidence_sdk::application::setup::TEMPLATE;
 use konfidence_sdk::application::setup::{LOGIN, fit_pod_security, require_own_namespace, summary};
 use konfidence_sdk::application::{Config, Object};
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
@@ -113,7 +114,7 @@ impl Setup {
                 return Err(Failure::Refused("nothing was changed".into()));
             }
             let changes = self.apply(&cluster, objects.iter().zip(&kinds), login, &lacking, &authority).await?;
-            self.report(&format!("{changes}; next: `konfidence push --wait`"))?;
+            self.report(&format!("{changes}; next: {}", first_commands(&objects)))?;
         }
         self.output.map_or(Ok(()), |format| format.print(&json!({"summary": lines, "applied": is_applied})))
     }
@@ -171,7 +172,10 @@ impl Setup {
             })?;
             match before {
                 None => created += 1,
-                Some(before) if content(&before) != content(&written) => changed.push(object.title()),
+                Some(before) if content(&before) != content(&written) => {
+                    changed
+                        .push(object.title() + &object.namespace().map(|it| format!(" in {it}")).unwrap_or_default());
+                }
                 Some(_) => {}
             }
             authority.give_to(cluster, object).await?;
@@ -189,6 +193,14 @@ impl Setup {
             (_, changed) => format!("created {created} of its objects, and changed {changed}"),
         })
     }
+}
+
+/// Returns the commands with which the team releases to the project of these objects.
+fn first_commands(objects: &[Object]) -> String {
+    let flows = objects.iter().filter(|object| object.json()["kind"] == "VectorPromotionConfig");
+    let first = flows.map(|flow| &flow.json()["spec"]).find(|spec| spec["source"]["kind"] != "Stage");
+    let own = first.filter(|spec| spec["source"]["name"] != TEMPLATE).and_then(|spec| spec["target"]["name"].as_str());
+    format!("`konfidence push{} --wait`", own.map(|stage| format!(" --stage {stage}")).unwrap_or_default())
 }
 
 /// Returns what an apply can change of an object.

@@ -143,7 +143,7 @@ impl Secrets {
         };
         let granting = || {
             format!(
-                "write `grant: true` into stages.{stage}.fromCi, run `konfidence init --setup-only`, and have an admin apply that"
+                "with `grant: true` in stages.{stage}.fromCi, run `konfidence init --setup-only`, and have an admin run `konfidence setup`"
             )
         };
         let live = Api::<Secret>::namespaced(cluster.client.clone(), namespace).get_opt(name).await;

@@ -177,9 +177,29 @@ impl Job {
             ("USER", user),
             ("PASSWORD", password),
         ];
-        fields.iter().fold(of_cloud.unwrap_or_else(|| template.to_owned()), |text, (name, value)| {
-            text.replace(&format!("@{name}@"), value)
-        })
+        let template = self.with_secrets(of_cloud.unwrap_or_else(|| template.to_owned()), config);
+        fields.iter().fold(template, |text, (name, value)| text.replace(&format!("@{name}@"), value))
+    }
+
+    /// Has the job store the secrets of the stage that it pushes to, if it may (D270).
+    ///
+    /// A later stage gets no such step, because one variable would give both stages the same secret.
+    fn with_secrets(&self, template: String, config: &Config) -> String {
+        let line = config.line_from(self.stage.as_deref()).ok();
+        let first = line.as_ref().and_then(|line| line.stages.first());
+        let Some((name, stage)) = first.filter(|(_, stage)| stage.from_ci.grant && stage.cluster.is_none()) else {
+            return template;
+        };
+        let push = template.lines().find(|line| line.contains("konfidence push")).unwrap_or_default();
+        let of_stage = if self.stage.is_some() { String::new() } else { format!(" --stage {name}") };
+        let storing = push.replace("push@FILE@ --wait", &format!("secrets@FILE@{of_stage}"));
+        let mut text = template.replace(push, &format!("{storing}\n{push}"));
+        // GitLab gives a job its variables by itself.
+        if self.is_of_github {
+            text.extend(self.cloud.is_some().then_some("      env:\n"));
+            text.extend(stage.from_ci.variables().iter().map(|it| format!("        {it}: ${{{{ secrets.{it} }}}}\n")));
+        }
+        text
     }
 }
 

@@ -19,4 +19,5 @@ jobs:
 @STEPS@
     # After you have built an image, add --image NAME=REF to the last line.
     - name: Release
-      run: konfidence push@FILE@ --wait
+      run: |
+        konfidence push@FILE@ --wait

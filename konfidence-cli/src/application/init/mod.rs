@@ -265,8 +265,12 @@ impl Init {
             say("an object is too large for kubectl's annotation, so `kubectl apply` needs --server-side")?;
         }
         let option = config.line_from(None).is_err().then(|| format!(" --stage {}", stages[0].name()));
+        let with_secrets = config.stages.iter().find(|(_, stage)| !stage.from_ci.variables().is_empty());
+        let secrets =
+            with_secrets.map(|(name, _)| format!("`konfidence secrets --stage {name}` and the like for each stage, "));
         say(format!(
-            "next: `konfidence setup` as an admin, and then `konfidence push{} --wait`",
+            "next: `konfidence setup` as an admin, {}and then `konfidence push{} --wait`",
+            secrets.unwrap_or_default(),
             option.unwrap_or_default()
         ))
     }

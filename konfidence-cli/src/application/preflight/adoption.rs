@@ -57,7 +57,7 @@ impl Handover {
             Finding::new(State::Note, text)
         } else if compared.is_err() && was_created_for(cluster, stage).await == Some(true) {
             let text = format!(
-                "{namespace} cannot be read from here; it is as new as stage {name}, whose cluster compares it"
+                "{namespace} cannot be read from here, so the cluster of stage {name} checks what runs there before the first release"
             );
             Finding::new(State::Note, text)
         } else if let Err(why) = compared {

@@ -97,6 +97,22 @@ fn d268_gitlabs_job_of_an_older_commit_releases_nothing() {
 }
 
 #[test]
+fn d270_a_job_stores_the_secrets_of_its_stage_first() {
+    let Some(work) = work().filter(|_| real_apiserver::tools::has(&["actionlint"], "a job's secrets")) else { return };
+    let from_ci = "{fromCi: {secrets: {db: {key: 'a${DB_KEY}'}}, grant: true}}";
+    let stages = format!("stages: {{dev: {from_ci}, prod: {from_ci}}}");
+    work.write("konfidence.yaml", &format!("project: shop\nregistry: ghcr.io/shop\nmanifests: app\n{stages}\n"));
+    for login in ["", "--ci-login aws=arn:aws:iam::1:role/shop"] {
+        let init = format!("rm -rf .github; konfidence init --setup-only --ci github=acme@1/shop@2 {login}");
+        let job = work.sh(&format!("{init} >&2; actionlint .github/workflows/*; cat .github/workflows/*")).ok();
+        let (before, after) = job.split_once("konfidence push").unwrap();
+        assert_has(before, &["konfidence secrets --stage dev"]);
+        assert_has(after, &["DB_KEY: ${{ secrets.DB_KEY }}"]);
+        assert!(!job.contains("--stage prod"), "{job}");
+    }
+}
+
+#[test]
 fn d269_a_branchs_job_pushes_only_to_its_stage() {
     let Some(work) = work() else { return };
     work.sh("init --from dev=push --from prod=push --ci github=acme@1/shop@2@develop --ci-stage dev").ok();

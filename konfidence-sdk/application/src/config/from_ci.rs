@@ -1,6 +1,6 @@
 //! The values and the keys of Secrets that come from the variables of a CI job (D224).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk_core::naming::check_object_name;
 use schemars::JsonSchema;
@@ -60,6 +60,13 @@ fn is_of_key(letter: char) -> bool {
 impl FromCi {
     pub(crate) fn is_empty(&self) -> bool {
         self.values.is_empty() && self.secrets.is_empty() && !self.grant
+    }
+
+    /// Returns the names of the variables that a job needs.
+    pub fn variables(&self) -> BTreeSet<&str> {
+        let texts = self.values.values().chain(self.secrets.values().flat_map(BTreeMap::values));
+        let all = texts.flat_map(|text| pieces(text).unwrap_or_default());
+        all.filter_map(|piece| if let Piece::Variable(name) = piece { Some(name) } else { None }).collect()
     }
 
     /// Returns where the value at `path` is stored.

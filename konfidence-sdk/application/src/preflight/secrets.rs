@@ -129,7 +129,10 @@ impl SecretContent {
         let releases = deployed.iter().filter_map(read_release).filter(|release| release["name"] == own);
         let release = releases.max_by_key(|release| release["version"].as_u64()).ok_or_else(|| {
             let namespace = config.namespace(name, stage);
-            format!("{namespace} has no deployed Helm release {own}: correct the stage's `namespace` or `release`")
+            format!(
+                "{namespace} has no deployed Helm release {own}: if `helm -n {namespace} history {own}` shows one that has failed, \
+                 roll that back, and otherwise correct the stage's `namespace` or `release`"
+            )
         })?;
         let mut contents = Contents::default();
         let mut lacking = Vec::new();

@@ -120,7 +120,7 @@ fn rights(rules: &[Value], is_ours: bool) -> String {
                     "get" | "list" | "watch" if is_ours && resource != "secrets" && resource != "*" => {
                         ("read", "the state of a release".into())
                     }
-                    "get" | "list" | "watch" => ("read", resource.to_owned()),
+                    "get" | "list" | "watch" => ("read", format!("{resource} {names}")),
                     "delete" if is_usual && !holds_data => ("write", "the usual kinds of an application".into()),
                     "create" | "patch" | "update" if is_usual => ("write", "the usual kinds of an application".into()),
                     "create" | "patch" | "update" => ("write", format!("{resource} {names}")),
