@@ -158,6 +158,8 @@ pub struct PodTemplate {
 #[serde(rename_all = "camelCase", default)]
 #[non_exhaustive]
 pub struct DeploymentStatus {
+    pub replicas: i32,
+    pub updated_replicas: i32,
     pub ready_replicas: i32,
     pub conditions: Vec<Reported>,
 }

@@ -125,6 +125,19 @@ fn d163_a_vector_does_not_serve_without_the_workload_of_its_service() {
     assert!(said.contains("Deployment web does not exist; `flux -n"), "{said}");
 }
 
+#[test]
+fn d163_status_names_pods_that_fail_after_a_change_at_rest() {
+    let app = App::new(Form::Manifests, false);
+    let mut stage = Simulated::for_app(&app);
+    stage.push(&app, false);
+    stage.await_end();
+    let containers = json!([{"name": "web", "image": "registry.test/generated/web:1", "args": ["sh", "-c", "exit 3"]}]);
+    stage.patch_by_hand("Deployment web", &json!({"spec": {"template": {"spec": {"containers": containers}}}}));
+    stage.wait(20);
+    let said = stage.status().to_string();
+    assert!(said.contains("old pods still run after a change without a release") && said.contains("code 3"), "{said}");
+}
+
 /// D98, D163
 #[test]
 fn a_vector_whose_service_has_lost_its_pods_does_not_serve_and_explain_says_so() {

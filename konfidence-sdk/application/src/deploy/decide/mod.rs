@@ -109,6 +109,7 @@ fn apply_rules(pass: &mut Pass<'_>) {
     hooks::tend(pass);
     cleanup::tend(pass);
     returns::judge(pass);
+    remarks::tend(pass);
     pass.next.tidy();
 }
 

@@ -8,7 +8,7 @@ use super::pass::{GRANT, Pass};
 use crate::deploy::flux::{Role, Slot};
 use crate::deploy::live::{DEPLOYMENTS, JOBS, ObjectName, PODS, SERVICES};
 use crate::deploy::progress::Progress;
-use crate::deploy::record::{Installed, Release, Supervision, Way};
+use crate::deploy::record::{Installed, Phase, Release, Supervision, Way};
 use crate::deploy::serving::{self, Expected, Live, Observation};
 use crate::format::layout::Service;
 use crate::object::{Object, Owner};
@@ -96,6 +96,20 @@ pub(super) fn outage(pass: &Pass<'_>) -> Option<String> {
     let cause = serving::failure_among(pass.pods_of(&down.title())).map(|pod| format!(", and {pod}"));
     let cause = cause.unwrap_or_default();
     Some(format!("{} has no ready pod{cause}; check its pods, or push another vector", down.title()))
+}
+
+/// Describes a Deployment that replaces its pods although no release runs, as after a changed secret.
+///
+/// Its old pods keep serving if the new ones fail, so nothing else would show that.
+pub(super) fn update_at_rest(pass: &Pass<'_>) -> Option<String> {
+    let is_releasing = pass.next.attempt.as_ref().is_some_and(|it| it.phase != Phase::Done);
+    let is_at_rest = !is_releasing && pass.next.returning.is_none();
+    let installed = pass.next.installed.as_ref().filter(|it| it.is_ready() && is_at_rest)?;
+    let mixed = pass.view.deployments_of(&installed.id).filter(|it| it.status.replicas > it.status.updated_replicas);
+    let names = mixed.filter_map(|it| Some(ObjectName::new(DEPLOYMENTS, it.metadata.name.as_ref()?)));
+    let lag = |live: &Object| serving::readiness(live, pass.live(PODS)).text().map(str::to_owned);
+    let lag = pass.live_objects(names).into_iter().find_map(lag)?;
+    Some(format!("old pods still run after a change without a release, such as a new secret: {lag}"))
 }
 
 /// Returns a Deployment without which a Service that exists has no workload. A copy reports on its own Deployments.

@@ -2,14 +2,26 @@
 
 use std::collections::BTreeSet;
 
+use jiff::SignedDuration;
+use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::internal::list;
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::delivery::condition_type::{IMPACT, REMARKS, RETURN_INCOMPLETE};
 
-use super::migrations;
 use super::pass::{GRANT, Pass};
+use super::{migrations, observation};
 use crate::deploy::live::SECRETS;
 use crate::object::json::text;
+
+/// Time between two looks at the pods of an update without a release. No watch shows that one crashes.
+const PACE: SignedDuration = SignedDuration::from_secs(15);
+
+/// Plans the next look while a remark can change without an event.
+pub(super) fn tend(pass: &mut Pass<'_>) {
+    if observation::update_at_rest(pass).is_some() {
+        pass.draft.plan.wake_at(after(pass.now, PACE));
+    }
+}
 
 /// Sets or removes them for the vector with this id. They follow the stored record, which a restart does not lose.
 pub(super) fn note(pass: &Pass<'_>, notes: &mut Notes, id: &str) {
@@ -43,6 +55,7 @@ fn remarks(pass: &Pass<'_>) -> Vec<String> {
     let record = &pass.view.stored.record;
     let mut remarks =
         Vec::from_iter(record.unfinished.as_ref().map(|it| migrations::describe_unfinished(pass, &it.job)));
+    remarks.extend(observation::update_at_rest(pass));
     if record.lacks_grant {
         remarks.push(format!("the last release was judged by the stored vectors alone, because {GRANT}"));
     }
