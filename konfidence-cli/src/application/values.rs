@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::slice;
 
 use clap::{Args, ValueHint};
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use konfidence_sdk::application::chart::{given, values};
 use konfidence_sdk::application::config::Stage;
 use konfidence_sdk::application::preflight::check_secrets_from_ci;
@@ -71,6 +72,13 @@ impl Assignments {
                 }
             }
         }
+        let paths = all.iter().flat_map(|(_, option)| option.split_once('=').unwrap_or_default().1.split(','));
+        let named: BTreeSet<_> = paths.filter_map(|it| Some(it.split_once('=')?.0)).collect();
+        for name in named.into_iter().filter(|name| has_stage(config, name)) {
+            complain(format!(
+                "warning: an option sets a value {name}; for that stage, write an option of its own, as in --set {name}=PATH=VALUE"
+            ));
+        }
         for name in unknown {
             complain(format!(
                 "warning: there is no stage {name}, so the option that begins with it sets a value {name}"
@@ -103,6 +111,16 @@ fn merged(values: Vec<Value>) -> Value {
     values::of_stage(&Stage::default(), values)
 }
 
+/// Returns a stage whose chart prints large numbers as it does after Helm's own `--set`. A schema may insist on numbers.
+async fn spell_numbers(file: &ConfigFile, entry: &(String, Stage)) -> (String, Stage) {
+    if !given::has_large_numbers(&entry.1) {
+        return entry.clone();
+    }
+    let as_numbers = source::render_some(file, slice::from_ref(entry)).await.unwrap_or_default();
+    let as_text = (entry.0.clone(), given::with_numbers_as_text(&entry.1, as_numbers.first()));
+    if source::render_some(file, slice::from_ref(&as_text)).await.is_ok() { as_text } else { entry.clone() }
+}
+
 impl ValueArgs {
     pub(super) fn is_given(&self) -> bool {
         [&self.values, &self.set, &self.set_string, &self.set_json].iter().any(|texts| !texts.is_empty())
@@ -133,6 +151,7 @@ impl ValueArgs {
         for ((_, stage), layers) in file.config.stages.iter_mut().zip(all) {
             given::give(stage, layers);
         }
+        file.config.stages = join_all(file.config.stages.iter().map(|entry| spell_numbers(&file, entry))).await;
         Ok(file)
     }
 

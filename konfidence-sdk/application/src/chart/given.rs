@@ -29,6 +29,42 @@ pub fn give(stage: &mut Stage, values: Vec<Value>) {
     stage.given = of_stage(&Stage::default(), values).as_object().cloned().unwrap_or_default();
 }
 
+/// Returns the given numbers of `stage` that a template of Helm prints with an exponent, unless they come from `--set`.
+fn large_numbers(stage: &mut Stage) -> Vec<&mut Value> {
+    fn visit(value: &mut Value) -> Vec<&mut Value> {
+        match value {
+            Value::Object(members) => members.values_mut().flat_map(visit).collect(),
+            Value::Array(items) => items.iter_mut().flat_map(visit).collect(),
+            _ => Vec::from_iter(value.as_i64().is_some_and(|it| it.unsigned_abs() >= 1_000_000).then_some(value)),
+        }
+    }
+    stage.given.values_mut().flat_map(visit).collect()
+}
+
+/// Returns whether [`with_numbers_as_text`] may change `stage`.
+#[doc(hidden)]
+pub fn has_large_numbers(stage: &Stage) -> bool {
+    !large_numbers(&mut stage.clone()).is_empty()
+}
+
+/// Returns `stage` with text in place of each large number that its `rendering` does not spell out, if it has one (D220).
+///
+/// Flux hands values to Helm as a file does, so `--set image.tag=1234567` would give the tag `1.234567e+06`.
+#[doc(hidden)]
+pub fn with_numbers_as_text(stage: &Stage, rendering: Option<&RenderedStage>) -> Stage {
+    let objects = rendering.iter().flat_map(|it| &it.objects);
+    let printed: String = objects.map(|object| object.json().to_string()).collect();
+    let mut stage = stage.clone();
+    for number in large_numbers(&mut stage) {
+        let (digits, scientific) = (number.to_string(), format!("{:e}", number.as_f64().unwrap_or_default()));
+        let (mantissa, exponent) = scientific.split_once('e').unwrap_or_default();
+        if printed.contains(&format!("{mantissa}e+{exponent:0>2}")) || !printed.contains(&digits) {
+            *number = digits.into();
+        }
+    }
+    stage
+}
+
 /// One text or number among values.
 struct Scalar {
     /// As `--set` takes it.
