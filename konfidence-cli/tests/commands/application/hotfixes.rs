@@ -87,7 +87,8 @@ fn a_hotfix_of_the_files_keeps_the_images_of_prod_and_undoes_no_release() {
     work.sh(&format!("{FIX}; konfidence approve to-prod-3 --as anna --wait")).ok();
     assert_refused(&work.sh("konfidence approve to-prod-4 --as anna"), &["would undo what prod has got since"]);
 
-    work.sh("konfidence reject to-prod-4 --as anna -m outdated; konfidence push --project shop --image cart=$R/cart:4 --wait
+    // The outdated hotfix still waits, and nobody has to name it.
+    work.sh("konfidence push --project shop --image cart=$R/cart:4 --wait
         sed -i s/web:1/web:3/ app/web.yaml; konfidence push --hotfix prod --with-files --version 1.1.1
         konfidence approve to-prod-6 --as anna --wait")
         .ok();

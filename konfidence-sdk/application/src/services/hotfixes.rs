@@ -30,7 +30,8 @@ impl Origins {
         let name = stage.name_any();
         let coming = Some(stage.spec.vector.as_str()).filter(|coming| Abort::of(stage, coming).is_none());
         let mut lost = Vec::new();
-        for newest in waiting.iter().copied().chain(coming).chain([active_in(stage)]) {
+        let waiting = waiting.iter().copied().filter(|other| self.outdated_base(stage, other).is_none());
+        for newest in waiting.chain(coming).chain([active_in(stage)]) {
             let bases = self.line(newest).map(|origin| origin.base.as_str());
             for hotfix in [newest].into_iter().chain(bases) {
                 let Some(version) = as_hotfix(hotfix, &name) else { break };
