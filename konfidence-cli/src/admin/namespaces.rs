@@ -17,7 +17,10 @@ use crate::failure::Failure;
 use crate::format::complain;
 
 /// Lists the objects of a kind. One that is not served has none.
-async fn list<K: Resource<DynamicType = ()>>(cluster: &Cluster, namespace: &str) -> Result<Vec<Object>, Failure> {
+pub(super) async fn list<K: Resource<DynamicType = ()>>(
+    cluster: &Cluster,
+    namespace: &str,
+) -> Result<Vec<Object>, Failure> {
     let kind = ApiResource::erase::<K>(&());
     let api = Api::<DynamicObject>::namespaced_with(cluster.client.clone(), namespace, &kind);
     let items = match api.list(&ListParams::default()).await {

@@ -7,9 +7,10 @@ use clap::{Args, ValueHint};
 use k8s_openapi::api::core::v1::{Namespace, Secret};
 use konfidence_sdk::application::config::{FILE, SETUP_FILE};
 use konfidence_sdk::application::setup::TEMPLATE;
-use konfidence_sdk::application::setup::{LOGIN, fit_pod_security, require_own_namespace, summary};
+use konfidence_sdk::application::setup::{LOGIN, fit_pod_security, other_policies, require_own_namespace, summary};
 use konfidence_sdk::application::{Config, Object};
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
+use konfidence_types::policy::StagePolicy;
 use kube::Api;
 use kube::api::{ApiResource, DynamicObject, Patch};
 use kube::core::GroupVersionKind;
@@ -104,6 +105,8 @@ impl Setup {
         try_all(&cluster, &objects, &kinds, &new).await?;
 
         let mut lines = summary(&objects);
+        let policies = namespaces::list::<StagePolicy>(&cluster, &file.config.project).await.unwrap_or_default();
+        lines.extend(other_policies(&objects, &policies));
         lines.extend(login.iter().map(|login| format!("Flux gets {} in {}", login.describe(), lacking.join(" and "))));
         lines.extend(authority.describe());
         self.report(&format!("{shown} has this:"))?;

@@ -143,7 +143,8 @@ impl Secrets {
         };
         let granting = || {
             format!(
-                "with `grant: true` in stages.{stage}.fromCi, run `konfidence init --setup-only`, and have an admin run `konfidence setup`"
+                "with `grant: true` in stages.{stage}.fromCi, run `konfidence init --setup-only`, and have an admin run `konfidence setup`; \
+                 that grants it only to those who push to {stage}"
             )
         };
         let live = Api::<Secret>::namespaced(cluster.client.clone(), namespace).get_opt(name).await;

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use konfidence_sdk::delivery::stage_reports;
 use konfidence_sdk::policy::{RolloutState, StageName, failed_watch, is_active, is_proven};
-use konfidence_types::condition_type::STALLED;
+use konfidence_types::condition_type::{READY, STALLED};
 use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::{RETURN_INCOMPLETE, RETURNED};
 use konfidence_types::{Condition, GoDuration, Stage, StageReason, condition};
+use tokio::time::timeout;
 
 use crate::application::has_application;
 use crate::cluster::Cluster;
@@ -41,9 +42,17 @@ pub(crate) async fn follow(
             tokio::time::sleep(PACE).await;
         }
     };
-    within(cluster, Some(limit), following).await.unwrap_or_else(|limit| {
-        Err(Failure::TimedOut(format!("the rollout in {stage} has not ended after {limit}, and goes on: `konfidence explain stage/{stage} -n {}` shows it", stage.project)))
-    })
+    let limit = match within(cluster, Some(limit), following).await {
+        Ok(result) => return result,
+        Err(limit) => limit,
+    };
+    let last = timeout(PACE, cluster.policies().stage(stage)).await.ok().and_then(Result::ok);
+    let ready = last.as_ref().and_then(|it| condition(conditions(it), READY)).filter(|it| it.status != "True");
+    let cause = ready.map(|it| format!("; {}", it.message)).unwrap_or_default();
+    Err(Failure::TimedOut(format!(
+        "the rollout in {stage} has not ended after {limit}, and goes on: `konfidence explain stage/{stage} -n {}` shows it{cause}",
+        stage.project
+    )))
 }
 
 /// Returns the line of progress, or `None` once the vector has been active and has passed its watch.
@@ -86,7 +95,11 @@ async fn look(
     Ok(Some(match (gates.rollout.filter(|rollout| rollout.vector == vector), gates.holding_traffic.first()) {
         (Some(rollout), _) if rollout.failure.is_some() => {
             let answering = stage.answering().join(" or ");
-            let now = if answering.is_empty() { answering } else { format!("; {name} answers with {answering}") };
+            let now = match stage.status.as_ref().and_then(|status| status.active.as_ref()) {
+                _ if answering.is_empty() => answering,
+                Some(_) => format!("; {name} answers with {answering}"),
+                None => format!("; {name} has no earlier vector to return to"),
+            };
             return Err(Failure::Unsuccessful(format!("{vector} {}{now}", rollout.position())));
         }
         (_, Some(gate)) => gate.fact().to_string(),

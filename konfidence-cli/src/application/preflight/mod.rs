@@ -179,6 +179,10 @@ pub(super) async fn examine(cluster: &Cluster, stage: &RenderedStage) -> (Vec<Fi
         names_project(label::ADOPTABLE_BY) || (names_project(label::PARENT) && it.labels().contains_key(label::KEEP))
     };
     let lack = match found {
+        Err(Failure::Refused(why)) if stage.takes_own_pushes() => format!(
+            "you may not read stage {name} ({why}): its pushes need the account konfidence-push-{name} or one of its `pushers`; \
+             if the stage is new, {APPLY_SETUP}"
+        ),
         Err(Failure::Refused(why)) => {
             format!(
                 "you may not read stage {name} ({why}): ask an admin for the role viewer, or if the stage is new, {APPLY_SETUP}"

@@ -104,7 +104,10 @@ impl<'a> Project<'a> {
 
     /// Looks at the stage `name` in place of the first, as a hotfix does.
     pub(super) async fn at(cluster: &'a Cluster, name: &str) -> Result<Self, Failure> {
-        let (pushes, stage) = cluster.pushes().reaching(name).await.map_err(|error| failure(cluster, error))?;
+        let (pushes, stage) = cluster.pushes().reaching(name).await.map_err(|error| match failure(cluster, error) {
+            Failure::Refused(why) => Failure::Refused(format!("{why}; use the login of the job that pushes to {name}")),
+            other => other,
+        })?;
         Ok(Self::new(cluster, pushes, stage))
     }
 

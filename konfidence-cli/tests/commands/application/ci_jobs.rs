@@ -44,6 +44,7 @@ fn d220_values_are_for_all_stages_or_one_and_are_in_the_vector() {
         assert_eq!(values(&work, &format!("--stage {stage} {options}")), expected);
     }
     assert_has(&work.sh("konfidence render --set prd=replicas=3").stderr, &["there is no stage prd"]);
+    assert_has(&work.sh("konfidence render --set dev=a=3,prod=a=4").stderr, &["sets a value prod;"]);
     assert_refused(&work.sh("konfidence doctor --values prd=prod.yaml"), &["there is no stage prd"]);
 
     work.sh("konfidence push --wait --set-string image.tag=1.10").ok();
@@ -51,6 +52,18 @@ fn d220_values_are_for_all_stages_or_one_and_are_in_the_vector() {
     assert_eq!(applied, "1.10");
     assert_has(&work.sh("konfidence push --set-string image.tag=1.10").ok(), &["the registry already has"]);
     assert_has(&work.sh("konfidence push --set-string image.tag=1.11").ok(), &["published it"]);
+}
+
+#[test]
+fn d220_a_large_number_is_printed_as_after_helms_own_option() {
+    let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: web}\nspec:\n  securityContext: {{ toJson .Values.user }}\n  \
+        containers: [{name: web, image: 'web:{{ .Values.tag }}'}]";
+    let config = chart_with("{dev: {}}");
+    let Some(work) = Work::with(&[CHART, ("app/templates/a.yaml", pod), ("konfidence.yaml", &config)]) else { return };
+    let rendered = work.sh(
+        "sed -i s/REGISTRY/localhost/ konfidence.yaml; konfidence render --set tag=1234567,user.runAsUser=1000680000",
+    );
+    assert_has(&rendered.ok(), &["web:1234567", "runAsUser: 1000680000"]);
 }
 
 #[test]
@@ -164,7 +177,12 @@ fn a_job_stores_secrets_only_on_request_and_pushes_only_to_its_own_stage() {
     assert_has(&admin.sh("konfidence push --stage prod --as main").ok(), &["published it"]);
     let publish = format!("konfidence publish application-prod http://$R/dev/vector:1 {dev}");
     assert_refused(&admin.sh(&publish), &["vectortemplates/status"]);
-    assert_refused(&admin.sh(&format!("konfidence push --stage prod --version 2.0.0 {dev}")), &["nothing was pushed"]);
+    let push = admin.sh(&format!("konfidence push --stage prod --version 2.0.0 {dev}"));
+    assert_refused(&push, &["the account konfidence-push-prod", "nothing was pushed"]);
+
+    let append = "sed -i 's/}}$/, demo: {from: push}}}/' konfidence.yaml; konfidence init --setup-only >&2";
+    let summary = admin.sh(&format!("{append}; konfidence setup --dry-run")).ok();
+    assert_has(&summary, &["the policy prod has one approval for prod; it is only in the cluster"]);
 }
 
 /// D230, D231, D232

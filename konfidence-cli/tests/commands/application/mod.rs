@@ -92,5 +92,7 @@ fn assert_has(text: &str, parts: &[&str]) {
 #[track_caller]
 fn assert_refused(ended: &Ended, parts: &[&str]) {
     assert_ne!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
-    assert_has(ended.stderr.lines().last().unwrap_or_default(), &[&["error: "], parts].concat());
+    // A long error continues in lines that begin with a dash.
+    let joined = ended.stderr.replace("\n  - ", "; ");
+    assert_has(joined.lines().last().unwrap_or_default(), &[&["error: "], parts].concat());
 }

@@ -193,7 +193,7 @@ fn a_push_waits_for_a_rollout_loses_its_place_or_replaces_it() {
     let race =
         "push 3.0.0 --wait=1m 2>log & until grep -q -e --replace log; do kill -0 $!; sleep 0.2; done; push 4.0.0";
     let lost = work.sh(&format!("{PUSH}; {race}; wait $! || tail -n 1 log")).ok();
-    assert_has(&lost, &["push again with --replace", "vector:4.0.0 was published after", "has taken its place"]);
+    assert_has(&lost, &["push again with --replace", "4.0.0 was published after 3.0.0", "has taken its place"]);
 
     assert_has(&work.sh(&format!("{PUSH}; push 5.0.0 --replace")).ok(), &["aborted the rollout of", "2.0.0 in dev"]);
     until_it_asks_for("5.0.0");

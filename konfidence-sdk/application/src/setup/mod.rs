@@ -22,7 +22,7 @@ pub use self::proposal::{
     has_cluster_objects, propose_databases, propose_landscapes, propose_migrations, propose_namespaces,
     propose_side_by_side,
 };
-pub use self::summary::summary;
+pub use self::summary::{other_policies, summary};
 pub use self::survey::survey;
 pub use crate::config::TEMPLATE;
 pub use crate::render::CLOUD_KEYS;

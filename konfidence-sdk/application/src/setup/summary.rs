@@ -8,7 +8,7 @@ use konfidence_sdk_core::internal::first_of;
 use konfidence_types::delivery::annotation::{ALLOWED_HOSTS, BOUND_HOSTS};
 use serde_json::Value;
 
-use crate::config::TEMPLATE;
+use crate::config::{CI_VALUES, TEMPLATE};
 use crate::object::json::{items, text};
 use crate::object::{Kind, Object, Property, kinds_with};
 use crate::stage::ENFORCE;
@@ -46,6 +46,15 @@ pub fn summary(objects: &[Object]) -> Vec<String> {
         first_of(objects.iter().filter(|object| !is_described(object, objects)).map(Object::title), usize::MAX, ", ");
     lines.extend((!others.is_empty()).then(|| format!("it also applies {others}")));
     lines
+}
+
+/// Returns a line for each of the project's `live` policies that `objects` lack. To apply those removes no gate.
+#[doc(hidden)]
+pub fn other_policies(objects: &[Object], live: &[Object]) -> Vec<String> {
+    let is_in_force = |policy: &&Object| policy.json()["spec"]["lifted"] != true;
+    let is_other = |policy: &&Object| objects.iter().all(|own| own.title() != policy.title());
+    let others = live.iter().filter(is_in_force).filter(is_other);
+    others.map(|policy| format!("{}; it is only in the cluster, and stays", gates(policy))).collect()
 }
 
 /// Returns a line for each way of a vector. A way that branches off from another begins at that stage.
@@ -141,5 +150,6 @@ fn is_described(object: &Object, all: &[Object]) -> bool {
         || super::shared_namespaces(all).iter().any(|shared| object.namespace() == Some(shared));
     let is_usual = object.group() == "konfidence.cloud"
         || matches!(object.kind, Kind::Role | Kind::RoleBinding | Kind::ServiceAccount);
-    object.is(Kind::Namespace) || (is_within && (is_usual || object.name() == super::files::AUTHORITY))
+    object.is(Kind::Namespace)
+        || (is_within && (is_usual || [super::files::AUTHORITY, CI_VALUES].contains(&object.name())))
 }

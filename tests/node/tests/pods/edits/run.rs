@@ -205,7 +205,8 @@ impl Run<'_> {
         let (Ok(printed) | Err(printed)) = &result;
         let mut log = OpenOptions::new().append(true).open(self.file("log")).unwrap();
         writeln!(log, "{printed}").unwrap();
-        result.map_err(|printed| printed.lines().last().unwrap_or("a command has failed without a word").to_owned())
+        let last = |printed: String| printed.replace("\n  - ", "; ").lines().last().map(str::to_owned);
+        result.map_err(|printed| last(printed).unwrap_or("a command has failed without a word".into()))
     }
 }
 
