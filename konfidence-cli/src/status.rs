@@ -208,7 +208,9 @@ fn rows_of(chain: &Chain) -> Vec<Vec<String>> {
             let versions =
                 if answering.is_empty() { content(true, serving.vector.as_deref()) } else { answering.join(" or ") };
             match fault(serving) {
-                Some(reason) if reason != ServingReason::NeverActivated.as_str() => format!("{versions} ({reason})"),
+                Some(reason) if reason != ServingReason::NeverActivated.as_str() => {
+                    format!("{versions} ({})", if serving.has_application { in_words(reason) } else { reason.into() })
+                }
                 Some(_) if !answering.is_empty() => format!("{versions} (first release, not verified)"),
                 _ => versions,
             }
@@ -222,6 +224,26 @@ fn rows_of(chain: &Chain) -> Vec<Vec<String>> {
         row.resize(HEADERS.len(), String::new());
     }
     rows
+}
+
+/// Returns a reason as a team reads it.
+fn in_words(reason: &str) -> String {
+    match reason.parse() {
+        Ok(ServingReason::BackendNotReady) => "a Service has no ready pod".into(),
+        Ok(ServingReason::ReturnFailed) => "the return has failed".into(),
+        Ok(ServingReason::CheckFailing) => "a check fails".into(),
+        Ok(ServingReason::GatewayAPIMissing) => "the Gateway API is missing".into(),
+        _ => {
+            let letters = reason.chars().flat_map(|it| it.is_uppercase().then_some(' ').into_iter().chain([it]));
+            letters.collect::<String>().trim_start().to_lowercase()
+        }
+    }
+}
+
+/// Returns the text of a wait. For a team, the source's own line already says why it does not serve.
+fn wait_text(wait: &WaitOverview) -> &str {
+    let is_repeated = wording::is_adopted() && wait.text.starts_with("waits until its source serves");
+    if is_repeated && wait.text.contains(": Stage ") { "waits until its source serves it" } else { &wait.text }
 }
 
 /// Returns the reason for which a stage does not serve as it should.
@@ -268,7 +290,7 @@ fn notes(chain: &Chain) -> Vec<String> {
             }
             for PromotionOverview { name, vector, state, waits, .. } in shown(flow) {
                 let command = waits.iter().find_map(command);
-                let waits: Vec<_> = waits.iter().map(|wait| wait.text.as_str()).collect();
+                let waits: Vec<_> = waits.iter().map(wait_text).collect();
                 let waits = if waits.is_empty() { format!("is {state}") } else { waits.join(", and ") };
                 // The wording of a pushed vector adds the subject of its commit.
                 let shown = if wording::is_adopted() { vector } else { version(vector, usual) };
@@ -409,7 +431,7 @@ mod tests {
         ])
         .await;
         assert_eq!(failed_returns(&overview), ["eu/dev: the return has failed; resume Flux"]);
-        assert_eq!(rows_of(&overview.chains[0])[0][SERVING], "2 or 1 (ReturnFailed)");
+        assert_eq!(rows_of(&overview.chains[0])[0][SERVING], "2 or 1 (the return has failed)");
         assert_eq!(notes(&overview.chains[0]), ["eu/dev: the return is incomplete: db stays"]);
     }
 

@@ -20,7 +20,9 @@ What one process needs because of its domains' `flags`, `switches`, `reaches`, `
     {{- range .switches }}{{ $arguments = append $arguments . }}{{ end }}
     {{- with .reaches }}{{ $_ := set $network "outgoing" (concat ($network.outgoing | default list) .) }}{{ end }}
     {{- if has "--check-services" (.switches | default list) }}
-      {{- with (first $).Values.domains.application.sharedNamespaces }}
+      {{- $shared := list }}
+      {{- range (first $).Values.domains }}{{ $shared = concat $shared (.sharedNamespaces | default list) }}{{ end }}
+      {{- with $shared }}
         {{- $named := dict "key" "kubernetes.io/metadata.name" "operator" "In" "values" . }}
         {{- $rule := dict "to" (list (dict "namespaceSelector" (dict "matchExpressions" (list $named)))) }}
         {{- $_ := set $network "outgoing" (append $network.outgoing $rule) }}

@@ -117,7 +117,7 @@ impl Setup {
                 return Err(Failure::Refused("nothing was changed".into()));
             }
             let changes = self.apply(&cluster, objects.iter().zip(&kinds), login, &lacking, &authority).await?;
-            self.report(&format!("{changes}; next: {}", first_commands(&objects)))?;
+            self.report(&format!("{changes}; next: {}", first_commands(&file.config, &objects)))?;
         }
         self.output.map_or(Ok(()), |format| format.print(&json!({"summary": lines, "applied": is_applied})))
     }
@@ -173,6 +173,13 @@ impl Setup {
             let written = written.map_err(|error| {
                 refusal(cluster, object, error, "those before it are applied; correct that, and run this again")
             })?;
+            if before.as_ref().is_some_and(|it| it.data["spec"]["source"] != written.data["spec"]["source"]) {
+                complain(format!(
+                    "warning: the flow {} has another source now; its waiting promotions came from the former one, so look at \
+                     them in `konfidence status`, and reject those that should not go on",
+                    object.name()
+                ));
+            }
             match before {
                 None => created += 1,
                 Some(before) if content(&before) != content(&written) => {
@@ -199,11 +206,17 @@ impl Setup {
 }
 
 /// Returns the commands with which the team releases to the project of these objects.
-fn first_commands(objects: &[Object]) -> String {
+fn first_commands(config: &Config, objects: &[Object]) -> String {
     let flows = objects.iter().filter(|object| object.json()["kind"] == "VectorPromotionConfig");
     let first = flows.map(|flow| &flow.json()["spec"]).find(|spec| spec["source"]["kind"] != "Stage");
     let own = first.filter(|spec| spec["source"]["name"] != TEMPLATE).and_then(|spec| spec["target"]["name"].as_str());
-    format!("`konfidence push{} --wait`", own.map(|stage| format!(" --stage {stage}")).unwrap_or_default())
+    let needy = config.stages.iter().find(|(_, stage)| !stage.from_ci.variables().is_empty());
+    let secrets = needy.map(|(name, _)| format!("`konfidence secrets --stage {name}` unless it has them, and "));
+    format!(
+        "{}`konfidence push{} --wait`",
+        secrets.unwrap_or_default(),
+        own.map(|stage| format!(" --stage {stage}")).unwrap_or_default()
+    )
 }
 
 /// Returns what an apply can change of an object.

@@ -40,6 +40,12 @@ pub(crate) async fn of_stages(cluster: &Cluster, overview: &Overview, origins: V
             waiting.chain(stage.vector.as_deref()).filter(|vector| *vector != active && origins.of(vector).is_some());
         let Some(vector) = coming.next() else { continue };
         let changes = origins.lines_for(&stored, vector);
+        if let [push] = &changes[..]
+            && push.starts_with("pushed")
+        {
+            lines.push(format!("{name}: {vector} is on its way, and was {push}"));
+            continue;
+        }
         lines.extend((!changes.is_empty()).then(|| format!("{name}: {vector} would bring")));
         lines.extend(changes.iter().map(|change| format!("  {change}")));
     }

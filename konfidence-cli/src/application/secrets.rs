@@ -135,8 +135,11 @@ impl Secrets {
         let namespace = content.namespace();
         let name = content.name();
         let refusal = |error: kube::Error, remedy: String| {
-            let is_forbidden = matches!(&error, kube::Error::Api(status) if status.code == 403);
-            let remedy = if is_forbidden { remedy } else { "correct that, or run `konfidence doctor`".into() };
+            let remedy = match &error {
+                kube::Error::Api(status) if status.code == 403 => remedy,
+                kube::Error::Api(status) if status.code == 404 => "have an admin run `konfidence setup` first".into(),
+                _ => "correct that, or run `konfidence doctor`".into(),
+            };
             cluster
                 .failure(error)
                 .within(|why| format!("Secret {name} in {namespace} cannot be stored ({why}): {remedy}"))

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::slice;
 
 use clap::{Args, ValueHint};
-use futures::future::{join_all, try_join_all};
+use futures::future::try_join_all;
 use konfidence_sdk::application::chart::{given, values};
 use konfidence_sdk::application::config::Stage;
 use konfidence_sdk::application::preflight::check_secrets_from_ci;
@@ -112,13 +111,22 @@ fn merged(values: Vec<Value>) -> Value {
 }
 
 /// Returns a stage whose chart prints large numbers as it does after Helm's own `--set`. A schema may insist on numbers.
-async fn spell_numbers(file: &ConfigFile, entry: &(String, Stage)) -> (String, Stage) {
-    if !given::has_large_numbers(&entry.1) {
-        return entry.clone();
+async fn spell_numbers(file: &ConfigFile, (name, stage): &(String, Stage)) -> Result<(String, Stage), Failure> {
+    let render = async |variant: &Stage| {
+        let mut file = file.clone();
+        file.config.stages.iter_mut().filter(|(other, _)| other == name).for_each(|it| it.1.clone_from(variant));
+        source::render_some(&file, &[(name.clone(), variant.clone())]).await.ok()?.pop()
+    };
+    let Some(probe) = given::with_distinct_numbers(stage) else { return Ok((name.clone(), stage.clone())) };
+    let (as_text, garbled) = given::with_numbers_as_text(stage, render(&probe).await.as_ref());
+    match (render(&as_text).await, garbled.first()) {
+        (Some(_), _) => Ok((name.clone(), as_text)),
+        (None, None) => Ok((name.clone(), stage.clone())),
+        (None, Some(number)) => Err(Failure::Usage(format!(
+            "stage {name}: the chart would print {number} with an exponent, and does not take it as text: put `| int64` after \
+             that value in its template"
+        ))),
     }
-    let as_numbers = source::render_some(file, slice::from_ref(entry)).await.unwrap_or_default();
-    let as_text = (entry.0.clone(), given::with_numbers_as_text(&entry.1, as_numbers.first()));
-    if source::render_some(file, slice::from_ref(&as_text)).await.is_ok() { as_text } else { entry.clone() }
 }
 
 impl ValueArgs {
@@ -151,7 +159,7 @@ impl ValueArgs {
         for ((_, stage), layers) in file.config.stages.iter_mut().zip(all) {
             given::give(stage, layers);
         }
-        file.config.stages = join_all(file.config.stages.iter().map(|entry| spell_numbers(&file, entry))).await;
+        file.config.stages = try_join_all(file.config.stages.iter().map(|entry| spell_numbers(&file, entry))).await?;
         Ok(file)
     }
 

@@ -60,10 +60,11 @@ fn d220_a_large_number_is_printed_as_after_helms_own_option() {
         containers: [{name: web, image: 'web:{{ .Values.tag }}'}]";
     let config = chart_with("{dev: {}}");
     let Some(work) = Work::with(&[CHART, ("app/templates/a.yaml", pod), ("konfidence.yaml", &config)]) else { return };
-    let rendered = work.sh(
-        "sed -i s/REGISTRY/localhost/ konfidence.yaml; konfidence render --set tag=1234567,user.runAsUser=1000680000",
-    );
-    assert_has(&rendered.ok(), &["web:1234567", "runAsUser: 1000680000"]);
+    let rendered = work
+        .sh("sed -i s/REGISTRY/localhost/ konfidence.yaml; konfidence render --set tag=1234567,user.runAsUser=1234567");
+    assert_has(&rendered.ok(), &["web:1234567", "runAsUser: 1234567"]);
+    work.write("app/values.schema.json", r#"{"properties": {"tag": {"type": "integer"}}}"#);
+    assert_refused(&work.sh("konfidence render --set tag=1234567"), &["1234567 with an exponent", "| int64"]);
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn d97_a_failed_return_is_the_first_line() {
     eventually("the return has failed", || work.sh(STATUS).ok().starts_with("dev/dev: the return to"));
     let status = work.sh(STATUS).ok();
     assert_has(status.lines().next().unwrap(), &["and 2.0.0 answers", "resume kustomization konfidence"]);
-    assert_has(&status, &["   2.0.0 (ReturnFailed)"]);
+    assert_has(&status, &["   2.0.0 (the return has failed)"]);
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! The values of a command line, and those that a CI job has filled in so far (D220, D221, D225).
 
+use std::collections::BTreeSet;
+
 use konfidence_sdk_core::internal::first_of;
 use serde_json::{Map, Value, json};
 
@@ -41,28 +43,37 @@ fn large_numbers(stage: &mut Stage) -> Vec<&mut Value> {
     stage.given.values_mut().flat_map(visit).collect()
 }
 
-/// Returns whether [`with_numbers_as_text`] may change `stage`.
+/// Returns `stage` with large numbers that all differ, so that a rendering shows each by itself, or `None` if it has none.
 #[doc(hidden)]
-pub fn has_large_numbers(stage: &Stage) -> bool {
-    !large_numbers(&mut stage.clone()).is_empty()
+pub fn with_distinct_numbers(stage: &Stage) -> Option<Stage> {
+    let mut stage = stage.clone();
+    let mut taken = BTreeSet::new();
+    for number in large_numbers(&mut stage) {
+        *number = (number.as_i64()?..i64::MAX).find(|it| taken.insert(*it))?.into();
+    }
+    (!taken.is_empty()).then_some(stage)
 }
 
-/// Returns `stage` with text in place of each large number that its `rendering` does not spell out, if it has one (D220).
+/// Returns `stage` with text in place of each large number that the `rendering` of its [distinct numbers](with_distinct_numbers)
+/// does not spell out, and the numbers that it prints with an exponent (D220).
 ///
 /// Flux hands values to Helm as a file does, so `--set image.tag=1234567` would give the tag `1.234567e+06`.
 #[doc(hidden)]
-pub fn with_numbers_as_text(stage: &Stage, rendering: Option<&RenderedStage>) -> Stage {
+pub fn with_numbers_as_text(stage: &Stage, rendering: Option<&RenderedStage>) -> (Stage, Vec<String>) {
     let objects = rendering.iter().flat_map(|it| &it.objects);
     let printed: String = objects.map(|object| object.json().to_string()).collect();
-    let mut stage = stage.clone();
-    for number in large_numbers(&mut stage) {
-        let (digits, scientific) = (number.to_string(), format!("{:e}", number.as_f64().unwrap_or_default()));
+    let mut probed = with_distinct_numbers(stage).unwrap_or_default();
+    let (mut stage, mut garbled) = (stage.clone(), Vec::new());
+    for (number, probe) in large_numbers(&mut stage).into_iter().zip(large_numbers(&mut probed)) {
+        let scientific = format!("{:e}", probe.as_f64().unwrap_or_default());
         let (mantissa, exponent) = scientific.split_once('e').unwrap_or_default();
-        if printed.contains(&format!("{mantissa}e+{exponent:0>2}")) || !printed.contains(&digits) {
-            *number = digits.into();
+        let is_garbled = printed.contains(&format!("{mantissa}e+{exponent:0>2}"));
+        garbled.extend(is_garbled.then(|| number.to_string()));
+        if is_garbled || !printed.contains(&probe.to_string()) {
+            *number = number.to_string().into();
         }
     }
-    stage
+    (stage, garbled)
 }
 
 /// One text or number among values.
