@@ -15,7 +15,7 @@ use crate::format::{complain, quote};
 /// Time between two lists of the pods.
 const PACE: SignedDuration = SignedDuration::from_secs(1);
 /// Maximum number of lines and of bytes that are shown of one container.
-const MAX_LINES: i64 = 15;
+const MAX_LINES: i64 = 30;
 const MAX_BYTES: i64 = 8192;
 
 /// The pods of one stage while a vector is on its way there.
@@ -85,7 +85,7 @@ impl<'a> Crashes<'a> {
                     key.0
                 ));
                 // The bar keeps a CI system from taking a line for a command.
-                log.lines().for_each(|line| quote(format!("  | {line}")));
+                log.lines().for_each(|line| quote(format!("  | {}", line.replace('\t', "    "))));
                 self.shown.insert(key);
             }
         }

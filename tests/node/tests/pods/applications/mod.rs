@@ -112,7 +112,7 @@ fn adopt_and_release(sample: &Sample) {
     sample.release(2, "").unwrap();
     sample.until_it_serves(2);
     let output = fails(3, "sed -i 's/insert into/insert in/' migration.yaml", "db-migrate");
-    if let Some((_, command)) = output.split_once("; see `").filter(|_| !sample.is_chart) {
+    if let Some((_, command)) = output.split_once(" see `").filter(|_| !sample.is_chart) {
         assert!(run(command.split('`').next().unwrap()).contains("syntax error"));
     }
     let crash = "sed -i 's/httpd, -f/httpd, --crash/' web.yaml; echo 'timeout: 40s' >>$top/konfidence.yaml";

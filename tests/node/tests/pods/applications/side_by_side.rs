@@ -225,7 +225,7 @@ fn there_and_back(sample: &Sample) {
     )));
     push(sample, 3, SPLIT, "--wait");
     until_there_are(sample, 0, "serviceaccounts,services --field-selector metadata.name=reviews");
-    until_there_are(sample, 2, "deployments -l konfidence.cloud/copy");
+    until_there_are(sample, 2, "deployments -l konfidence.cloud/copy,konfidence.cloud/copy!=in-place");
     assert_answered(&requests, &[2, 3]);
     run(&format!("konfidence rollback stage/dev -n {name} --reason slow --wait"));
     assert_answered(&requests, &[2, 3]);

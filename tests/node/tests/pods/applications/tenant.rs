@@ -6,8 +6,12 @@ use crate::shell::{attempt, run, until};
 /// Objects that name another namespace, another account and a kubeconfig.
 const GREEDY: [&str; 2] = [
     "{apiVersion: v1, kind: ConfigMap, metadata: {name: gained, namespace: kube-system}}",
-    "{apiVersion: kustomize.toolkit.fluxcd.io/v1, kind: Kustomization, metadata: {name: gained}, spec: {interval: 1m, prune: false, \
-     serviceAccountName: default, kubeConfig: {secretRef: {name: admin}}, sourceRef: {kind: OCIRepository, name: any}}}",
+    // As a line of a layer, which is JSON.
+    concat!(
+        r#"{"apiVersion": "kustomize.toolkit.fluxcd.io/v1", "kind": "Kustomization", "metadata": {"name": "gained"}, "#,
+        r#""spec": {"interval": "1m", "prune": false, "serviceAccountName": "default", "#,
+        r#""kubeConfig": {"secretRef": {"name": "admin"}}, "sourceRef": {"kind": "OCIRepository", "name": "any"}}}"#
+    ),
 ];
 
 /// The `files` of a chart.
