@@ -106,8 +106,8 @@ fn adopt() {
         ! stop=$(release 1 2>&1); echo "$stop"; accept dev "$stop""#,
         "shared, and left as it is: default",
     );
-    assert!(shop.contains("of the Helm release shop: Deployment shop, Service shop;"), "{shop}");
-    assert!(wiki.contains("as after `kubectl apply`: Deployment wiki, Service wiki;"), "{wiki}");
+    assert!(shop.contains("of the Helm release shop: Deployment shop, Service shop\n"), "{shop}");
+    assert!(wiki.contains("as after `kubectl apply`: Deployment wiki, Service wiki\n"), "{wiki}");
     until(&format!("curl -sf -H 'Host: shop.example' node:{PORT}"), "shop 1");
     run("konfidence install --yes --set 'domains.application.sharedNamespaces={default}'
         kubectl apply -f - <<<'---
@@ -123,7 +123,7 @@ fn abort_and_roll_back() {
     );
     let [shop, wiki] = both(&abort, "it crashes");
     assert!(!shop.contains("wiki") && !wiki.contains("shop"), "each sees only its own pods: {shop}\n{wiki}");
-    both(&format!("release 4 {GROWN} {WITH_EXTRA}; kf rollback stage/dev --reason slow --wait"), "vector:2");
+    both(&format!("release 4 {GROWN} {WITH_EXTRA}; kf rollback stage/dev --reason slow --wait"), "back to vector 2");
     until_both_answer(2);
 }
 
