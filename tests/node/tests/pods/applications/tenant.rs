@@ -84,6 +84,9 @@ fn a_folder_gains_nothing_by_an_object_of_flux() {
         oras push $at/vector:2.0.0 --artifact-type $type.vector.v1+json vector.json:$type.vector.v1+json
         konfidence publish application 2.0.0 -n visitor"#
     ));
-    until("konfidence explain stage/dev -n visitor-dev", "visitor-dev:konfidence-deployer");
+    until(
+        "konfidence explain stage/dev -n visitor-dev",
+        "gained needs a right that the account konfidence-deployer lacks",
+    );
     finish("visitor");
 }
