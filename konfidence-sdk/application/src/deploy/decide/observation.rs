@@ -118,10 +118,12 @@ fn missing_backend(pass: &Pass<'_>, installed: &Installed) -> Option<ObjectName>
         let unwatched = title.strip_prefix("Deployment ").filter(|name| !pass.view.pods.contains_key(*name));
         unwatched.map(|name| ObjectName::new(DEPLOYMENTS, name)).filter(|name| pass.live_object(name).is_none())
     };
-    let mut backends = installed.backends.iter().filter(|_| !installed.adjustments.is_split && pass.has_access());
+    let mut backends = installed.backends.iter().filter(|_| !installed.adjustments.is_split);
     backends.find_map(|(service, titles)| {
         let gone: Vec<_> = titles.iter().map(is_gone).collect::<Option<_>>()?;
-        gone.into_iter().next().filter(|_| pass.live_object(&ObjectName::new(SERVICES, service)).is_some())
+        gone.into_iter()
+            .next()
+            .filter(|_| pass.has_access() && pass.live_object(&ObjectName::new(SERVICES, service)).is_some())
     })
 }
 
