@@ -240,10 +240,12 @@ fn in_words(reason: &str) -> String {
     }
 }
 
-/// Returns the text of a wait. For a team, the source's own line already says why it does not serve.
-fn wait_text(wait: &WaitOverview) -> &str {
-    let is_repeated = wording::is_adopted() && wait.text.starts_with("waits until its source serves");
-    if is_repeated && wait.text.contains(": Stage ") { "waits until its source serves it" } else { &wait.text }
+/// Returns the text of a wait in `flow`. If the source is an application that is not ready, its own line says why.
+fn wait_text<'a>(chain: &Chain, flow: &FlowOverview, wait: &'a WaitOverview) -> &'a str {
+    let source = chain.stages.iter().find(|stage| stage_name(stage) == name(&flow.source));
+    let serving = source.and_then(|stage| stage.serving.as_ref());
+    let is_explained = serving.is_some_and(|it| it.has_application && unmet(it, condition_type::READY).is_some());
+    if is_explained && wait.reason == "SourceNotActive" { "waits until its source serves it" } else { &wait.text }
 }
 
 /// Returns the reason for which a stage does not serve as it should.
@@ -290,7 +292,7 @@ fn notes(chain: &Chain) -> Vec<String> {
             }
             for PromotionOverview { name, vector, state, waits, .. } in shown(flow) {
                 let command = waits.iter().find_map(command);
-                let waits: Vec<_> = waits.iter().map(wait_text).collect();
+                let waits: Vec<_> = waits.iter().map(|wait| wait_text(chain, flow, wait)).collect();
                 let waits = if waits.is_empty() { format!("is {state}") } else { waits.join(", and ") };
                 // The wording of a pushed vector adds the subject of its commit.
                 let shown = if wording::is_adopted() { vector } else { version(vector, usual) };

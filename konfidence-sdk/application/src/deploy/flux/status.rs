@@ -12,7 +12,6 @@ use konfidence_types::label::MANAGED_BY;
 use serde_json::Value;
 
 use super::{Role, Wanted};
-use crate::config::CI_VALUES;
 use crate::deploy::progress::Progress;
 
 /// `HASH@GENERATION` of our last write. A server may add or drop fields, so the spec alone cannot show that it is ours.
@@ -149,8 +148,10 @@ impl Slot {
                 Progress::Failed(says(&cause.map_or(why, |cause| format!("has failed: {}", quote(cause)))))
             }
             Readiness::Failing(why) if is_at_digest && has_failed_for_good => Progress::Failed(says(&why)),
-            Readiness::Failing(why) if why.contains("ValuesError") && why.contains(CI_VALUES) => {
-                Progress::Retrying(says(&format!("{why}; store the stage's secrets with `konfidence secrets`")))
+            Readiness::Failing(why) if condition(READY).is_some_and(|ready| ready.reason == "ValuesError") => {
+                Progress::Retrying(says(&format!(
+                    "{why}; create that Secret, or for `fromCi` run `konfidence secrets`"
+                )))
             }
             Readiness::Failing(why) | Readiness::Stalled(why) => Progress::Retrying(says(&why)),
             Readiness::Pending(why) | Readiness::Unreported(why) => Progress::Working(says(&why)),
