@@ -48,7 +48,7 @@ fn d97_a_rollback_whose_check_fails_ends_its_wait_with_an_error() {
 
     let rollback = work.sh("konfidence rollback stage/dev -n shop --as anna -m bad --wait=2m");
     assert_eq!(rollback.code, Some(6), "{}", rollback.stderr);
-    assert_has(&rollback.stderr, &["vector:1.0.0 has failed", "does not pass the check up: /up answered 404"]);
+    assert_has(&rollback.stderr, &["the return to 1.0.0 has failed", "does not pass the check up: /up answered 404"]);
 }
 
 #[test]
