@@ -79,13 +79,11 @@ impl Explain {
         if explanation.topic == "config" {
             hints::no_controller(&cluster).await.into_iter().for_each(complain);
         }
-        match self.output {
-            Some(format) => format.print(&explanation),
-            None => {
-                wording::adopt(&cluster).await;
-                say_lines(&explanation.to_string())
-            }
+        if let Some(format) = self.output {
+            return format.print(&explanation);
         }
+        wording::adopt(&cluster).await;
+        say_lines(&explanation.to_string())
     }
 }
 

@@ -45,8 +45,8 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let (ended, unended): (Vec<_>, Vec<_>) =
         promotions.into_iter().partition(|it| Phase::of_promotion(it).is_terminal());
     let (mut live, differences) = (Vec::new(), Differences::of(call).await?);
-    let (mut gates, wording) = (target_gates(call, &flow).await?, origins::wording(call).await?);
-    origins::reword(wording.as_ref(), &mut explanation, gates.as_mut());
+    let mut gates = target_gates(call, &flow).await?;
+    let wording = origins::reword(call, &mut explanation, gates.as_mut()).await?;
     for promotion in unended {
         let (name, is) = (promotion.name_any(), |other: &Arc<VectorPromotion>| Arc::ptr_eq(other, promotion));
         let (waits, is_candidate) = (flow.waiting().any(is), flow.summary.candidates.iter().any(is));

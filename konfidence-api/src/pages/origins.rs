@@ -25,10 +25,17 @@ pub(super) async fn wording(call: &Call) -> Answer<Option<Wording>> {
 }
 
 /// Has the messages of a page name vectors and commands as the team does (D172, D173).
-pub(super) fn reword(wording: Option<&Wording>, explanation: &mut Fact, gates: Option<&mut StageGates>) {
-    let Some(wording) = wording else { return };
-    wording.reword(explanation);
-    let Some(StageGates { rollout, promotions, holding_traffic, .. }) = gates else { return };
+pub(super) async fn reword(call: &Call, fact: &mut Fact, gates: Option<&mut StageGates>) -> Answer<Option<Wording>> {
+    let Some(wording) = wording(call).await? else { return Ok(None) };
+    wording.reword(fact);
+    if let Some(gates) = gates {
+        reword_gates(&wording, gates);
+    }
+    Ok(Some(wording))
+}
+
+fn reword_gates(wording: &Wording, gates: &mut StageGates) {
+    let StageGates { rollout, promotions, holding_traffic, .. } = gates;
     let of_rollout = rollout.iter_mut().flat_map(|rollout| [&mut rollout.failure, &mut rollout.waits_for]).flatten();
     let closed = promotions.iter_mut().flat_map(|promotion| &mut promotion.gates).chain(holding_traffic);
     for text in of_rollout.chain(closed.map(|gate| &mut gate.message)) {

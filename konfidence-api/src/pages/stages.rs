@@ -84,8 +84,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let mut explanation = call.explain(&*stage).await;
     let flows = flows_at(call, &SourceRef::stage(&*call.part, &*call.name)).await?;
     let mut gates = read::gates(call, &call.project, &call.part, &stage).await?;
-    let wording = origins::wording(call).await?;
-    origins::reword(wording.as_ref(), &mut explanation, gates.as_mut());
+    let wording = origins::reword(call, &mut explanation, gates.as_mut()).await?;
     let may_read = call.may_list::<VectorPromotion>(&call.project).await?;
     let serving = Some(read::serving_vector(&stage)).filter(|vector| may_read && !vector.is_empty());
     let dialog = Box::pin(stage_dialogs::dialog(call, &stage, gates.as_ref())).await?;
@@ -98,9 +97,8 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     };
     let (status, now, wanted) = (stage.status.clone().unwrap_or_default(), call.now(), &*stage.spec.vector);
     let active = status.active.as_ref().map(|active| &*active.vector);
-    let earlier = status.vector_history.iter().map(String::as_str);
-    let marks =
-        Marks::new([wanted].into_iter().chain(active).chain(stage.answering()).chain(earlier)).with(wording.as_ref());
+    let others = stage.answering().into_iter().chain(status.vector_history.iter().map(String::as_str));
+    let marks = Marks::new([wanted].into_iter().chain(active).chain(others)).with(wording.as_ref());
     let (failures, reports): (Vec<_>, Vec<_>) = ["return", "active", "impact", "remarks"]
         .into_iter()
         .flat_map(|topic| explanation.about(topic))
