@@ -40,9 +40,7 @@ pub(crate) async fn of_stages(cluster: &Cluster, overview: &Overview, origins: V
             waiting.chain(stage.vector.as_deref()).filter(|vector| *vector != active && origins.of(vector).is_some());
         let Some(vector) = coming.next() else { continue };
         let changes = origins.lines_for(&stored, vector);
-        if let [push] = &changes[..]
-            && push.starts_with("pushed")
-        {
+        if let Some(push) = origins.provenance(vector, active).filter(|push| changes == [push.to_string()]) {
             lines.push(format!("{name}: {vector} is on its way, and was {push}"));
             continue;
         }
