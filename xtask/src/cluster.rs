@@ -20,7 +20,7 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Start the node with a registry, the Gateway API, Traefik, Flux, and an image of the work tree's controllers
+    /// Start the node with a registry, the Gateway API, Traefik, Flux, and an image of the work tree's controllers and console
     Up {
         /// Start only the node and its registry
         #[arg(long)]
@@ -46,12 +46,13 @@ pub(crate) fn run(root: &Path, Arguments { directory, task }: &Arguments) -> Tas
     match task {
         Task::Up { bare } => {
             if !bare {
-                program::succeed(program::build(root).args(["--bin=konfidence", "--bin=konfidence-controllers"]))?;
+                let programs = ["--bin=konfidence", "--bin=konfidence-controllers", "--bin=konfidence-api"];
+                program::succeed(program::build(root).args(programs))?;
             }
             let node = Node::up(directory, Lifetime::Detached)?;
             if !bare {
                 let stays = |error| format!("{error}\nthe node runs until `cargo xtask cluster down`");
-                node.equip(&program::built("")?).map_err(|error| TaskError::new(stays(error)))?;
+                node.equip(&program::built("")?, &["konfidence-api"]).map_err(|error| TaskError::new(stays(error)))?;
             }
             println!("ready; continue with `cargo xtask cluster shell`. The logs are in {}/log", directory.display());
         }

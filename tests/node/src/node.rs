@@ -104,12 +104,13 @@ impl Node {
         nsenter
     }
 
-    /// Installs the Gateway API, Traefik and Flux, and pushes busybox and an image of the Konfidence programs in `built`.
+    /// Installs the Gateway API, Traefik and Flux, and pushes busybox and an image of the controllers in `built`. The image
+    /// also gets the `further` programs of that folder, each of which makes the start of a pod slower.
     ///
     /// # Errors
     /// If one of them does not become ready.
-    pub fn equip(&self, built: &Path) -> Result<(), Error> {
-        run(self.command("node-equip").arg(built)).map(drop)
+    pub fn equip(&self, built: &Path, further: &[&str]) -> Result<(), Error> {
+        run(self.command("node-equip").arg(built).args(further.iter().map(|program| built.join(program)))).map(drop)
     }
 
     /// Returns the ids of all processes of the machine that run as one of a node's users.

@@ -149,7 +149,7 @@ fn on_a_node(filters: &[&str]) {
     let (folder, before, other_nodes) = (node_folder(), settings_of_the_machine(), Node::processes());
     let node = Node::up(&folder, Lifetime::Supervised).unwrap();
     let this = env::current_exe().unwrap();
-    node.equip(this.ancestors().nth(2).unwrap()).unwrap();
+    node.equip(this.ancestors().nth(2).unwrap(), &[]).unwrap();
     for filter in filters {
         let mut tests = node.command(&this);
         let output =
