@@ -4,6 +4,8 @@
 {{- range . }}
   {{- $verbs := list }}
   {{- range .verbs }}{{ if has . (list "get" "list" "watch") }}{{ $verbs = append $verbs . }}{{ end }}{{ end }}
+  {{- /* The API gets single objects of the kinds that only a controller caches. A list reveals them anyway. */}}
+  {{- if and (has "list" $verbs) (not (has "get" $verbs)) }}{{ $verbs = prepend $verbs "get" }}{{ end }}
   {{- if and $verbs (not (regexMatch "/|^secrets$" (first .resources))) }}
     {{- $rules = append $rules (merge (dict "verbs" $verbs) .) }}
   {{- end }}
