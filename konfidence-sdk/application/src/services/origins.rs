@@ -274,6 +274,8 @@ impl fmt::Display for Provenance {
 impl fmt::Display for ImageChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let warning = if self.was_rolled_back { ", which this stage has rolled back from" } else { "" };
-        write!(f, "image {}: {}{warning}, {}", self.name, shown(&self.image), self.provenance)
+        // An image that has no shorter name is named by its reference.
+        let name = if self.name == self.image { String::new() } else { format!("{}: ", self.name) };
+        write!(f, "image {name}{}{warning}, {}", shown(&self.image), self.provenance)
     }
 }

@@ -20,8 +20,22 @@ pub fn cause(status: &Value) -> Option<String> {
                     Some(format!("fails: its container {name} has ended with the exit code {code} ({reason})"))
                 }
                 (_, None | Some("ContainerCreating" | "PodInitializing")) => None,
-                _ => Some(format!("cannot start its container {name} ({})", said(waiting))),
+                (_, Some(reason)) => {
+                    let cause = failed_pull(container, reason).unwrap_or_else(|| said(waiting));
+                    Some(format!("cannot start its container {name} ({cause})"))
+                }
             }
         },
     )
+}
+
+/// Returns the image that cannot be pulled, and the cause. Each layer of the kubelet's message repeats the image, and the
+/// cause follows the last mention.
+fn failed_pull(container: &Value, reason: &str) -> Option<String> {
+    let image = container["image"].as_str().filter(|image| !image.is_empty())?;
+    let (_, cause) = container["state"]["waiting"]["message"].as_str()?.rsplit_once(image)?;
+    let cause = cause.strip_prefix('"').unwrap_or(cause);
+    // Otherwise the name is a part of a longer word.
+    let is_whole = cause.is_empty() || cause.starts_with(": ");
+    (is_whole && matches!(reason, "ErrImagePull" | "ImagePullBackOff")).then(|| format!("{reason}: {image}{cause}"))
 }

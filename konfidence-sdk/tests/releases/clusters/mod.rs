@@ -203,6 +203,11 @@ fn l25_the_hub_learns_why_a_pod_does_not_run() {
             "(ErrImagePull: denied)",
         ),
         (
+            r#"containerStatuses: [{name: a, image: 'web:2', state: {waiting: {reason: ImagePullBackOff,
+                message: 'Back-off pulling image "web:2": failed to resolve reference "r.example/web:2": no login'}}}]"#,
+            "(ImagePullBackOff: web:2: no login)",
+        ),
+        (
             "containerStatuses: [{name: a, lastState: {terminated: {exitCode: 137, reason: OOMKilled}}}]",
             "exit code 137 (OOMKilled)",
         ),
