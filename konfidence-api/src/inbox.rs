@@ -12,7 +12,7 @@ use konfidence_sdk::{ResourceExt, Timestamp};
 
 use crate::act::{Action, Operation};
 use crate::problem::Answer;
-use crate::read::{Area, Board, Call, Flow, Standing, count, encode, gates, pipelines, visible, voter};
+use crate::read::{Area, Board, Call, Flow, Standing, count, encode, gates, pipelines, stage_title, visible, voter};
 
 pub(crate) enum Decision {
     /// A candidate that waits for approval.
@@ -50,7 +50,7 @@ impl Decision {
     pub(crate) fn waits_for(&self) -> String {
         match self {
             Self::Promotion(_, promotion) => {
-                format!("approval for {} in {}", promotion.spec.target.name, promotion.spec.target.landscape)
+                format!("approval for {}", stage_title(&promotion.spec.target.landscape, &promotion.spec.target.name))
             }
             Self::Open(open) => open.waits_for.clone(),
             Self::Step(_, step, _) => format!("approval of step {step} of its rollout"),

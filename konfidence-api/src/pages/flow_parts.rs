@@ -50,6 +50,7 @@ pub(super) fn urgency(flow: &Flow) -> usize {
 pub(super) fn state(flow: &Flow) -> (Look, &'static str) {
     let (_, name, look) = FILTERS[urgency(flow)];
     let word = match flow.summary.state {
+        _ if failed_stage(flow).is_some_and(|end| end == flow.config.spec.source) => "Source failed",
         _ if flow.standing == Standing::Failed => "Stage failed",
         FlowState::NotReady => "Not ready",
         FlowState::Ready => "Starting",

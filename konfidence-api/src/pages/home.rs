@@ -1,15 +1,19 @@
 //! The pages that span all projects: "Needs you" and the search (W74, W77).
 
+use std::collections::btree_map::{BTreeMap, Entry};
+
 use konfidence_sdk::ResourceExt;
+use konfidence_sdk::project::pushes::Wording;
 use maud::{Markup, html};
 
-use super::Page;
 use super::icons::icon;
+use super::links::end_name;
 use super::parts::{BLOCKED, FAILED, Look, card, empty, heading, paged};
-use super::text::{Marks, plural, sentence, since};
+use super::text::{Marks, plural, since};
+use super::{Page, origins};
 use crate::inbox::{self, Decision};
 use crate::problem::Answer;
-use crate::read::{self, Call, Failure, Hit};
+use crate::read::{self, Call, Failure, Hit, Standing};
 
 /// Maximum number of failures that are listed.
 const MAX_FAILURES: usize = 50;
@@ -20,16 +24,24 @@ pub(super) async fn inbox(call: &Call) -> Answer<Page> {
     decisions.sort_by_cached_key(Decision::order);
     let (shown, pager) = paged(call, &decisions);
     let failures = read::failures(call, &projects).await?;
+    let listed = &failures[..failures.len().min(MAX_FAILURES)];
+    let mut wordings = BTreeMap::new();
+    for project in listed.iter().map(|it| &*it.project).chain(shown.iter().map(|it| it.subject().1)) {
+        if let Entry::Vacant(entry) = wordings.entry(project) {
+            entry.insert(if project.is_empty() { None } else { origins::wording_of(call, project).await? });
+        }
+    }
+    let wording = |project: &str| wordings.get(project)?.as_ref();
     let main = html! {
         (heading("Needs you", "What has failed and what you can decide now, in all projects."))
         @if !failures.is_empty() {
             (card("Failed", &failures.len().to_string(), &html! {
-                ol.items { @for failure in failures.iter().take(MAX_FAILURES) { (failed(failure)) } }
+                ol.items { @for failure in listed { (failed(failure, wording(&failure.project))) } }
             }))
         }
         section.card aria-label="Decisions" {
             @if !shown.is_empty() {
-                ol.items { @for decision in shown { (item(call, decision)) } }
+                ol.items { @for decision in shown { (item(call, decision, wording(decision.subject().1))) } }
             } @else if let Some(project) = projects.first() {
                 (empty("done", if failures.is_empty() { "Nothing waits for you." } else { "No decision waits for you." }, &html! {
                     p { "Approvals that you may give appear here as soon as they are needed." }
@@ -49,26 +61,36 @@ pub(super) async fn inbox(call: &Call) -> Answer<Page> {
     Ok(Page::list("Needs you", main))
 }
 
-fn failed(failure: &Failure) -> Markup {
+fn failed(failure: &Failure, wording: Option<&Wording>) -> Markup {
     html! { li.item data-key=(failure.page) {
         (FAILED.shape())
         div {
             div.row.wrap { b { (failure.name) } span.tag { (failure.noun) } span.tag { (failure.project) } }
-            p { (sentence(&failure.message)) }
+            p { (origins::message(wording, &failure.message)) }
         }
         a.button href=(failure.page) { "Open" span.unseen { " " (failure.name) } }
     } }
 }
 
-fn item(call: &Call, decision: &Decision) -> Markup {
+/// Returns the source of a promotion if its vector has failed there, which an approver should know before the review.
+fn failed_source(decision: &Decision) -> Option<String> {
+    let Decision::Promotion(flow, promotion) = decision else { return None };
+    let [source, _] = flow.ends();
+    let stage = flow.stage(&source).filter(|stage| stage.spec.vector == promotion.spec.vector)?;
+    let (standing, word) = read::standing(stage);
+    (standing == Standing::Failed).then(|| format!("{}: {word}", end_name(&source)))
+}
+
+fn item(call: &Call, decision: &Decision, wording: Option<&Wording>) -> Markup {
     let (kind, project, name) = decision.subject();
     let what = match decision {
         Decision::Promotion(flow, promotion) => html! {
             b { (flow.name) " #" (promotion.spec.sequence) }
-            (Marks::new(flow.summary.source_vector.as_deref()).vector(&promotion.spec.vector))
+            (Marks::new(flow.summary.source_vector.as_deref()).with(wording).vector(&promotion.spec.vector))
+            @if let Some(failure) = failed_source(decision) { (FAILED.badge(&failure)) }
         },
         Decision::Open(open) => html! { b { (open.order) } (super::gates::revision_of(open)) },
-        Decision::Step(stage, ..) => html! { b { (stage.name) " in " (stage.landscape) } },
+        Decision::Step(stage, ..) => html! { b { (read::stage_title(&stage.landscape, &stage.name)) } },
         Decision::Group(run, _) => html! { b { (run.name_any()) } },
     };
     html! { li.item data-key={ (kind) (project) "/" (name) } {

@@ -5,11 +5,10 @@ use maud::{Markup, html};
 
 use super::parts::link;
 use super::text::Marks;
-use crate::read::{Call, encode};
+use crate::read::{Call, encode, stage_title};
 
 pub(super) fn end_name(end: &SourceRef) -> String {
-    let landscape = end.landscape.as_ref().filter(|landscape| **landscape != end.name);
-    landscape.map_or_else(|| end.name.clone(), |landscape| format!("{} in {landscape}", end.name))
+    stage_title(end.landscape.as_ref().unwrap_or(&end.name), &end.name)
 }
 
 pub(super) fn end_link(project: &str, end: &SourceRef) -> String {

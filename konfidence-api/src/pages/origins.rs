@@ -11,17 +11,28 @@ use konfidence_sdk::types::pushes::{Origin, PushedTemplate};
 use konfidence_sdk::types::{Stage, VectorTemplate};
 use maud::{Markup, html};
 
+use super::text::sentence;
 use crate::problem::Answer;
 use crate::read::{Area, Call};
 
 /// Returns the origins of the project, if the user may read its templates.
 pub(super) async fn read(call: &Call) -> Answer<Origins> {
-    stored(call).await.map(Origins::new)
+    stored(call, &call.project).await.map(Origins::new)
 }
 
 /// Returns how the messages about the project are shown, if it has had a push.
 pub(super) async fn wording(call: &Call) -> Answer<Option<Wording>> {
-    Ok(Wording::of(&call.project, &stored(call).await?))
+    wording_of(call, &call.project).await
+}
+
+/// Like [`wording`], for a page that spans projects.
+pub(super) async fn wording_of(call: &Call, project: &str) -> Answer<Option<Wording>> {
+    Ok(Wording::of(project, &stored(call, project).await?))
+}
+
+/// Shows a stored message as a sentence, in the team's terms.
+pub(super) fn message(wording: Option<&Wording>, text: &str) -> Markup {
+    wording.map_or_else(|| sentence(text), |wording| sentence(&wording.text(text)))
 }
 
 /// Has the messages of a page name vectors and commands as the team does (D172, D173).
@@ -43,11 +54,11 @@ fn reword_gates(wording: &Wording, gates: &mut StageGates) {
     }
 }
 
-async fn stored(call: &Call) -> Answer<Vec<Origin>> {
-    if !call.service.serves(Area::Promotion) || !call.may_list::<VectorTemplate>(&call.project).await? {
+async fn stored(call: &Call, project: &str) -> Answer<Vec<Origin>> {
+    if !call.service.serves(Area::Promotion) || !call.may_list::<VectorTemplate>(project).await? {
         return Ok(Vec::new());
     }
-    let templates = call.service.store.list(&Query::<PushedTemplate>::within(&*call.project)).await?.items;
+    let templates = call.service.store.list(&Query::<PushedTemplate>::within(project)).await?.items;
     let of_pushes = templates.iter().filter(|template| is_template_of_pushes(&template.name_any()));
     Ok(of_pushes.flat_map(|template| template.status.clone().unwrap_or_default().origins).collect())
 }

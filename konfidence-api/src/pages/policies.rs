@@ -58,7 +58,7 @@ pub(super) fn banner(gates: &StageGates) -> Markup {
         div.callout.blocked role="status" data-key={ "banner " (stage) (gate.policy) (gate.name) } {
             (BLOCKED.shape())
             div {
-                div.lead { (stage.name) " in " (stage.landscape) (if gate.reason == "Frozen" { " is frozen." } else { " is closed." }) }
+                div.lead { (crate::read::stage_title(&stage.landscape, &stage.name)) (if gate.reason == "Frozen" { " is frozen." } else { " is closed." }) }
                 div {
                     (sentence(&gate.message))
                     @if let Some(target) = gate.frozen_target(stage) {

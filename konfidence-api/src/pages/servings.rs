@@ -77,7 +77,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         @if call.parameter("tab") == "history" {
             @let marks = marks(&all, order.map_or("", |order| &order.product_ref.name));
             (card("Deployments", "newest first", &history(&call.project, entries, &marks)))
-            @if let Some(lasting) = &lasting { (super::timeline::show(call, lasting, &Origins::default())) }
+            @if let Some(lasting) = &lasting { (super::timeline::show(call, lasting, &Origins::default(), None)) }
         } @else {
             (facts::callout(&facts::about(&explanation, &["order", "deployed"]), call.now()))
             (next)

@@ -38,7 +38,7 @@ async fn asking(
     fixed: Value,
     body: Markup,
 ) -> Answer<Dialog> {
-    let dialog = Dialog::new(format!("{label} {} in {}", call.name, call.part), lead).body(body);
+    let dialog = Dialog::new(format!("{label} {}", crate::read::stage_title(&call.part, &call.name)), lead).body(body);
     Ok(dialog.sending(call, label, &action(call, operation), Some(digest(fixed.to_string()))).await?.fixed(fixed))
 }
 

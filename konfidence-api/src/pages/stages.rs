@@ -3,6 +3,7 @@
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::application::services::Origins;
 use konfidence_sdk::kernel::FactState;
+use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::types::history::StageHistory;
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion};
 use maud::{Markup, html};
@@ -20,12 +21,12 @@ use crate::read::{self, Area, Call};
 pub(super) async fn list(call: &Call) -> Answer<Page> {
     let stages = read::stages(call, &call.project).await?;
     let stages = stages.ok_or_else(|| Problem::not_found(format!("the list of stages of project {}", call.project)))?;
-    let (shown, pager) = paged(call, &stages);
+    let ((shown, pager), wording) = (paged(call, &stages), origins::wording(call).await?);
     let main = html! {
         (heading("Stages", "The places where vectors run, by Landscape."))
         @for landscape in shown.chunk_by(|a, b| a.landscape == b.landscape) {
             (card(&landscape[0].landscape, &plural(landscape.len(), "Stage"), &html! { div.tiles {
-                @for placed in landscape { (tile(call, &placed.landscape, &placed.stage)) }
+                @for placed in landscape { (tile(call, &placed.landscape, &placed.stage, wording.as_ref())) }
             } }))
         }
         @if stages.is_empty() {
@@ -38,11 +39,12 @@ pub(super) async fn list(call: &Call) -> Answer<Page> {
     Ok(Page::list("Stages", main))
 }
 
-fn tile(call: &Call, landscape: &str, stage: &Stage) -> Markup {
+fn tile(call: &Call, landscape: &str, stage: &Stage, wording: Option<&Wording>) -> Markup {
     let ((look, text), vector) = (stage_state(stage, call.now()), read::shown_vector(stage));
     html! { a.node data-key=(stage.name_any()) href=(end_link(&call.project, &SourceRef::stage(landscape, stage.name_any()))) {
         span.row { span.row.dim { (icon("stage")) } b { (ends(&stage.name_any())) } }
-        (version_of(vector))
+        @if wording.is_some_and(|wording| wording.subjects().contains_key(vector)) { (Marks::new([vector]).with(wording).vector(vector)) }
+        @else { (version_of(vector)) }
         span.small { (look.line(&text)) }
     } }
 }
@@ -50,8 +52,7 @@ fn tile(call: &Call, landscape: &str, stage: &Stage) -> Markup {
 /// Shows what is left of a Stage that was deleted, or that the user may not read.
 fn history_alone(call: &Call, history: &StageHistory) -> Page {
     let lead = html! { "The Landscape " (call.part) " has no such Stage that you may read. This is its history." };
-    let main =
-        html! { (title(&call.name, None, &lead, &html! {})) (timeline::show(call, history, &Origins::default())) };
+    let main = html! { (title(&call.name, None, &lead, &html! {})) (timeline::show(call, history, &Origins::default(), None)) };
     Page { name: call.name.clone(), ..Page::list("Stages", main) }
 }
 
@@ -112,6 +113,10 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     let has_cause = gates.as_ref().and_then(|gates| gates.rollout.as_ref()).is_some_and(|it| it.failure.is_some());
     said.retain(|fact| spared.is_none() || !has_cause && fact.topic == "wait");
 
+    // A Stage that does not serve often waits for the same thing.
+    let waits: Vec<_> = explanation.about("wait").map(facts::plain).collect();
+    said.retain(|fact| fact.topic != "serving" || waits.iter().all(|wait| !fact.text.ends_with(wait)));
+
     let cluster = explanation.about("cluster").next();
     said.extend(cluster.filter(|fact| fact.state != FactState::Done));
 
@@ -153,7 +158,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
                     }
                 } }))
                 @if let Some(vector) = serving { (vectors::components(call, vector)) }
-                @if let Some(history) = &history { (timeline::show(call, history, &origins::read(call).await?)) }
+                @if let Some(history) = &history { (timeline::show(call, history, &origins::read(call).await?, wording.as_ref())) }
                 @if let Some(active) = status.active.as_ref().filter(|active| !active.rules.is_empty()) {
                     (card("Paths", "where requests go", &table("Paths", &["Path", "Component", "Service"], &html! {
                         @for rule in &active.rules {

@@ -175,7 +175,7 @@ impl Marks {
                     span.dim { (time[6..]) "Z" }
                 },
             }
-            @if let Some(subject) = self.subjects.get(vector) { span.subject.dim title=(subject) { (subject) } }
+            @if let Some(subject) = self.subjects.get(vector) { q.subject.dim title=(subject) { (subject) } }
         } }
     }
 }

@@ -3,12 +3,13 @@
 use konfidence_sdk::SignedDuration;
 use konfidence_sdk::application::services::Origins;
 use konfidence_sdk::history::{self, totals};
+use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::types::history::{Release, StageHistory};
 use maud::{Markup, html};
 
 use super::links::vector_link;
 use super::parts::{BLOCKED, DONE, FAILED, Look, NOTE, card, paged};
-use super::text::{Marks, at, listed, quoted, sentence, span};
+use super::text::{Marks, at, listed, quoted, span};
 use crate::read::Call;
 
 /// The time that the figures cover.
@@ -25,11 +26,11 @@ pub(super) fn outcome(releases: &[Release], index: usize) -> (Look, &'static str
     }
 }
 
-pub(super) fn show(call: &Call, history: &StageHistory, origins: &Origins) -> Markup {
+pub(super) fn show(call: &Call, history: &StageHistory, origins: &Origins, wording: Option<&Wording>) -> Markup {
     let releases = &history.spec.releases;
     let (sums, marks) = (
         totals(releases, call.now().saturating_sub(MONTH).unwrap_or_default()),
-        Marks::new(releases.iter().map(|it| &*it.vector)),
+        Marks::new(releases.iter().map(|it| &*it.vector)).with(wording),
     );
     let figures = [
         ("Deployments", Some(sums.changes.to_string())),
@@ -62,7 +63,7 @@ pub(super) fn show(call: &Call, history: &StageHistory, origins: &Origins) -> Ma
                     @if let Some(push) = origins.provenance(&release.vector, &release.previous) { p { "It was " (super::origins::pushed(&push)) } }
                     @if !release.reason.is_empty() { p.comment { (quoted(&release.reason)) } }
                     @for it in &release.overrides { p { b { (it.by) " overrode " (it.gates.join(", ")) } ": " (quoted(&it.reason)) } }
-                    @if !release.failure.is_empty() { p { (sentence(&release.failure)) } }
+                    @if !release.failure.is_empty() { p { (super::origins::message(wording, &release.failure)) } }
                     @if !release.gap.is_empty() { p { (BLOCKED.line(&html! { "Gap: " (release.gap) "." })) } }
                 }))
             } }

@@ -8,7 +8,7 @@ use konfidence_sdk::types::pipeline::{Conditions, Order, Serving};
 use konfidence_sdk::types::{Condition, VectorPromotionConfig, condition, condition_type};
 
 use super::stages::failed_stages;
-use super::{Board, count, visible};
+use super::{Board, count, stage_title, visible};
 use crate::problem::Answer;
 use crate::read::{Area, Call, encode};
 
@@ -37,7 +37,7 @@ pub(crate) async fn failures(call: &Call, projects: &[String]) -> Answer<Vec<Fai
             let message = complaint(failed.stage.status.as_ref().map_or(&[], |status| &status.conditions));
             let watch = konfidence_sdk::policy::failed_watch(&failed.stage, &failed.stage.spec.vector);
             let page = format!("stages/{}/{}", encode(landscape), encode(&name));
-            add("Stage", format!("{name} in {landscape}"), message.or(watch.as_deref()).unwrap_or_default(), page);
+            add("Stage", stage_title(landscape, &name), message.or(watch.as_deref()).unwrap_or_default(), page);
         }
         if has_promotion && count::<VectorPromotionConfig>(call, project).await?.is_some_and(|number| number > 0) {
             let board = Board::of(&call.service, project).await?;

@@ -23,6 +23,11 @@ pub(crate) struct PlacedStage {
     pub(crate) stage: Arc<Stage>,
 }
 
+/// Returns a Stage as a sentence names it. Its Landscape is left out if that has the same name.
+pub(crate) fn stage_title(landscape: &str, name: &str) -> String {
+    if landscape == name { name.into() } else { format!("{name} in {landscape}") }
+}
+
 /// Returns the managed namespace of each Landscape in which the user may list Stages.
 async fn readable_namespaces(call: &Call, project: &str) -> Answer<BTreeMap<String, String>> {
     let mut readable = BTreeMap::new();
