@@ -99,17 +99,9 @@ impl Status {
             return format.print(&Printed { overview, policies, origins });
         }
         let pushes = origins::of_stages(&cluster, &overview, origins).await;
-        // The steps need `Ready` to show an abort, and that condition may be dropped below.
         let releases: Vec<_> = overview.chains.iter().flat_map(|chain| &chain.stages).filter_map(release).collect();
         for stage in overview.chains.iter_mut().flat_map(|chain| &mut chain.stages) {
             stage.serving.take_if(|serving| is_unused(serving));
-            // The facts of an aborted rollout say what `Ready` says, and more.
-            let own = policies.iter().find(|it| it.stage.to_string() == stage_name(stage));
-            if own.and_then(|it| it.rollout.as_ref()).is_some_and(|rollout| rollout.is_aborted)
-                && let Some(serving) = &mut stage.serving
-            {
-                serving.conditions.retain(|it| it.reason != StageReason::ActivationFailed.as_str());
-            }
         }
         overview.problems.iter().for_each(|problem| complain(format!("warning: {problem}")));
         if overview.chains.is_empty() {
@@ -126,7 +118,7 @@ impl Status {
             say("")?;
         }
         data(table(&overview))?;
-        let notes: Vec<_> = overview.chains.iter().flat_map(notes).chain(pushes).collect();
+        let notes: Vec<_> = overview.chains.iter().flat_map(|chain| notes(chain, &policies)).chain(pushes).collect();
         if !notes.is_empty() {
             say("")?;
         }
@@ -240,12 +232,29 @@ fn in_words(reason: &str) -> String {
     }
 }
 
-/// Returns the text of a wait in `flow`. If the source is an application that is not ready, its own line says why.
-fn wait_text<'a>(chain: &Chain, flow: &FlowOverview, wait: &'a WaitOverview) -> &'a str {
+/// Returns what a promotion of `flow` waits for, and the command that ends the wait.
+///
+/// If the source is an application that is not ready, its own line says why. Nobody is asked to approve what has failed there.
+fn waits_of(chain: &Chain, flow: &FlowOverview, promotion: &PromotionOverview) -> String {
+    let PromotionOverview { name: own, vector, state, waits, .. } = promotion;
     let source = chain.stages.iter().find(|stage| stage_name(stage) == name(&flow.source));
-    let serving = source.and_then(|stage| stage.serving.as_ref());
-    let is_explained = serving.is_some_and(|it| it.has_application && unmet(it, condition_type::READY).is_some());
-    if is_explained && wait.reason == "SourceNotActive" { "waits until its source serves it" } else { &wait.text }
+    let application = source.and_then(|stage| stage.serving.as_ref()).filter(|serving| serving.has_application);
+    let unready = application.and_then(|serving| unmet(serving, condition_type::READY));
+    let has = |reason| waits.iter().any(|wait| wait.reason == reason);
+    if unready.is_some_and(|ready| ready.reason == StageReason::ActivationFailed.as_str())
+        && source.is_some_and(|stage| stage.vector.as_ref() == Some(vector))
+        && has("SourceNotActive")
+    {
+        return format!("has failed in {}, so it cannot come here ({own})", name(&flow.source));
+    }
+    let texts = waits.iter().filter_map(|wait| match wait.reason {
+        "SourceNotActive" if unready.is_some() => Some("waits until its source serves it"),
+        // The gates have their own lines, and the approval is usually one of them.
+        "Policy" if application.is_some() && has("Approval") => None,
+        _ => Some(&*wait.text),
+    });
+    let texts = if waits.is_empty() { format!("is {state}") } else { texts.collect::<Vec<_>>().join(", and ") };
+    texts + &waits.iter().find_map(command).unwrap_or_else(|| format!(" ({own})"))
 }
 
 /// Returns the reason for which a stage does not serve as it should.
@@ -279,24 +288,29 @@ fn command(wait: &WaitOverview) -> Option<String> {
 }
 
 /// Returns a line for each thing that waits or is wrong, which begins with its template or stage.
-fn notes(chain: &Chain) -> Vec<String> {
+fn notes(chain: &Chain, policies: &[StageGates]) -> Vec<String> {
     let (usual, mut notes) = (component(chain), Vec::new());
     notes
         .extend(chain.template.iter().filter_map(|it| Some(format!("template {}: {}", it.name, it.problem.as_ref()?))));
     for stage in &chain.stages {
         let mut note = |text: String| notes.push(format!("{}: {text}", stage_name(stage)));
-        stage.serving.iter().flat_map(serving_notes).for_each(&mut note);
+        let mut serving = stage.serving.clone();
+        // The facts of an aborted rollout say what `Ready` says, and more.
+        let own = policies.iter().find(|it| it.stage.to_string() == stage_name(stage));
+        if own.and_then(|it| it.rollout.as_ref()).is_some_and(|rollout| rollout.is_aborted)
+            && let Some(serving) = &mut serving
+        {
+            serving.conditions.retain(|it| it.reason != StageReason::ActivationFailed.as_str());
+        }
+        serving.iter().flat_map(serving_notes).for_each(&mut note);
         for flow in &stage.flows {
             for wait in &flow.waits {
                 note(format!("config {}: {}{}", flow.config, wait.text, command(wait).unwrap_or_default()));
             }
-            for PromotionOverview { name, vector, state, waits, .. } in shown(flow) {
-                let command = waits.iter().find_map(command);
-                let waits: Vec<_> = waits.iter().map(|wait| wait_text(chain, flow, wait)).collect();
-                let waits = if waits.is_empty() { format!("is {state}") } else { waits.join(", and ") };
+            for promotion in shown(flow) {
                 // The wording of a pushed vector adds the subject of its commit.
-                let shown = if wording::is_adopted() { vector } else { version(vector, usual) };
-                note(format!("{shown} {waits}{}", command.unwrap_or_else(|| format!(" ({name})"))));
+                let shown = if wording::is_adopted() { &promotion.vector } else { version(&promotion.vector, usual) };
+                note(format!("{shown} {}", waits_of(chain, flow, promotion)));
             }
         }
     }
@@ -389,7 +403,7 @@ mod tests {
     /// Returns the column SERVING and the notes of such a stage.
     async fn shown(ready: &str, serving: &str) -> (String, Vec<String>) {
         let overview = overview(&[("Ready", ready), ("Serving", serving)]).await;
-        (rows_of(&overview.chains[0])[0][SERVING].clone(), notes(&overview.chains[0]))
+        (rows_of(&overview.chains[0])[0][SERVING].clone(), notes(&overview.chains[0], &[]))
     }
 
     const TIME: &str = "2027-01-01T00:00:00Z";
@@ -418,7 +432,7 @@ mod tests {
         let chain = overview(&stage).await.chains.remove(0);
         let steps = release_steps(&chain.stages[0].serving.as_ref().expect("conditions").conditions).expect("steps");
         assert!(steps.to_string().contains("2 start: done\n  3 verify: now"), "{steps}");
-        assert_eq!(notes(&chain), ["eu/dev: eu was in contact"]);
+        assert_eq!(notes(&chain, &[]), ["eu/dev: eu was in contact"]);
     }
 
     /// D96, D97, D99
@@ -434,7 +448,7 @@ mod tests {
         .await;
         assert_eq!(failed_returns(&overview), ["eu/dev: the return has failed; resume Flux"]);
         assert_eq!(rows_of(&overview.chains[0])[0][SERVING], "2 or 1 (the return has failed)");
-        assert_eq!(notes(&overview.chains[0]), ["eu/dev: the return is incomplete: db stays"]);
+        assert_eq!(notes(&overview.chains[0], &[]), ["eu/dev: the return is incomplete: db stays"]);
     }
 
     #[tokio::test]
@@ -447,7 +461,7 @@ mod tests {
         ])
         .await;
         assert_eq!(rows_of(&overview.chains[0])[0][SERVING], "1 (first release, not verified)");
-        assert_eq!(notes(&overview.chains[0]), ["eu/dev: its pods start"]);
+        assert_eq!(notes(&overview.chains[0], &[]), ["eu/dev: its pods start"]);
     }
 
     #[tokio::test]
@@ -457,7 +471,7 @@ mod tests {
             ("Serving", "True RouteProgrammed a"),
             ("GatewayPending", "True A activations wait; agree"),
         ];
-        assert_eq!(super::notes(&overview(&pending).await.chains[0]), ["eu/dev: activations wait; agree"]);
+        assert_eq!(super::notes(&overview(&pending).await.chains[0], &[]), ["eu/dev: activations wait; agree"]);
         let (_, notes) = shown("False Activating GatewayNotFound: create it", "False GatewayNotFound create it").await;
         assert_eq!(notes, ["eu/dev: Ready is False (Activating): GatewayNotFound: create it"]);
         assert!(shown("False VectorEmpty promote", "False NeverActivated not yet").await.1.is_empty());

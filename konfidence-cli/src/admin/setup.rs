@@ -105,8 +105,10 @@ impl Setup {
         try_all(&cluster, &objects, &kinds, &new).await?;
 
         let mut lines = summary(&objects);
-        let policies = namespaces::list::<StagePolicy>(&cluster, &file.config.project).await.unwrap_or_default();
-        lines.extend(other_policies(&objects, &policies));
+        match namespaces::list::<StagePolicy>(&cluster, &file.config.project).await {
+            Ok(policies) => lines.extend(other_policies(&objects, &policies)),
+            Err(failure) => lines.push(format!("other policies of the project may add gates, but {failure}")),
+        }
         lines.extend(login.iter().map(|login| format!("Flux gets {} in {}", login.describe(), lacking.join(" and "))));
         lines.extend(authority.describe());
         self.report(&format!("{shown} has this:"))?;

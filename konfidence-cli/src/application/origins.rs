@@ -16,16 +16,19 @@ pub(crate) async fn read(cluster: &Cluster) -> Origins {
     Origins::new(stored(cluster).await)
 }
 
-/// Returns a line about the push that each stage serves, and lines about a hotfix and the newest vector on its way there.
+/// Returns a line about the push that each stage serves, and lines about a hotfix and the newest vector that is meant for it.
 pub(crate) async fn of_stages(cluster: &Cluster, overview: &Overview, origins: Vec<Origin>) -> Vec<String> {
     if origins.is_empty() {
         return Vec::new();
     }
-    let (origins, mut lines) = (Origins::new(origins), Vec::new());
+    let (origins, mut lines, mut said) = (Origins::new(origins), Vec::new(), Vec::new());
     for stage in overview.chains.iter().flat_map(|chain| &chain.stages) {
         let name = StageName::new(&cluster.namespace, &stage.landscape, &stage.name);
         let active = stage.serving.as_ref().and_then(|serving| serving.vector.as_deref()).unwrap_or_default();
-        lines.extend(origins.provenance(active, "").map(|push| format!("{name}: {active} was {push}")));
+        if let Some(push) = origins.provenance(active, "") {
+            lines.push(format!("{name}: {active} was {push}"));
+            said.push(format!("{active} was {push}"));
+        }
         let Ok(stored) = cluster.policies().stage(&name).await else { continue };
         let is_promoted =
             |vector: &&str| stage.flows.iter().flat_map(|it| &it.promotions).any(|it| it.vector == *vector);
@@ -41,7 +44,11 @@ pub(crate) async fn of_stages(cluster: &Cluster, overview: &Overview, origins: V
         let Some(vector) = coming.next() else { continue };
         let changes = origins.lines_for(&stored, vector);
         if let Some(push) = origins.provenance(vector, active).filter(|push| changes == [push.to_string()]) {
-            lines.push(format!("{name}: {vector} is on its way, and was {push}"));
+            let line = format!("{vector} was {push}");
+            if !said.contains(&line) {
+                lines.push(format!("{name}: {line}"));
+                said.push(line);
+            }
             continue;
         }
         lines.extend((!changes.is_empty()).then(|| format!("{name}: {vector} would bring")));

@@ -34,6 +34,34 @@ fn d97_a_failed_return_is_the_first_line() {
     assert_has(&status, &["   2.0.0 (the return has failed)"]);
 }
 
+/// D172, D173
+#[test]
+fn a_vector_that_has_failed_is_not_offered_to_the_next_stage() {
+    let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
+    let approval = enforce(APPROVAL);
+    work.sh(&format!("init; {SET_UP}; {PUSH} 1.0.0 --wait; {approval}; {PUSH} 2.0.0")).ok();
+    eventually("the rollout waits for an approver", || work.sh(STATUS).ok().contains("konfidence continue"));
+    work.sh("konfidence abort stage/dev -n shop --as anna").ok();
+
+    eventually("prod says so", || work.sh(STATUS).ok().contains("prod/prod: 2.0.0 has failed in dev/dev"));
+    let page = |path| work.sh(&format!("curl -sS http://{}{path}", work.console)).ok();
+    eventually("the inbox says so", || page("/").contains("dev: Release failed"));
+    assert_has(&page("/"), &["<b>dev</b>", "approval for prod<", "<code>konfidence retry stage/dev -n shop</code>"]);
+    assert_has(&page("/p/shop"), &["Source failed"]);
+}
+
+#[test]
+fn a_push_to_a_stage_that_its_cluster_holds_ends_with_the_remedy() {
+    let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
+    let held = r#"[{"op": "add", "path": "/status/conditions/-", "value": {"type": "Held", "status": "True",
+        "reason": "RolledBackLocally", "message": "run `konfidence cluster resume`", "lastTransitionTime": "2026-03-02T05:00:00Z"}}]"#;
+    let hold = format!("kubectl -n shop-dev patch stage dev --subresource status --type json -p '{held}'");
+    work.sh(&format!("init --stages dev; {SET_UP}; {PUSH} 1.0.0 --wait; {hold}")).ok();
+    let push = work.sh(&format!("{PUSH} 2.0.0 --wait"));
+    assert_eq!(push.code, Some(6), "{}", push.stderr);
+    assert_has(&push.stderr, &["dev: run `konfidence cluster resume`"]);
+}
+
 #[test]
 fn d97_a_rollback_whose_check_fails_ends_its_wait_with_an_error() {
     let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]) else { return };

@@ -37,7 +37,7 @@ fn a_stage_in_apps_rolls_back_without_the_hub() {
     };
     publish(1);
     let stop = hub.until("konfidence explain stage/eu -n shop-eu", "--accept");
-    assert!(stop.contains("of the Helm release shop: Deployment shop, Service shop\n"), "{stop}");
+    assert!(stop.contains("of the Helm release shop: Deployment shop, Service shop;"), "{stop}");
     hub.run(&team(r#"accept eu "$(konfidence explain stage/eu -n shop-eu)""#));
     publish(2);
     hub.until("kubectl --context eu -n shop-eu get anchor stage.eu -o jsonpath={.spec.active.vector}", "vector:2");
