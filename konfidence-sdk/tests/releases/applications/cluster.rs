@@ -108,8 +108,11 @@ impl Cluster {
             let target = title(&json!({"kind": patch["target"]["kind"], "metadata": patch["target"]}));
             match serde_json::from_str(patch["patch"].as_str().unwrap()).unwrap() {
                 Value::Array(all) => {
-                    *wanted.get_mut(&target).unwrap().pointer_mut(all[0]["path"].as_str().unwrap()).unwrap() =
-                        all[0]["value"].clone();
+                    for operation in all {
+                        let (parent, field) = operation["path"].as_str().unwrap().rsplit_once('/').unwrap();
+                        let parent = wanted.get_mut(&target).unwrap().pointer_mut(parent).unwrap();
+                        parent[field] = operation["value"].clone();
+                    }
                 }
                 _ => _ = wanted.remove(&target),
             }

@@ -302,6 +302,20 @@ fn d83_the_deployer_switches_a_strategy_before_the_apply_in_both_directions() {
 }
 
 #[test]
+fn d83_an_account_that_a_vector_has_added_is_cleared_on_the_way_back() {
+    let mut landscape = shop("");
+    let account =
+        |landscape: &Landscape| landscape.cluster.show("Deployment", "/spec/template/spec/serviceAccountName");
+    assert_eq!(account(&landscape), "web=null");
+    edit(&mut landscape, &[("{app: web}}, spec: {", "{app: web}}, spec: {serviceAccountName: ghost,")]);
+    landscape.hanging = "2 all";
+    landscape.push(2, "");
+    landscape.world.abort().unwrap();
+    landscape.wait(10);
+    assert_eq!(account(&landscape), "web=default");
+}
+
+#[test]
 fn d76_flux_waits_for_no_claim_if_one_has_no_starting_pod() {
     let mut landscape = shop("");
     landscape.cluster.state().is_denied = true;

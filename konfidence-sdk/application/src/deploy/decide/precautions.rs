@@ -1,6 +1,6 @@
 //! What an installation keeps as it runs: the digest of a database, and on a way back claims and databases (D77, D90, D91).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -15,7 +15,7 @@ use crate::object::Object;
 
 pub(super) fn of(pass: &Pass<'_>, release: &Release, way: Way) -> Precautions {
     let foreign = ownership::foreign(pass, release, way).into_iter().map(Object::title).collect();
-    let mut precautions = Precautions { foreign, ..Precautions::default() };
+    let mut precautions = Precautions { foreign, lose_account: lose_account(pass, release), ..Precautions::default() };
     let running = if release.contents.stores.is_empty() { Vec::new() } else { running_stores(pass, release) };
     precautions.last_run = last_run(pass, release, &running);
     for wanted in &release.contents.stores {
@@ -49,6 +49,17 @@ pub(super) fn of(pass: &Pass<'_>, release: &Release, way: Way) -> Precautions {
     let stays_as_it_runs = !precautions.left_out.is_empty() || !precautions.held.is_empty();
     precautions.is_delicate = stays_as_it_runs || changes_stores(pass, release);
     precautions
+}
+
+/// Returns the workloads that would keep an account which `release` does not name (D83).
+fn lose_account(pass: &Pass<'_>, release: &Release) -> BTreeSet<String> {
+    let Some((installed, present)) = pass.next.installation() else { return BTreeSet::new() };
+    let may_have_one = |title: &String| {
+        present.contents.names_account.get(title) == Some(&true)
+            || (!installed.is_ready() && installed.precautions.lose_account.contains(title))
+    };
+    let without = release.contents.names_account.iter().filter(|(_, names_one)| !**names_one);
+    without.map(|(title, _)| title).filter(|title| may_have_one(title)).cloned().collect()
 }
 
 /// Returns the images that have last run on the data of each database. A release that follows a failed one may restart a

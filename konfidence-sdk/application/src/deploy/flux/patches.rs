@@ -7,7 +7,9 @@ use konfidence_types::delivery::label::DEPLOYMENT_NAME;
 use konfidence_types::deployer::COPY_LABEL;
 use serde_json::{Value, json};
 
-use crate::deploy::record::{Adjustments, IN_PLACE, Installed, KeptField, Release, Supervision};
+use crate::deploy::record::{
+    ACCOUNT_FIELDS, Adjustments, IN_PLACE, Installed, KeptField, Release, Supervision, pointer_of_pods,
+};
 use crate::format::Patch;
 use crate::format::layout::Layout;
 use crate::object::{KEPT_BY_US, Property, kinds_with};
@@ -26,8 +28,20 @@ pub(super) fn of_installation(release: &Release, installed: &Installed) -> Vec<V
         // A merging patch would reorder the containers, and so restart the pods.
         patches.push(for_object(store, &json!([{"op": "replace", "path": pointer, "value": value}])));
     }
+    patches.extend(installed.precautions.lose_account.iter().map(|title| without_account(release, title)));
     patches.extend(installed.precautions.left_out.iter().map(|title| removal(title)));
     patches
+}
+
+/// Returns the patch that takes the account from a workload. The server would restore a missing field from its twin.
+fn without_account(release: &Release, title: &str) -> Value {
+    let set = |field, name| json!({"op": "add", "path": format!("{}/{field}", pointer_of_pods(title)), "value": name});
+    // Emptied fields keep the pods that never had the account, but Flux drops those from a folder of manifests.
+    let operations = match release.plan.chart {
+        Some(_) => json!(ACCOUNT_FIELDS.map(|field| set(field, ""))),
+        None => json!([set("serviceAccountName", "default")]),
+    };
+    for_object(title, &operations)
 }
 
 fn adjustments(adjustments: &Adjustments, layout: &Layout) -> Vec<Value> {

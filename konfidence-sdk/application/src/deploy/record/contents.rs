@@ -58,6 +58,9 @@ pub(in crate::deploy) struct Contents {
     /// A hash of each Job that runs before its pods, with its images and its config, by the Job's name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(in crate::deploy) migrations: BTreeMap<String, String>,
+    /// Whether the pods of each workload or CronJob name an account, by `KIND NAME`. An earlier release has not noted that.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(in crate::deploy) names_account: BTreeMap<String, bool>,
 }
 
 impl Contents {
@@ -118,6 +121,7 @@ impl Contents {
             other_hooks: other_hooks.into_iter().map(Object::title).collect(),
             checksummed: checksummed(stage, &installed),
             migrations: migrations(stage, parts),
+            names_account: installed.iter().filter_map(|it| Some((it.title(), names_account(it)?))).collect(),
         }
     }
 
@@ -153,6 +157,20 @@ impl Contents {
     pub(in crate::deploy) fn has(&self, title: &str) -> bool {
         self.objects.contains_key(title) || self.store(title).is_some()
     }
+}
+
+/// The two fields of a pod's account. The server fills each from the other.
+pub(in crate::deploy) const ACCOUNT_FIELDS: [&str; 2] = ["serviceAccount", "serviceAccountName"];
+
+/// Returns the JSON pointer of the pods' spec in the workload or CronJob `KIND NAME`.
+pub(in crate::deploy) fn pointer_of_pods(title: &str) -> &'static str {
+    if title.starts_with("CronJob ") { "/spec/jobTemplate/spec/template/spec" } else { "/spec/template/spec" }
+}
+
+fn names_account(object: &Object) -> Option<bool> {
+    let has_pods = object.is_workload() || object.is(Kind::CronJob);
+    let pod = object.json().pointer(pointer_of_pods(&object.title())).filter(|pod| has_pods && pod.is_object())?;
+    Some(ACCOUNT_FIELDS.iter().any(|field| pod[field].as_str().is_some_and(|name| !name.is_empty())))
 }
 
 /// Returns whether a hook is config that pods may read, and that Helm can create again as it was.

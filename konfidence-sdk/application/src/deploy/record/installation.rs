@@ -89,6 +89,9 @@ pub(in crate::deploy) struct Precautions {
     /// The images that have last run on the data of each database, by its title and their containers' names.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(in crate::deploy) last_run: BTreeMap<String, BTreeMap<String, String>>,
+    /// The workloads whose account has to be cleared, because the vector before has named one and this one does not.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(in crate::deploy) lose_account: BTreeSet<String>,
     /// Whether a store or a claim changes. Helm's own rollback would then take back what has to stay.
     pub(in crate::deploy) is_delicate: bool,
 }

@@ -28,7 +28,7 @@ use kube::core::{ObjectMeta, ResourceExt};
 use serde::{Deserialize, Serialize};
 
 pub(super) use self::attempt::{Attempt, Course, EarlyObjects, Phase};
-pub(super) use self::contents::Contents;
+pub(super) use self::contents::{ACCOUNT_FIELDS, Contents, pointer_of_pods};
 pub(super) use self::copy::{APPLIED_REPLICAS, RESTARTED_AT, RunningCopy, id_of_copy, name_of_copy};
 pub(super) use self::installation::{Adjustments, IN_PLACE, Installed, KeptField, Precautions, Supervision, Way};
 pub(super) use self::release::Release;
