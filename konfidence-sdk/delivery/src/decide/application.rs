@@ -106,13 +106,20 @@ impl Rules<'_> {
             _ if !self.is_in_place() && self.is_settling() && self.abort().is_none() && wanted != id => {
                 (Updating, format!("users move to vector {new}; if it does not settle, {old} returns"))
             }
+            Some(DeployerReason::Replaced) if let Some(service) = self.interrupted_service() => {
+                (BackendNotReady, format!("Service {service} has no ready pod while vector {old} is being replaced"))
+            }
+            Some(DeployerReason::Returning) if let Some(service) = self.interrupted_service() => (
+                BackendNotReady,
+                format!("Service {service} has no ready pod while the application returns to vector {old}"),
+            ),
             Some(DeployerReason::Replaced)
                 if self.current.as_ref().and_then(Generation::ready_deployment).is_some() =>
             {
                 (Updating, format!("vector {new} serves while it is verified; if that fails, {old} returns"))
             }
             Some(DeployerReason::Replaced) => {
-                (Updating, format!("both versions serve while vector {old} is being replaced"))
+                (Updating, format!("both versions may serve while vector {old} is being replaced"))
             }
             Some(DeployerReason::Returning) => {
                 (Updating, format!("both versions may serve while the application returns to vector {old}"))

@@ -44,7 +44,21 @@ pub(super) fn inner_outage<'s>(slices: &'s [Arc<EndpointSlice>], rules: &[RouteR
     down.map(|(service, _)| service)
 }
 
+/// Returns whether a Service lacks a ready pod. An application's deployer marks the Services that have to have pods (D163).
+fn is_empty(slices: &[&EndpointSlice]) -> bool {
+    slices.iter().any(|it| it.labels().contains_key(EXPECTS_PODS)) && !slices.iter().any(|it| it.has_ready_endpoint())
+}
+
 impl Rules<'_> {
+    /// Returns a Service that has no pod of any vector during an update in place. One that the update adds does not count.
+    pub(super) fn interrupted_service(&self) -> Option<String> {
+        let begun = self.current.as_ref()?.deployment.own()?.creation_timestamp()?;
+        let slices = [&*self.view.active_slices, &*self.view.candidate_slices].concat();
+        let is_older = |slice: &&EndpointSlice| slice.creation_timestamp().is_some_and(|created| created < begun);
+        let empty = by_service(&slices).into_iter().find(|(_, slices)| slices.iter().any(is_older) && is_empty(slices));
+        empty.map(|(service, _)| service.into())
+    }
+
     /// Returns the first Service of the active vector that is down.
     pub(super) fn find_outage(&self) -> Checked<Option<Outage>> {
         let Some(record) = self.record.filter(|_| self.view.settings.require_endpoints) else { return Ok(None) };
@@ -55,11 +69,6 @@ impl Rules<'_> {
         if let Some(outage) = self.exposed_outage(record.rules.iter().filter(is_doubtful))? {
             return Ok(Some(outage));
         }
-        // An application's deployer marks the Services that have to have pods (D163).
-        let is_empty = |slices: &[&EndpointSlice]| {
-            slices.iter().any(|it| it.labels().contains_key(EXPECTS_PODS))
-                && !slices.iter().any(|it| it.has_ready_endpoint())
-        };
         let empty = watched.iter().find(|(_, slices)| is_empty(slices)).map(|(service, _)| *service);
         Ok(inner_outage(&self.view.active_slices, &record.rules)
             .or(empty)

@@ -12,7 +12,7 @@ mod side_by_side;
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk::outgoing::{Destination, Response};
 use konfidence_sdk::store::Namespace;
-use konfidence_types::delivery::{DeploymentTarget, VectorDeployment};
+use konfidence_types::delivery::{DeploymentTarget, EndpointSlice, VectorDeployment};
 use konfidence_types::deployer::{HelmRelease, Kustomization, OciRepository};
 
 use self::flux::{Landscape, MIGRATING, chart};
@@ -122,9 +122,29 @@ fn d34_d40_an_update_that_never_ends_is_given_up_without_a_policy() {
     let mut landscape = Landscape::running();
     landscape.hanging = "2 all";
     landscape.push(2, "");
-    assert_has(&landscape.world.condition::<Stage>("prod", "Serving"), "True/Updating: both versions serve");
+    assert_has(&landscape.world.condition::<Stage>("prod", "Serving"), "True/Updating: both versions may serve");
     assert_eq!((landscape.wait(240), landscape.wait(60)), (vec![], vec!["1 all".into()]));
     assert_has(&landscape.ready(), "timeout of 5m");
+}
+
+#[test]
+fn d40_a_service_without_a_pod_of_either_version_is_not_serving() {
+    let mut landscape = Landscape::running();
+    let add = |landscape: &mut Landscape, name: &str, endpoints: Value| {
+        let id = &landscape.world.get::<Stage>("prod")["status"]["active"]["vectorDeployment"];
+        let labels = json!({"konfidence.cloud/vector-deployment-name": id, "kubernetes.io/service-name": name,
+            "konfidence.cloud/expects-pods": "true"});
+        landscape.world.write::<EndpointSlice>(name, json!({"metadata": {"labels": labels}, "endpoints": endpoints}));
+        landscape.wait(2);
+    };
+    add(&mut landscape, "web", json!([{}]));
+    landscape.hanging = "2 all";
+    landscape.push(2, "");
+    add(&mut landscape, "added", json!([]));
+    assert_has(&landscape.world.condition::<Stage>("prod", "Serving"), "True/Updating");
+    landscape.world.write::<EndpointSlice>("web", json!({"endpoints": []}));
+    landscape.wait(1);
+    assert_has(&landscape.world.condition::<Stage>("prod", "Serving"), "False/BackendNotReady: Service web has no");
 }
 
 #[test]
