@@ -29,6 +29,20 @@ pub fn cause(status: &Value) -> Option<String> {
     )
 }
 
+/// Returns what a pod that has no [`cause`] still waits for. That is normal for a while, so it only explains a timeout.
+pub fn delay(status: &Value) -> Option<String> {
+    let unready = |field: &str| status[field].as_array().into_iter().flatten().filter(|it| it["ready"] != true);
+    let running = |field| unready(field).find(|it| it["state"]["running"].is_object())?["name"].as_str();
+    if let Some(name) = running("initContainerStatuses") {
+        return Some(format!("still waits for its init container {name}"));
+    }
+    if let Some(name) = running("containerStatuses") {
+        return Some(format!("runs, but its container {name} does not pass its readiness or startup probe"));
+    }
+    let is_waiting = unready("containerStatuses").any(|it| it["state"]["waiting"].is_object());
+    is_waiting.then(|| "has not started, as when a Secret, a ConfigMap or a volume cannot be mounted".into())
+}
+
 /// Returns the image that cannot be pulled, and the cause. Each layer of the kubelet's message repeats the image, and the
 /// cause follows the last mention.
 fn failed_pull(container: &Value, reason: &str) -> Option<String> {
@@ -38,4 +52,23 @@ fn failed_pull(container: &Value, reason: &str) -> Option<String> {
     // Otherwise the name is a part of a longer word.
     let is_whole = cause.is_empty() || cause.starts_with(": ");
     (is_whole && matches!(reason, "ErrImagePull" | "ImagePullBackOff")).then(|| format!("{reason}: {image}{cause}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_slow_pod_says_what_it_waits_for() {
+        let containers = |state: &str, ready: bool| json!([{"name": "it", "ready": ready, "state": {state: {}}}]);
+        let says = |init: Value, own: Value| {
+            delay(&json!({"initContainerStatuses": init, "containerStatuses": own})).unwrap_or_default()
+        };
+        assert!(says(containers("running", false), containers("waiting", false)).contains("init container it"));
+        assert!(says(containers("running", true), containers("running", false)).contains("probe"));
+        assert!(says(Value::Null, containers("waiting", false)).contains("cannot be mounted"));
+        assert_eq!(says(containers("terminated", true), containers("running", true)), "");
+    }
 }

@@ -104,7 +104,7 @@ fn verdict(pass: &Pass<'_>, id: &str) -> Verdict {
     match pass.next.returning.as_ref().filter(|_| is_active && pass.view.hindrance.is_none()) {
         Some(Return::Failed(failure)) => return (ReturnFailed, failure.clone()),
         Some(_) => {
-            let awaited = pass.awaited_by_return.as_deref().unwrap_or("Flux applies it again");
+            let awaited = pass.awaited_by_return.as_deref().unwrap_or("Flux has yet to apply it again");
             return (Returning, awaited.into());
         }
         None => {}

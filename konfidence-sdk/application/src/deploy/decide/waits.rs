@@ -3,6 +3,7 @@
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::pods::delay;
 use konfidence_types::deployer::COPY_LABEL;
 
 use super::pass::{PATIENCE, Pass};
@@ -62,7 +63,8 @@ pub(super) fn progress(pass: &mut Pass<'_>, attempt: &Attempt, release: &Release
             Progress::Failed(why)
         }
         Progress::Working(why) | Progress::Retrying(why) if attempt.deadline.is_some_and(|it| pass.has_come(it)) => {
-            Progress::Failed(format!("it has reached its timeout of {}: {why}", release.plan.timeout))
+            let more = cause_of_timeout(pass, attempt).map(|cause| format!("; {cause}")).unwrap_or_default();
+            Progress::Failed(format!("it has reached its timeout of {}: {why}{more}", release.plan.timeout))
         }
         progress => progress,
     }
@@ -181,22 +183,43 @@ fn for_deployment(pass: &Pass<'_>, running: &RunningCopy, name: &str) -> Option<
 fn failing_pod(pass: &mut Pass<'_>, attempt: &Attempt) -> Option<String> {
     /// How long pods may take before the deployer looks for a cause, and the time between two such looks.
     const PACE: SignedDuration = SignedDuration::from_secs(5);
-    let starts_pods =
-        matches!(attempt.phase, Phase::Stores(_) | Phase::Migration(_) | Phase::Update | Phase::Start | Phase::Settle);
-    if !starts_pods || !pass.has_come(after(attempt.since, PACE)) || !pass.has_access() {
+    if !starts_pods(attempt) || !pass.has_come(after(attempt.since, PACE)) || !pass.has_access() {
         return None;
     }
     pass.draft.plan.wake_at(after(pass.now, PACE));
+    failure_among(new_pods(pass, attempt))
+}
+
+fn starts_pods(attempt: &Attempt) -> bool {
+    matches!(attempt.phase, Phase::Stores(_) | Phase::Migration(_) | Phase::Update | Phase::Start | Phase::Settle)
+}
+
+/// Returns the pods that the present phase has started.
+fn new_pods<'a>(pass: &Pass<'a>, attempt: &Attempt) -> Vec<&'a Object> {
+    let mut pods = pass.next.releases.get(&attempt.id).map(|release| pass.own_pods(release)).unwrap_or_default();
     // Times of objects have no fraction of a second.
-    let is_new = |pod: &&Object| pod.created().is_some_and(|time| time.as_second() >= attempt.since.as_second());
-    failure_among(pass.own_pods(pass.next.releases.get(&attempt.id)?).into_iter().filter(is_new))
+    pods.retain(|pod| pod.created().is_some_and(|time| time.as_second() >= attempt.since.as_second()));
+    pods
+}
+
+/// Returns what would have been no fault before the timeout: a silent Flux, or a pod that is slow to start.
+fn cause_of_timeout(pass: &Pass<'_>, attempt: &Attempt) -> Option<String> {
+    if pass.view.slots.iter().any(Slot::is_unnoticed) {
+        return Some("Flux has not begun with it, and `konfidence doctor` checks that Flux runs".into());
+    }
+    let pods = if starts_pods(attempt) && pass.has_access() { new_pods(pass, attempt) } else { Vec::new() };
+    if failure_among(pods.iter().copied()).is_some() {
+        return None;
+    }
+    let mut present = pods.into_iter().filter(|pod| !pod.is_being_deleted());
+    present.find_map(|pod| Some(foreign(&format!("the pod {} {}", pod.name(), delay(pod.status())?))))
 }
 
 pub(super) fn describe_failure(pass: &Pass<'_>, attempt: &Attempt, release: &Release, why: &str) -> String {
     let kubectl = format!("kubectl -n {}", pass.namespace());
     let job = job_of(pass, attempt, release);
-    let hook =
-        release.plan.chart.as_ref().map(|_| format!(", and for a hook `{kubectl} logs job/NAME`")).unwrap_or_default();
+    let has_hook = release.contents.other_hooks.iter().any(|title| title.starts_with("Job "));
+    let hook = if has_hook { format!(", and for the chart's hooks `{kubectl} get jobs`") } else { String::new() };
     match attempt.phase {
         Phase::Fetch | Phase::Inspected(_) => {
             format!(

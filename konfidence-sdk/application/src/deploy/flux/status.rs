@@ -102,6 +102,14 @@ impl Slot {
         matches!(self.progress(), Progress::Working(_))
     }
 
+    /// Returns whether no condition shows that Flux has seen the object as it is wanted.
+    pub(in crate::deploy) fn is_unnoticed(&self) -> bool {
+        self.current().filter(|stored| !spec::is_suspended(stored)).is_some_and(|stored| {
+            let mut conditions = stored.status.iter().flat_map(|status| &status.conditions);
+            self.is_at_work() && conditions.all(|it| it.observed_generation < stored.metadata.generation)
+        })
+    }
+
     pub(in crate::deploy) fn is_suspended(&self) -> bool {
         self.found().is_some_and(spec::is_suspended)
     }

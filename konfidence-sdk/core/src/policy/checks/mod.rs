@@ -178,7 +178,9 @@ pub(super) fn timeout(given: Option<GoDuration>, needs_approval: bool, checks: &
 }
 
 fn unanswered(server: &str, why: &str) -> String {
-    format!("server {server} gives no answer ({why}); check that it runs, and that the controllers can reach it")
+    format!(
+        "server {server} gives no answer ({why}); check that it runs, that it has this port, and that the controllers can reach it"
+    )
 }
 
 /// Returns what is wrong with a check.
