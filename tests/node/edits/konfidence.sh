@@ -53,7 +53,8 @@ record() {
 # printed PATTERN: the last command has said this.
 printed() { grep -qiE -- "$1" printed || fail "the command has not said '$1'"; }
 
-shows() { record kf status >/dev/null; grep -qiE -- "$1" printed; }
+# The clauses of a long message count as one line.
+shows() { record kf status >/dev/null; sed -z 's/\n *- /; /g' printed | grep -iE -- "$1" >/dev/null; }
 
 # status_says PATTERN
 status_says() { (eventually shows "$1") || { cat printed; exit 1; }; cat printed; }
