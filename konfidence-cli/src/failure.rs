@@ -123,11 +123,18 @@ impl From<kube::Error> for Failure {
 
 /// Returns how a user gets the right that a `message` of Kubernetes' RBAC says is missing, if one of our roles has it.
 pub(crate) fn missing_role(message: &str) -> Option<String> {
+    const ROLES: &str = "the chart's value projects.PROJECT.roles";
     let (user, denial) = message.split_once("is forbidden: User \"")?.1.split_once("\" cannot ")?;
     let (verb, target) = denial.split_once(" resource \"")?;
     let (resource, _) = target.split_once("\" in API group \"konfidence.cloud\"")?;
     let role = match (verb, resource) {
-        ("get" | "list" | "watch", _) => "viewer",
+        // Every command reads first, so this refusal does not show what the user was about to do.
+        ("get" | "list" | "watch", _) => {
+            return Some(format!(
+                "reading needs the role viewer, approving and rolling back need the role approver, and a push needs the name \
+                 among `pushers` in konfidence.yaml; an admin gives a role with {ROLES}.ROLE (docs/projects.md)"
+            ));
+        }
         (_, "vectortemplates/status") => {
             return Some(format!(
                 "to let {user} push, add that name to `pushers` in konfidence.yaml, and set up again"
@@ -136,12 +143,16 @@ pub(crate) fn missing_role(message: &str) -> Option<String> {
         (_, "stagepolicies") => "gatekeeper",
         ("delete", _) | (_, "notifiers") | ("patch" | "update", "vectorpromotions") => "admin",
         (_, "vectorpromotions/status" | "gaterecords") => "approver",
+        ("create", "vectorpromotions") => {
+            return Some(format!(
+                "a rollback needs the role approver, and other promotions need that or the role editor; an admin gives a role \
+                 with {ROLES}.ROLE (docs/projects.md)"
+            ));
+        }
         (_, "stages" | "vectorpromotions" | "vectorpromotionconfigs" | "vectortemplates") => "editor",
         _ => return None,
     };
-    Some(format!(
-        "that needs the role {role}, which an admin gives with the chart's value projects.PROJECT.roles.{role} (docs/projects.md)"
-    ))
+    Some(format!("that needs the role {role}, which an admin gives with {ROLES}.{role} (docs/projects.md)"))
 }
 
 /// Returns the messages of an error and its sources in one line. The outer ones often say only that something failed.
@@ -177,6 +188,7 @@ mod tests {
         };
         assert!(role("list", "stages", "konfidence.cloud").contains("the role viewer"));
         assert!(role("patch", "vectorpromotions/status", "konfidence.cloud").contains("the role approver"));
+        assert!(role("create", "vectorpromotions", "konfidence.cloud").contains("rollback needs the role approver"));
         assert!(role("patch", "vectortemplates/status", "konfidence.cloud").contains("to let anna push"));
         assert_eq!(role("list", "deployments", "apps"), "");
     }

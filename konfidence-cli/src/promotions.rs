@@ -8,7 +8,8 @@ use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::{Endorsed, Releases};
 use konfidence_sdk::promotion::{awaits_clearance, is_version, split_vector};
 use konfidence_sdk::store::{Key, ObjectStore};
-use konfidence_types::VectorPromotion;
+use konfidence_types::condition_type::READY;
+use konfidence_types::{StageReason, VectorPromotion, condition};
 use kube::ResourceExt;
 
 use crate::cluster::Cluster;
@@ -52,9 +53,20 @@ impl Approve {
         let message = format!("promotion {}/{} approved by {caller}{again}", cluster.namespace, self.name);
         let stage = StageName::target_of(&approved.promotion);
         let mut remarks = policy::remarks(&approved);
+        remarks.extend(source_is_down(&cluster, &approved.promotion).await);
         remarks.extend(application::lines_of_origin(&cluster, &stage, &approved.promotion.spec.vector).await);
         self.outcome.report_with(&cluster, &approved.promotion, message, &remarks).await
     }
+}
+
+/// Returns a warning if the source has lost its pods with this very vector. The flow only asks that it has served it once.
+async fn source_is_down(cluster: &Cluster, promotion: &VectorPromotion) -> Option<String> {
+    let source = &promotion.spec.source;
+    let name = StageName::new(&cluster.namespace, source.landscape.as_ref()?, &source.name);
+    let stage = cluster.policies().stage(&name).await.ok().filter(|it| it.spec.vector == promotion.spec.vector)?;
+    let ready = condition(&stage.status.as_ref()?.conditions, READY)?;
+    (ready.reason == StageReason::ActiveVectorNotReady.as_str())
+        .then(|| format!("warning: this vector is down in {name} now: {}", ready.message))
 }
 
 /// Approves the promotion `name`; returns it and the caller.

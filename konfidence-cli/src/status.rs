@@ -4,7 +4,7 @@ use clap::Args;
 use konfidence_sdk::delivery::remote::where_to_look;
 use konfidence_sdk::delivery::{release_steps, stage_reports};
 use konfidence_sdk::kernel::{Fact, FactState};
-use konfidence_sdk::policy::StageGates;
+use konfidence_sdk::policy::{GateState, StageGates};
 use konfidence_sdk::promotion::{
     Chain, FlowOverview, Overview, PromotionOverview, ServingOverview, StageOverview, WaitOverview, split_vector,
 };
@@ -98,6 +98,7 @@ impl Status {
         if let Some(format) = self.output {
             return format.print(&Printed { overview, policies, origins });
         }
+        let policies: Vec<_> = policies.into_iter().map(without_futile_gates).collect();
         let pushes = origins::of_stages(&cluster, &overview, origins).await;
         let releases: Vec<_> = overview.chains.iter().flat_map(|chain| &chain.stages).filter_map(release).collect();
         for stage in overview.chains.iter_mut().flat_map(|chain| &mut chain.stages) {
@@ -129,6 +130,19 @@ impl Status {
         }
         Ok(())
     }
+}
+
+/// Returns whether a gate keeps a vector out for good, unless somebody overrides it.
+fn is_final(gate: &GateState) -> bool {
+    !gate.passes() && ["RolledBack", "SourceWentBack"].contains(&gate.reason)
+}
+
+/// Leaves a promotion only its final gates, if it has any. A vote would change nothing for it.
+fn without_futile_gates(mut gates: StageGates) -> StageGates {
+    for promotion in gates.promotions.iter_mut().filter(|promotion| promotion.gates.iter().any(is_final)) {
+        promotion.gates.retain(is_final);
+    }
+    gates
 }
 
 /// Returns the workloads of a stage that run side by side, and the steps of a release that has not succeeded.
@@ -235,7 +249,7 @@ fn in_words(reason: &str) -> String {
 /// Returns what a promotion of `flow` waits for, and the command that ends the wait.
 ///
 /// If the source is an application that is not ready, its own line says why. Nobody is asked to approve what has failed there.
-fn waits_of(chain: &Chain, flow: &FlowOverview, promotion: &PromotionOverview) -> String {
+fn waits_of(chain: &Chain, flow: &FlowOverview, promotion: &PromotionOverview, gates: Option<&StageGates>) -> String {
     let PromotionOverview { name: own, vector, state, waits, .. } = promotion;
     let source = chain.stages.iter().find(|stage| stage_name(stage) == name(&flow.source));
     let application = source.and_then(|stage| stage.serving.as_ref()).filter(|serving| serving.has_application);
@@ -247,6 +261,10 @@ fn waits_of(chain: &Chain, flow: &FlowOverview, promotion: &PromotionOverview) -
     {
         return format!("has failed in {}, so it cannot come here ({own})", name(&flow.source));
     }
+    let gated = gates.iter().flat_map(|gates| &gates.promotions).find(|gated| gated.name == *own);
+    if let Some(gate) = gated.and_then(|gated| gated.gates.iter().find(|gate| is_final(gate))) {
+        return format!("cannot come here, because the gate {} is closed ({own})", gate.name);
+    }
     let texts = waits.iter().filter_map(|wait| match wait.reason {
         "SourceNotActive" if unready.is_some() => Some("waits until its source serves it"),
         // The gates have their own lines, and the approval is usually one of them.
@@ -254,6 +272,10 @@ fn waits_of(chain: &Chain, flow: &FlowOverview, promotion: &PromotionOverview) -
         _ => Some(&*wait.text),
     });
     let texts = if waits.is_empty() { format!("is {state}") } else { texts.collect::<Vec<_>>().join(", and ") };
+    let is_down = unready.is_some_and(|ready| ready.reason == StageReason::ActiveVectorNotReady.as_str())
+        && source.is_some_and(|stage| stage.vector.as_ref() == Some(vector))
+        && !has("SourceNotActive");
+    let texts = if is_down { format!("is down in {} now, and {texts}", name(&flow.source)) } else { texts };
     texts + &waits.iter().find_map(command).unwrap_or_else(|| format!(" ({own})"))
 }
 
@@ -310,7 +332,7 @@ fn notes(chain: &Chain, policies: &[StageGates]) -> Vec<String> {
             for promotion in shown(flow) {
                 // The wording of a pushed vector adds the subject of its commit.
                 let shown = if wording::is_adopted() { &promotion.vector } else { version(&promotion.vector, usual) };
-                note(format!("{shown} {}", waits_of(chain, flow, promotion)));
+                note(format!("{shown} {}", waits_of(chain, flow, promotion, own)));
             }
         }
     }

@@ -40,6 +40,8 @@ pub(crate) fn lines(text: String) -> Vec<String> {
 fn broken(line: &str) -> Vec<String> {
     let indent = &line[..line.len() - line.trim_start_matches(' ').len()];
     let mut lines: Vec<String> = Vec::new();
+    // A finding ends with the name of its rule, and the next sentence is a clause of its own.
+    let line = if line.len() < LONG { line.into() } else { line.replace("]. ", "]; ") };
     for clause in line.split("; ") {
         let is_open =
             |last: &str| last.matches('`').count() % 2 == 1 || last.matches('(').count() > last.matches(')').count();
@@ -61,8 +63,8 @@ mod tests {
     fn d174_a_long_line_is_broken_between_its_clauses() {
         let cause = format!("  it fails ({}; twice)", "x".repeat(LONG));
         assert_eq!(
-            broken(&format!("{cause}; run `a; b`; it is back")),
-            [&cause, "    - run `a; b`", "    - it is back"]
+            broken(&format!("{cause}; run `a; b` [rule]. it is back")),
+            [&cause, "    - run `a; b` [rule]", "    - it is back"]
         );
         assert_eq!(broken("it fails; it is back"), ["it fails; it is back"]);
     }

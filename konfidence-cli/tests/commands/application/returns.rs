@@ -44,10 +44,28 @@ fn a_vector_that_has_failed_is_not_offered_to_the_next_stage() {
     work.sh("konfidence abort stage/dev -n shop --as anna").ok();
 
     eventually("prod says so", || work.sh(STATUS).ok().contains("prod/prod: 2.0.0 has failed in dev/dev"));
+    assert!(!work.sh(STATUS).ok().contains("approve to-prod-2"));
     let page = |path| work.sh(&format!("curl -sS http://{}{path}", work.console)).ok();
     eventually("the inbox says so", || page("/").contains("dev: Release failed"));
     assert_has(&page("/"), &["<b>dev</b>", "approval for prod<", "<code>konfidence retry stage/dev -n shop</code>"]);
     assert_has(&page("/p/shop"), &["Source failed"]);
+}
+
+#[test]
+fn an_approver_is_warned_of_a_vector_that_is_down_in_its_source() {
+    let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
+    work.sh(&format!("init; {SET_UP}; {PUSH} 1.0.0 --wait")).ok();
+    let id = work.sh("kubectl -n shop-dev get stage dev -o jsonpath={.status.active.vectorDeployment}").ok();
+    let slice = format!(
+        "{{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, metadata: {{name: web, labels: \
+        {{kubernetes.io/service-name: web, konfidence.cloud/vector-deployment-name: {id}}}}}, \
+        endpoints: [{{addresses: [10.0.0.1], conditions: {{ready: false}}}}]}}"
+    );
+    work.write("slice.yaml", &format!("---\n{slice}"));
+    work.sh("kubectl -n shop-dev apply -f slice.yaml").ok();
+
+    eventually("status warns", || work.sh(STATUS).ok().contains("1.0.0 is down in dev/dev now, and waits for"));
+    assert_has(&work.sh("konfidence approve to-prod-1 -n shop --as anna 2>&1").ok(), &["is down in dev/dev now"]);
 }
 
 #[test]
