@@ -93,7 +93,9 @@ fn run_for_one_write(domains: &str) {
     process.wait().unwrap();
 }
 
-/// Passes one connection on, up to a write that is not the first. The client does not pipeline, so a request begins a read.
+/// Passes one connection on, up to a write that is not the first. A dry run is no write.
+///
+/// The client does not pipeline, so a request begins a read.
 fn relay(mut client: TcpStream, writes: &AtomicUsize) -> io::Result<()> {
     let (mut server, mut buffer) = (TcpStream::connect(PROXY)?, vec![0; 65536]);
     let (mut from, mut to) = (server.try_clone()?, client.try_clone()?);
@@ -103,7 +105,8 @@ fn relay(mut client: TcpStream, writes: &AtomicUsize) -> io::Result<()> {
         let line = text.lines().next().unwrap_or_default();
         let is_write = ["POST ", "PUT ", "PATCH ", "DELETE "].iter().any(|verb| line.starts_with(verb))
             && line.contains("/namespaces/")
-            && !line.contains("/events");
+            && !line.contains("/events")
+            && !line.contains("dryRun=");
         if is_write && writes.fetch_add(1, SeqCst) > 0 {
             break;
         }
