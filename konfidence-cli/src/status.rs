@@ -261,8 +261,8 @@ fn waits_of(chain: &Chain, flow: &FlowOverview, promotion: &PromotionOverview, g
     {
         return format!("has failed in {}, so it cannot come here ({own})", name(&flow.source));
     }
-    let gated = gates.iter().flat_map(|gates| &gates.promotions).find(|gated| gated.name == *own);
-    if let Some(gate) = gated.and_then(|gated| gated.gates.iter().find(|gate| is_final(gate))) {
+    let judged = gates.iter().flat_map(|gates| &gates.promotions).find(|it| it.name == *own);
+    if let Some(gate) = judged.and_then(|it| it.gates.iter().find(|gate| is_final(gate))) {
         return format!("cannot come here, because the gate {} is closed ({own})", gate.name);
     }
     let texts = waits.iter().filter_map(|wait| match wait.reason {

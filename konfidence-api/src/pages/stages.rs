@@ -2,7 +2,7 @@
 
 use konfidence_sdk::ResourceExt;
 use konfidence_sdk::application::services::Origins;
-use konfidence_sdk::kernel::FactState;
+use konfidence_sdk::kernel::{Fact, FactState};
 use konfidence_sdk::project::pushes::Wording;
 use konfidence_sdk::types::history::StageHistory;
 use konfidence_sdk::types::{SourceRef, Stage, VectorPromotion};
@@ -76,6 +76,14 @@ fn serving_rows(call: &Call, marks: &Marks, stage: &Stage) -> Markup {
     }
 }
 
+/// Returns the facts that say how a Stage is doing. One that does not serve often waits for the same thing, which is said once.
+fn headlines(explanation: &Fact) -> Vec<&Fact> {
+    let mut said = facts::about(explanation, &["held", "wait", "serving", "reported", "withheld", "next"]);
+    let waits: Vec<_> = explanation.about("wait").map(facts::plain).collect();
+    said.retain(|fact| fact.topic != "serving" || waits.iter().all(|wait| !fact.text.ends_with(wait)));
+    said
+}
+
 pub(super) async fn page(call: &Call) -> Answer<Page> {
     let history = read::histories::whole(call, Some(&call.part), &call.name).await?;
     let stage = match (read::stage(call).await, &history) {
@@ -105,17 +113,13 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
         .flat_map(|topic| explanation.about(topic))
         .partition(|report| report.state == FactState::Failed);
     let gateway = explanation.about("serving").find_map(|serving| serving.details.get("gateway")?.as_str());
-    let mut said = facts::about(&explanation, &["held", "wait", "serving", "reported", "withheld", "next"]);
+    let mut said = headlines(&explanation);
     let is_delivered = stage_look(&stage).1 != "Has its vector" && !wanted.is_empty() || status.active.is_some();
     said.retain(|fact| is_delivered && (fact.topic != "next" || fact.state == FactState::Active));
     let spared = status.active.as_ref().filter(|_| read::is_served_after_failure(&stage));
     // The card of the rollout has the cause.
     let has_cause = gates.as_ref().and_then(|gates| gates.rollout.as_ref()).is_some_and(|it| it.failure.is_some());
     said.retain(|fact| spared.is_none() || !has_cause && fact.topic == "wait");
-
-    // A Stage that does not serve often waits for the same thing.
-    let waits: Vec<_> = explanation.about("wait").map(facts::plain).collect();
-    said.retain(|fact| fact.topic != "serving" || waits.iter().all(|wait| !fact.text.ends_with(wait)));
 
     let cluster = explanation.about("cluster").next();
     said.extend(cluster.filter(|fact| fact.state != FactState::Done));

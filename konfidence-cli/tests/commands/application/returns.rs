@@ -71,9 +71,9 @@ fn an_approver_is_warned_of_a_vector_that_is_down_in_its_source() {
 #[test]
 fn a_push_to_a_stage_that_its_cluster_holds_ends_with_the_remedy() {
     let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
-    let held = r#"[{"op": "add", "path": "/status/conditions/-", "value": {"type": "Held", "status": "True",
+    let patch = r#"[{"op": "add", "path": "/status/conditions/-", "value": {"type": "Held", "status": "True",
         "reason": "RolledBackLocally", "message": "run `konfidence cluster resume`", "lastTransitionTime": "2026-03-02T05:00:00Z"}}]"#;
-    let hold = format!("kubectl -n shop-dev patch stage dev --subresource status --type json -p '{held}'");
+    let hold = format!("kubectl -n shop-dev patch stage dev --subresource status --type json -p '{patch}'");
     work.sh(&format!("init --stages dev; {SET_UP}; {PUSH} 1.0.0 --wait; {hold}")).ok();
     let push = work.sh(&format!("{PUSH} 2.0.0 --wait"));
     assert_eq!(push.code, Some(6), "{}", push.stderr);
