@@ -34,6 +34,8 @@ async fn pages_stay_current_and_act_only_on_what_they_showed() {
     let again =
         arguments.replace("--console 127.0.0.1:0", &format!("--console {}", &server.console["http://".len()..]));
     stop(&mut server.process).await;
+    // The dialog follows the page a moment later, and may still have the note of the pause above.
+    browser.sees("#live", &["Out of date"]).await;
     browser.sees("dialog .connection", &["out of date since", "Reconnecting"]).await;
     assert_eq!(browser.eval("document.querySelector('dialog footer button').disabled").await, true);
     let _server = Server::start(&again).await;
