@@ -113,12 +113,22 @@ impl Node {
         run(self.command("node-equip").arg(built).args(further.iter().map(|program| built.join(program)))).map(drop)
     }
 
-    /// Returns the ids of all processes of the machine that run as one of a node's users.
-    pub fn processes() -> Vec<u32> {
-        let all = fs::read_dir("/proc").into_iter().flatten().flatten();
-        all.filter(|entry| entry.metadata().is_ok_and(|it| (FIRST_ID..FIRST_ID + 65536).contains(&it.uid())))
-            .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
-            .collect()
+    /// Returns a function that lists the ids of the node's processes, also once the node has ended. Those of two nodes have
+    /// the same users, so it tells them apart by their user namespace.
+    ///
+    /// # Errors
+    /// If the node has ended already.
+    pub fn processes(&self) -> Result<impl Fn() -> Vec<u32> + use<>, Error> {
+        let path = PathBuf::from(format!("/proc/{}/ns/user", self.init));
+        // While the file is open, the kernel gives the namespace's number to no other.
+        let users = File::open(&path).map_err(Error::file(&path))?;
+        Ok(move || {
+            let own = users.metadata().ok().map(|it| it.ino());
+            let all = fs::read_dir("/proc").into_iter().flatten().flatten();
+            all.filter(|entry| fs::metadata(entry.path().join("ns/user")).is_ok_and(|it| Some(it.ino()) == own))
+                .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+                .collect()
+        })
     }
 }
 

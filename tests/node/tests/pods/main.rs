@@ -146,7 +146,7 @@ fn every_test_of_a_module_is_in_a_scenario() {
 
 /// Runs the tests that each filter selects, side by side, and checks that the node leaves the machine as it was.
 fn on_a_node(filters: &[&str]) {
-    let (folder, before, other_nodes) = (node_folder(), settings_of_the_machine(), Node::processes());
+    let (folder, before) = (node_folder(), settings_of_the_machine());
     let node = Node::up(&folder, Lifetime::Supervised).unwrap();
     let this = env::current_exe().unwrap();
     node.equip(this.ancestors().nth(2).unwrap(), &[]).unwrap();
@@ -168,13 +168,12 @@ fn on_a_node(filters: &[&str]) {
     assert!(links.contains("node0@node1"), "the default route's link ends in the node: {links}");
     assert_eq!(settings_of_the_machine(), before);
     let cgroups = |process: &u32| fs::read_to_string(format!("/proc/{process}/cgroup")).ok();
-    // The processes of two nodes have the same users.
-    let own = || Node::processes().into_iter().filter(|_| other_nodes.is_empty());
-    let in_use: BTreeSet<_> = own().filter_map(|process| cgroups(&process)).collect();
-    assert!(in_use.iter().all(|it| Some(it) == cgroups(&std::process::id()).as_ref()), "{in_use:?}");
+    let processes = node.processes().unwrap();
+    let in_use: BTreeSet<_> = processes().iter().filter_map(cgroups).collect();
+    assert_eq!(in_use, [cgroups(&std::process::id()).unwrap()].into());
 
     drop(node);
-    assert_eq!(own().count(), 0, "a process has outlived the node");
+    assert_eq!(processes(), [0; 0], "a process has outlived the node");
     Node::down(&folder).unwrap();
     assert!(!fs::read_to_string("/proc/mounts").unwrap().contains(folder.to_str().unwrap()));
 }
