@@ -3,10 +3,11 @@
 //! The record names the vector that has passed last. In place, the next one has the users before that, and keeps them if the
 //! return from it fails. A vector is left out only if it is known not to answer.
 
+use jiff::Timestamp;
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::Conditions;
 use konfidence_types::delivery::AnsweringReason::{AnotherVector, SeveralVectors};
-use konfidence_types::delivery::condition_type::ANSWERING;
+use konfidence_types::delivery::condition_type::{ANSWERING, VECTOR_ACTIVATED};
 use konfidence_types::delivery::{ActiveVector, ReleaseStep, listed_as_answering};
 use konfidence_types::deployer::DeployerReason::{Replaced, Returning, Updating};
 
@@ -58,7 +59,10 @@ impl Rules<'_> {
     fn behind_own_services(&self, record: Option<&ActiveVector>) -> Vec<String> {
         let installed = match record {
             Some(record) => match self.displacer(record) {
-                None => return vec![record.vector.clone()],
+                None => {
+                    let draining = self.draining_copy(record).map(|(vector, _)| vector);
+                    return [record.vector.as_str()].into_iter().chain(draining).map(str::to_owned).collect();
+                }
                 displacer => displacer,
             },
             None => self.first_installed(),
@@ -68,7 +72,9 @@ impl Rules<'_> {
             && record.is_none_or(|record| record.vector_deployment != current.id)
             && runs_alone(current)
         {
-            return vec![current.vector.to_owned()];
+            // The commit follows at once, and with it the drain of the active copy.
+            let copy = record.filter(|it| step_of(current).is_some() && self.is_copy(it.stage_generation, &it.vector));
+            return [current.vector.to_owned()].into_iter().chain(copy.map(|it| it.vector.clone())).collect();
         }
         let listed = listed_as_answering(self.view.stage.conditions());
         // Each update puts its vector id on the Services before it changes a pod. So a vector that has lost all its pods
@@ -82,6 +88,22 @@ impl Rules<'_> {
         let active = record.map(|record| record.vector.clone()).filter(|vector| !is_gone(vector));
         let earlier = listed.into_iter().flatten().take(MAX_EARLIER).map(str::to_owned);
         installed.into_iter().chain(earlier).chain(active).collect()
+    }
+
+    /// Returns the vector before the active one and the end of its drain, if it ran side by side and that end has not come.
+    ///
+    /// The nodes follow a Service with a delay that nothing reports, and open connections stay with the copy's pods.
+    pub(super) fn draining_copy(&self, record: &ActiveVector) -> Option<(&str, Timestamp)> {
+        let view = self.view;
+        let earlier = view.own_versions().filter(|it| it.is(VECTOR_ACTIVATED)).map(|it| &it.spec);
+        let earlier = earlier.filter(|it| view.counted(it.stage_generation) < view.counted(record.stage_generation));
+        let last = earlier.max_by_key(|it| view.counted(it.stage_generation))?;
+        let end = self.draft.end_of(&record.activated_at, view.settings.drain_period);
+        (self.is_copy(last.stage_generation, &last.vector) && self.draft.now() < end).then_some((&last.vector, end))
+    }
+
+    fn is_copy(&self, generation: i64, vector: &str) -> bool {
+        step_of(&self.view.children(generation, vector)).is_some()
     }
 
     /// Returns the current vector of a Stage without an active one, once Flux has been given it.

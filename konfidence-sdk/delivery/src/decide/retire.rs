@@ -152,6 +152,9 @@ impl<'a> Rules<'a> {
         if let Some(end) = self.end_of_aborted() {
             self.draft.has_come(end);
         }
+        if let Some((_, end)) = self.record.and_then(|record| self.draining_copy(record)) {
+            self.draft.has_come(end);
+        }
         self.other_versions().into_iter().any(|(version, kept)| match kept {
             Kept::Draining(end) => {
                 self.draft.plan.wake_at(end);

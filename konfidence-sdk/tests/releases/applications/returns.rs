@@ -106,13 +106,18 @@ fn d96_an_update_and_its_return_name_the_vectors_that_may_answer() {
 }
 
 #[test]
-fn d96_side_by_side_a_candidate_is_named_once_it_settles() {
+fn d96_side_by_side_a_candidate_is_named_once_it_settles_and_the_previous_copy_until_it_is_drained() {
     let mut landscape = beside_with(200);
     assert_eq!(landscape.answering(), "1");
     landscape.hanging = "2 all";
     landscape.world.proceed().unwrap();
     landscape.wait(10);
     assert_eq!(landscape.answering(), "2 1");
+    landscape.hanging = "";
+    landscape.wait(1);
+    assert_eq!((landscape.active(), landscape.answering()), (2, "2 1".into()));
+    landscape.wait(10);
+    assert_eq!(landscape.answering(), "2");
 }
 
 /// D95, D96, D97
