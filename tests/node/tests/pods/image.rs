@@ -45,7 +45,9 @@ fn the_last_release_cannot_write_a_frozen_stage(it: &Project) {
         "{UPGRADE} --set domains.policy.enabled=true
         konfidence -n upgraded freeze stage/dev --reason 'an incident'
         promotion=$(kubectl -n konfidence-system get deployments -o name | grep promotion)
-        kubectl -n konfidence-system set image $promotion \"*=$KONFIDENCE_IMAGE:released\"
+        # That release does not know the flag which the chart adds for policies.
+        kubectl -n konfidence-system get $promotion -o yaml |
+            sed \"/- --await-policies/d; s|image: $KONFIDENCE_IMAGE.*|image: $KONFIDENCE_IMAGE:released|\" | kubectl replace -f -
         kubectl -n konfidence-system rollout status $promotion
         konfidence -n upgraded publish upgraded 9.0.0"
     ));
