@@ -60,15 +60,27 @@ impl Object {
         })
     }
 
+    /// Returns the container of a pod that has `image`.
+    pub(crate) fn container_with(&self, image: &str) -> Option<&Value> {
+        items(&self.json["spec"]["containers"]).iter().find(|container| container["image"] == image)
+    }
+
+    fn status_of(&self, image: &str) -> Option<&Value> {
+        let main = self.container_with(image)?;
+        items(&self.status()["containerStatuses"]).iter().find(|status| status["name"] == main["name"])
+    }
+
+    /// Returns since when a container of a pod runs `image`.
+    pub(crate) fn running_since(&self, image: &str) -> Option<Timestamp> {
+        self.status_of(image)?["state"]["running"]["startedAt"].as_str()?.parse().ok()
+    }
+
     /// Returns whether a container of a pod runs `image`, and is ready or has not failed so far.
     pub(crate) fn runs(&self, image: &str) -> bool {
-        let containers = items(&self.json["spec"]["containers"]);
-        let Some(main) = containers.iter().find(|container| container["image"] == image) else { return false };
-        let status = items(&self.status()["containerStatuses"]).iter().find(|status| status["name"] == main["name"]);
         let is_well = |status: &Value| {
             status["ready"] == true || (status["state"].get("running").is_some() && status["restartCount"] == 0)
         };
-        status.is_some_and(is_well)
+        self.status_of(image).is_some_and(is_well)
     }
 
     /// Returns the ConfigMaps, Secrets and the account that a pod, or the pods of a workload, use, as `KIND NAME`.

@@ -25,6 +25,8 @@ pub(super) struct State {
     pub(super) is_denied: bool,
     /// The status and the text with which each dry run is answered.
     pub(super) refusal: Option<(u16, &'static str)>,
+    /// For how many more calls of `run_pods` the pod of `postgres:16.1` is starting, and its status meanwhile.
+    pub(super) start_up: (usize, Value),
 }
 
 fn title(object: &Value) -> String {
@@ -161,8 +163,12 @@ impl Cluster {
             let pod = json!({"kind": "Pod", "metadata": metadata, "spec": spec, "status": {"containerStatuses": [status], "conditions": ready}});
             // A StatefulSet replaces no pod that is not ready.
             let stuck = state.objects.get(&title(&pod)).filter(|it| it["status"]["conditions"][0]["status"] == "False");
-            let pod = stuck.cloned().unwrap_or(pod);
-            let ready = u8::from(is_ready && stuck.is_none());
+            let mut pod = stuck.cloned().unwrap_or(pod);
+            let mut ready = u8::from(is_ready && stuck.is_none());
+            if spec["containers"][0]["image"] == "postgres:16.1" && state.start_up.0 > 0 {
+                state.start_up.0 -= 1;
+                (pod["status"], ready) = (state.start_up.1.clone(), 0);
+            }
             workload["status"] = json!({"updateRevision": spec.to_string(), "replicas": 1, "updatedReplicas": 1, "readyReplicas": ready, "availableReplicas": ready});
             state.objects.insert(title(&workload), workload);
             pods.insert(title(&pod), pod);

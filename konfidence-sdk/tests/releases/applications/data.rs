@@ -1,5 +1,6 @@
 //! Edits that endanger data, and the way back from them.
 
+use konfidence_sdk::clock::Clock;
 use konfidence_types::delivery::{DeploymentTarget, VectorDeployment};
 use konfidence_types::deployer::{HelmRelease, Kustomization};
 
@@ -171,6 +172,41 @@ fn d91_d92_a_database_returns_only_if_its_new_image_has_not_started() {
         assert_eq!(landscape.cluster.show("StatefulSet", IMAGE), format!("db={image}"));
         assert_eq!(landscape.cluster.show("Deployment", IMAGE), "web=web");
         assert_eq!(reported(&landscape).contains("ReturnIncomplete"), arguments == "fine");
+    }
+}
+
+#[test]
+fn d91_a_return_waits_a_while_for_a_database_whose_new_image_is_starting() {
+    for (calls, is_running, arguments, image) in [
+        (20, false, "fine", "db=postgres:16.1"),
+        (usize::MAX, false, "fine", "db=postgres:16"),
+        (10, true, "typo", "db=postgres:16"),
+    ] {
+        let mut landscape = shop("");
+        edit(&mut landscape, &[("postgres:16", "postgres:16.1"), ("fine", arguments)]);
+        let running = json!({"running": {"startedAt": landscape.world.clock.now()}});
+        let status = json!({"containerStatuses": [{"name": "it", "ready": true, "state": running}]});
+        (landscape.failing, landscape.cluster.state().start_up) =
+            ("2 all", (calls, json!(is_running.then_some(status))));
+        assert_eq!(landscape.push(2, ""), ["2 all", "1 all"]);
+        assert_eq!(landscape.cluster.show("StatefulSet", IMAGE), image);
+    }
+}
+
+#[test]
+fn d91_a_database_that_a_late_apply_has_taken_back_keeps_the_image_that_runs() {
+    for (arguments, image) in [("typo", "postgres:16.1"), ("fine", "postgres:16")] {
+        let mut landscape = shop("");
+        edit(&mut landscape, &[("postgres:16", "postgres:16.1")]);
+        (landscape.failing, landscape.hanging) = ("2 all", "1 all");
+        landscape.push(2, "");
+        landscape.cluster.state().objects.get_mut("StatefulSet db").unwrap()["spec"]["template"]["spec"]["containers"] =
+            json!([{"name": "it", "image": "postgres:16", "args": [arguments]}]);
+        landscape.wait(5);
+        landscape.hanging = "";
+        landscape.wait(60);
+        assert_eq!(landscape.cluster.show("Pod", "/spec/containers/0/image"), format!("db-0={image} web-0=web"));
+        assert_eq!(reported(&landscape).contains("ReturnIncomplete"), arguments == "typo");
     }
 }
 

@@ -31,6 +31,7 @@ pub(super) fn prepare(pass: &mut Pass<'_>, release: &Release, way: Way) -> Resul
     pass.next.cleanup.is_pending = true;
     let steps = [
         secrets::save(pass),
+        precautions::await_databases(pass, release, way),
         spare(pass, release, &precautions),
         prepare_apply(pass, release, way, &precautions),
         stores::put_in_order(pass, release),

@@ -2,16 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::SignedDuration;
+use konfidence_sdk_core::clock::after;
+use konfidence_sdk_core::internal::pods::cause;
 use serde_json::Value;
 
-use super::pass::Pass;
-use super::{ownership, secrets};
+use super::pass::{Awaiting, PATIENCE, Pass};
+use super::{observation, ownership, secrets};
+use crate::deploy::flux::Slot;
 use crate::deploy::live::{CLAIMS, ObjectName};
 use crate::deploy::progress::Progress;
-use crate::deploy::record::{KeptField, Precautions, Release, Way};
-use crate::deploy::serving::readiness;
+use crate::deploy::record::{KeptField, Precautions, Release, Return, Way};
+use crate::deploy::serving::{readiness, vector_of};
 use crate::impact::{Store, size_of};
 use crate::object::Object;
+
+/// How long a database may run before it refuses its files.
+const TRIAL: SignedDuration = SignedDuration::from_secs(5);
 
 pub(super) fn of(pass: &Pass<'_>, release: &Release, way: Way) -> Precautions {
     let foreign = ownership::foreign(pass, release, way).into_iter().map(Object::title).collect();
@@ -49,6 +56,44 @@ pub(super) fn of(pass: &Pass<'_>, release: &Release, way: Way) -> Precautions {
     let stays_as_it_runs = !precautions.left_out.is_empty() || !precautions.held.is_empty();
     precautions.is_delicate = stays_as_it_runs || changes_stores(pass, release);
     precautions
+}
+
+/// Holds a way back until each database's new image has either started or failed, but not for long (D91).
+///
+/// Flux takes seconds to apply a vector. An image that started meanwhile would be replaced after it has converted the files.
+pub(super) fn await_databases(pass: &mut Pass<'_>, release: &Release, way: Way) -> Awaiting {
+    let handover = pass.view.stored.record.attempt.as_ref().filter(|attempt| attempt.is_handing_over());
+    let began = match way {
+        Way::Return => pass.next.returning.as_ref().and_then(Return::since),
+        Way::Again => Some(handover.map_or(pass.now, |attempt| attempt.since)),
+        _ => None,
+    };
+    let Some(began) = began else { return Ok(()) };
+    match release.contents.stores.iter().find(|wanted| may_be_starting(pass, release, wanted)) {
+        Some(database) if !pass.has_come(after(began, PATIENCE)) => {
+            Err(format!("{} may be starting with its new image, which it would then keep", database.title))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns whether the database `wanted` is getting another image, which has neither started nor failed.
+fn may_be_starting(pass: &Pass<'_>, release: &Release, wanted: &Store) -> bool {
+    let workloads = pass.workloads(release);
+    let Some(live) = workloads.iter().find(|it| it.title() == wanted.title && !it.is_stopped()) else { return false };
+    let Some(present) = Store::all(&[live], None).pop() else { return false };
+    let is_undecided = |image: &str| {
+        let mut pods = pass.pods_of(&wanted.title);
+        pods.retain(|pod| pod.container_with(image).is_some());
+        let is_young = pods.iter().filter_map(|pod| pod.running_since(image)).any(|it| pass.now < after(it, TRIAL));
+        is_young || !(has_started(pass, &present, image) || pods.iter().any(|pod| cause(pod.status()).is_some()))
+    };
+    if wanted.changes_program_of(&present) {
+        return wanted.changed_programs(&present).all(|(_, image)| is_undecided(&image.reference));
+    }
+    let Some((installed, later)) = pass.next.installation() else { return false };
+    let changes = later.contents.store(&wanted.title).is_some_and(|it| wanted.changes_program_of(it));
+    changes && vector_of(live) != Some(&installed.id) && observation::slot(pass).is_some_and(Slot::is_at_work)
 }
 
 /// Returns the workloads that would keep an account which `release` does not name (D83).

@@ -8,6 +8,7 @@ use super::{handover, install, observation, precautions};
 use crate::deploy::flux::Slot;
 use crate::deploy::progress::Progress;
 use crate::deploy::record::{Phase, Release, Return, Way};
+use crate::object::Object;
 
 /// Time between two looks at a return that has failed, and may succeed after all.
 const PACE_AFTER_FAILURE: SignedDuration = SignedDuration::from_secs(15);
@@ -25,13 +26,20 @@ pub(super) fn return_to_active(pass: &mut Pass<'_>) {
 /// Until Flux applies the active vector, a database can still start with its new image.
 fn hold_what_has_started(pass: &mut Pass<'_>, release: &Release) {
     let installed = pass.next.installed.as_ref().filter(|it| it.way == Way::Return && !it.is_ready());
-    let Some(before) = installed.filter(|_| pass.next.cleanup.is_pending).map(|it| it.precautions.clone()) else {
+    let Some(mut before) = installed.filter(|_| pass.next.cleanup.is_pending).map(|it| it.precautions.clone()) else {
         return;
     };
     let mut precautions = precautions::of(pass, release, Way::Return);
-    if precautions.left_out.is_subset(&before.left_out) || handover::spare(pass, release, &precautions).is_err() {
+    // If Flux had begun its apply when a database was left out, that has the earlier image now, and must not be left so.
+    let running = pass.workloads(release).into_iter().filter(|workload| !workload.is_stopped()).map(Object::title);
+    let was_left = |title: &String| before.held.contains(title) && before.left_out.contains(title);
+    let replaced: Vec<_> = running.filter(|title| was_left(title) && !precautions.left_out.contains(title)).collect();
+    let is_unchanged = replaced.is_empty() && precautions.left_out.is_subset(&before.left_out);
+    if is_unchanged || handover::spare(pass, release, &precautions).is_err() {
         return;
     }
+    before.left_out.retain(|title| !replaced.contains(title));
+    before.held.retain(|title| !replaced.contains(title));
     precautions.left_out.extend(before.left_out);
     precautions.held.extend(before.held);
     precautions.operated = before.operated;
