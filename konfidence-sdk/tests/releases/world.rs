@@ -15,7 +15,7 @@ pub(super) use serde_json::{Value, json};
 
 use super::invariants::{Invariants, Killed, share};
 use konfidence_sdk::application::LiveObjects;
-use konfidence_sdk::clock::ManualClock;
+use konfidence_sdk::clock::{Clock, ManualClock};
 use konfidence_sdk::delivery::remote::{Contacts, Keeper, Tethered, stand_in};
 use konfidence_sdk::delivery::{Delivery, Settings};
 use konfidence_sdk::deployer::{InPlace, VectorSource};
@@ -246,12 +246,13 @@ impl World {
             .ok()
     }
 
-    /// Lets everything that is not down work once, and returns the next wake-up.
+    /// Lets everything that is not down work once, and returns the next wake-up. After a kill, that is now.
     pub(super) fn round(&mut self) -> Option<Timestamp> {
         self.deploy_and_program();
         self.surviving(|world| {
             world.processes.iter_mut().filter(|(name, _)| !world.down.contains(name)).filter_map(|(_, run)| run()).min()
-        })?
+        })
+        .unwrap_or(Some(self.clock.now()))
     }
 
     pub(super) fn settle(&mut self) -> Option<Timestamp> {
