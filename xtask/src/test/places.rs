@@ -40,6 +40,8 @@ pub(super) const PLACES: &[Row] = {
         row("konfidence-sdk", "sdk", "releases::faults::", In(Simulations)),
         // These play a whole release once for each of its writes.
         row("konfidence-sdk", "sdk", "releases::applications::a_release_ends_the_same_way", In(Simulations)),
+        row("konfidence-sdk", "sdk", "releases::applications::behind_an_agent::l33_a_rollback_ends", In(Simulations)),
+        row("konfidence-sdk", "sdk", "releases::applications::side_by_side::every_way_ends", In(Simulations)),
         row("konfidence-sdk", "sdk", "releases::applications::data::no_edit_costs", In(Simulations)),
         row("konfidence-sdk", "sdk", "releases::watches::g54_a_failure_takes_the_stage_back", In(Simulations)),
         row("konfidence-sdk", "sdk", "releases::search::", In(Simulations)),

@@ -289,6 +289,7 @@ fn d94_a_return_that_fails_or_is_suspended_says_so_and_names_what_runs() {
 
 #[test]
 fn d79_a_migration_that_outlives_its_timeout_is_awaited_unless_it_never_started() {
+    let twice_the_timeout = 600;
     for has_started in [true, false] {
         let mut landscape = shop("");
         landscape.hanging = "2 migration-1";
@@ -299,12 +300,12 @@ fn d79_a_migration_that_outlives_its_timeout_is_awaited_unless_it_never_started(
         );
         let mut job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}, "status": {"failed": u8::from(has_started)}});
         landscape.cluster.state().put(job.clone());
-        landscape.wait(HOUR);
+        landscape.wait(twice_the_timeout);
         assert_eq!(landscape.cluster.show("Job", "").is_empty(), !has_started);
         landscape.hanging = "";
         landscape.world.retry().unwrap();
         if has_started {
-            assert_eq!(landscape.wait(HOUR), NOTHING);
+            assert_eq!(landscape.wait(twice_the_timeout), NOTHING);
             assert_has(&reported(&landscape), &format!("delete job {name}"));
             job["status"]["conditions"] = json!([{"type": "Complete", "status": "True"}]);
             landscape.cluster.state().put(job);

@@ -44,12 +44,12 @@ fn hold_for(seeds: Range<u64>) {
 
 #[test]
 fn the_invariants_hold_in_some_sequences() {
-    hold_for(0..12);
+    hold_for(0..4);
 }
 
 #[test]
 fn the_invariants_hold_in_many_sequences() {
-    hold_for(12..200);
+    hold_for(4..200);
 }
 
 fn step(edits: &[Edit], event: Event) -> Step {
