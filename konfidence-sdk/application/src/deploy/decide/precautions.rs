@@ -17,7 +17,7 @@ use crate::deploy::serving::{readiness, vector_of};
 use crate::impact::{Store, size_of};
 use crate::object::Object;
 
-/// How long a database may run before it refuses its files.
+/// A database that cannot read its files may run for this long before it exits.
 const TRIAL: SignedDuration = SignedDuration::from_secs(5);
 
 pub(super) fn of(pass: &Pass<'_>, release: &Release, way: Way) -> Precautions {
@@ -91,6 +91,7 @@ fn may_be_starting(pass: &Pass<'_>, release: &Release, wanted: &Store) -> bool {
     if wanted.changes_program_of(&present) {
         return wanted.changed_programs(&present).all(|(_, image)| is_undecided(&image.reference));
     }
+    // The live object still has the earlier image, but Flux may be about to apply the later one.
     let Some((installed, later)) = pass.next.installation() else { return false };
     let changes = later.contents.store(&wanted.title).is_some_and(|it| wanted.changes_program_of(it));
     changes && vector_of(live) != Some(&installed.id) && observation::slot(pass).is_some_and(Slot::is_at_work)

@@ -30,7 +30,7 @@ fn hold_what_has_started(pass: &mut Pass<'_>, release: &Release) {
         return;
     };
     let mut precautions = precautions::of(pass, release, Way::Return);
-    // If Flux had begun its apply when a database was left out, that has the earlier image now, and must not be left so.
+    // An apply that was already under way may have given a left-out database the earlier image. It is then judged anew.
     let running = pass.workloads(release).into_iter().filter(|workload| !workload.is_stopped()).map(Object::title);
     let was_left = |title: &String| before.held.contains(title) && before.left_out.contains(title);
     let replaced: Vec<_> = running.filter(|title| was_left(title) && !precautions.left_out.contains(title)).collect();
