@@ -238,12 +238,6 @@ fn compile(root: &Path, report: &Report) -> TaskResult {
         reuse_clippys_work(&mut rustdoc);
         // The SDK as a third party builds it: without the features that all other steps enable.
         report.command("clippy with default features", &mut cargo("clippy --package embedded-tool -- --deny warnings"));
-        // And as `cargo install` builds it for the command, with the simulator but without the features for tests.
-        let installed = "clippy --package embedded-tool --features konfidence-sdk/sim -- --deny warnings";
-        report.command("clippy with the command's features", &mut cargo(installed));
-        let bare =
-            "clippy --package konfidence-sdk --no-default-features --features k8s-openapi/v1_36 -- --deny warnings";
-        report.command("clippy without default features", &mut cargo(bare));
     }
     if report.command("rustdoc", &mut at_low_priority(&rustdoc)) {
         report.step("listing of the public API", || api::list(root, true));

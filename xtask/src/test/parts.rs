@@ -24,6 +24,8 @@ pub(crate) enum Part {
     Pods,
     /// The guide and the faults of deployments, on a real node with Flux
     Cluster,
+    /// The lints of the SDK without its default features, and with those of the installed command
+    Features,
     /// The comparison of the embedded API server with a real one, and its limits
     Apiserver,
     /// The end-to-end cases on their second and third server
@@ -92,6 +94,7 @@ impl Part {
 
     fn commands(self) -> Option<fn(&Path) -> TaskResult> {
         match self {
+            Self::Features => Some(lint_features),
             Self::Searches => Some(search),
             Self::Faults => Some(faults),
             Self::Packages => Some(packages::install),
@@ -147,6 +150,17 @@ fn released_controllers(root: &Path, release: &str) -> TaskResult<std::path::Pat
         stored.and_then(|_| fs::rename(&unfinished, &controllers)).map_err(files::failed(&controllers))?;
     }
     Ok(controllers)
+}
+
+/// Lints the SDK with the sets of features that the ordinary lints leave out.
+fn lint_features(root: &Path) -> TaskResult {
+    // `cargo install` builds it for the command with the simulator, but without the features for tests.
+    let installed = ["--package=embedded-tool", "--features=konfidence-sdk/sim"].as_slice();
+    let bare = ["--package=konfidence-sdk", "--no-default-features", "--features=k8s-openapi/v1_36"].as_slice();
+    for selection in [installed, bare] {
+        succeed(program::cargo(root, &["clippy"]).args(selection).args(["--", "--deny", "warnings"]))?;
+    }
+    Ok(())
 }
 
 /// Builds and runs the simulator and the exploration with optimizations.
