@@ -10,7 +10,7 @@ use clap::ValueEnum;
 use real_apiserver::tools;
 
 use super::binaries::Test;
-use super::fetch;
+use super::{fetch, has_component};
 use crate::program::{self, succeed};
 use crate::{TaskError, TaskResult, files, packages};
 
@@ -154,7 +154,10 @@ fn released_controllers(root: &Path, release: &str) -> TaskResult<std::path::Pat
 
 /// Lints the SDK with the sets of features that the ordinary lints leave out.
 fn lint_features(root: &Path) -> TaskResult {
-    // `cargo install` builds it for the command with the simulator, but without the features for tests.
+    if !has_component(root, "clippy", "clippy")? {
+        return Ok(());
+    }
+    // `cargo install` builds the SDK for the command with the simulator, but without the features for tests.
     let installed = ["--package=embedded-tool", "--features=konfidence-sdk/sim"].as_slice();
     let bare = ["--package=konfidence-sdk", "--no-default-features", "--features=k8s-openapi/v1_36"].as_slice();
     for selection in [installed, bare] {
