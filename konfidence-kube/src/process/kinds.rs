@@ -1,20 +1,21 @@
 //! Visitors of a domain's table of kinds: the definitions to check, and the caches and followers to start.
+//!
+//! A visitor is compiled for each pair of a domain and a kind, so it only takes the types out of a row.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Weak};
 
 use futures::future::BoxFuture;
-use konfidence_sdk::kernel::{Domain, KindUse, KindVisitor, Reconciler};
-use konfidence_sdk::store::{Object, ObjectStore};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use konfidence_sdk::kernel::{Changed, Domain, DomainKey, KindUse, KindVisitor, Reader, Reconciler};
+use konfidence_sdk::store::{Object, ObjectStore, StoreError};
 use konfidence_sdk::types::catalogue;
-use tokio::sync::watch;
-use tokio::task::JoinSet;
 
-use crate::health::Health;
-use crate::runtime::follower::follow;
+use crate::runtime::follower::Follower;
 use crate::runtime::installation::Wanted;
-use crate::runtime::queue::Queue;
-use crate::runtime::tuning::real_delay;
-use crate::store::{Change, Coverage, KubeStore};
+use crate::runtime::key::QueueKey;
+use crate::store::kind::AnyContent;
+use crate::store::{CacheRequest, Listener, typed};
 
 /// Returns the definitions that gate `D` (P57): those that its table declares, and those of Konfidence's kinds in it.
 pub(super) fn definitions<D: Domain>() -> Vec<Wanted> {
@@ -27,76 +28,83 @@ struct Collector {
     wanted: Vec<Wanted>,
 }
 
+impl Collector {
+    fn add(&mut self, own: Option<fn() -> CustomResourceDefinition>, known: Option<&catalogue::Kind>, optional: bool) {
+        self.wanted.extend(match own {
+            Some(definition) => Some(Wanted::new(&definition(), optional)),
+            None => known.and_then(|kind| Wanted::built_in(kind, optional)),
+        });
+    }
+}
+
 impl<D: Domain> KindVisitor<D> for Collector {
     fn kind<K: Object>(&mut self, usage: KindUse<K, D>)
     where
         D::Store: ObjectStore<K>,
     {
-        self.wanted.extend(match usage.definition {
-            _ if usage.accepts_any_definition => None,
-            Some(definition) => Some(Wanted::new(&definition(), usage.optional)),
-            None => catalogue::of::<K>().and_then(|kind| Wanted::built_in(kind, usage.optional)),
-        });
+        if !usage.accepts_any_definition {
+            self.add(usage.definition, catalogue::of::<K>(), usage.optional);
+        }
     }
 }
 
-/// A visitor that starts the cache of each watched kind and adds its health checks.
-pub(super) struct Watches<'a, D: Domain> {
-    pub(super) store: &'a KubeStore,
-    /// The store in which followers look up the keys that a change affects.
-    pub(super) lookups: Arc<D::Store>,
-    pub(super) health: &'a Health,
-    pub(super) reconciler: &'a Arc<Reconciler<D>>,
-    pub(super) queue: &'a Arc<Queue<D::Key>>,
-    /// The coverage of each cache, and the tasks that report it.
-    pub(super) coverages: watch::Sender<Vec<Coverage>>,
-    pub(super) filling: JoinSet<()>,
-    /// To be spawned when all caches have a page, since they read other kinds.
-    pub(super) followers: Vec<BoxFuture<'static, ()>>,
+/// A watched row of a domain's table.
+pub(super) struct Watched {
+    pub(super) cache: CacheRequest,
+    /// Passes each change to the domain before a cached read can return it.
+    pub(super) listener: Option<Listener>,
+    pub(super) follower: Follower,
 }
 
-impl<D: Domain> KindVisitor<D> for Watches<'_, D> {
-    fn kind<K: Object>(&mut self, mut usage: KindUse<K, D>)
+/// Returns the watched rows of the domain. Their followers look up keys in `lookups`.
+pub(super) fn watched<D: Domain>(reconciler: &Arc<Reconciler<D>>, lookups: Arc<D::Store>) -> Vec<Watched> {
+    let mut rows = Rows { reconciler, lookups, watched: Vec::new() };
+    D::kinds(&mut rows);
+    rows.watched
+}
+
+struct Rows<'a, D: Domain> {
+    reconciler: &'a Arc<Reconciler<D>>,
+    lookups: Arc<D::Store>,
+    watched: Vec<Watched>,
+}
+
+impl<D: Domain> KindVisitor<D> for Rows<'_, D> {
+    fn kind<K: Object>(&mut self, usage: KindUse<K, D>)
     where
         D::Store: ObjectStore<K>,
     {
-        if usage.scope.is_none() {
-            return;
-        }
-        self.store.start_cache(self.reconciler.domain(), &usage);
-        if let Some(sees) = usage.sees {
-            // The reconciler owns the store: a strong reference from a cache would keep the watches running forever.
-            let reconciler = Arc::downgrade(self.reconciler);
-            self.store.observe(move |change: &Change<K>| {
-                let object = change.after.as_ref().or(change.before.as_ref());
-                if let (Some(reconciler), Some(object)) = (reconciler.upgrade(), object) {
-                    sees(reconciler.domain(), &object.clone().into(), change.after.is_none());
-                }
-            });
-        }
-        let name = |check| format!("{}/{check}/{}", D::NAME, K::kind(&()));
-        let (store, gate) = (self.store.clone(), self.health.latch(name("cache"), "not filled yet"));
-        let (coverages, queue, index) = (self.coverages.clone(), self.queue.clone(), self.filling.len());
-        coverages.send_modify(|all| all.push(Coverage::Nothing));
-        self.filling.spawn(async move {
-            let report = |coverage| {
-                coverages.send_modify(|all| {
-                    all[index] = coverage;
-                    queue.admit(all.iter().min().cloned().unwrap_or(Coverage::All));
-                });
-            };
-            store.filling::<K>(report).await;
-            gate.set(None);
-        });
-        let store = self.store.clone();
-        self.health.gate(name("watch"), move || store.watch_error::<K>().map_or(Ok(()), Err));
-        let store = self.store.clone();
-        self.health.progress(name("watch"), move || {
-            if store.is_watching::<K>() { Ok(()) } else { Err("the watch has ended unexpectedly".into()) }
-        });
-        usage.pace = real_delay(self.reconciler.clock(), usage.pace);
-        self.followers.push(Box::pin(follow(self.store.clone(), self.lookups.clone(), usage, self.queue.clone())));
+        let Some(cache) = typed::cache_request(self.reconciler.domain(), &usage) else { return };
+        // The reconciler owns the store: a strong reference from a cache would keep the watches running forever.
+        let listener = usage.sees.map(|sees| listener(Arc::downgrade(self.reconciler), sees));
+        let (lookups, affects) = (self.lookups.clone(), usage.affects);
+        let affects = move |content: &AnyContent| -> BoxFuture<'static, _> {
+            let (lookups, changed) = (lookups.clone(), changed(content));
+            Box::pin(async move { queue_keys(affects(&Reader::cached(&*lookups), &changed).await) })
+        };
+        let KindUse { unread, metadata_prefixes, skips_noise, pace, .. } = usage;
+        let follower =
+            Follower { kind: cache.kind, affects: Box::new(affects), unread, metadata_prefixes, skips_noise, pace };
+        self.watched.push(Watched { cache, listener, follower });
     }
+}
+
+fn listener<K: Object, D: Domain>(reconciler: Weak<Reconciler<D>>, sees: fn(&D, &Changed<K>, bool)) -> Listener {
+    Arc::new(move |change| {
+        let Some(reconciler) = reconciler.upgrade() else { return false };
+        if let Some(content) = change.after.as_ref().or(change.before.as_ref()) {
+            sees(reconciler.domain(), &changed(content), change.after.is_none());
+        }
+        true
+    })
+}
+
+fn changed<K: Object>(content: &AnyContent) -> Changed<K> {
+    typed::content(content).into()
+}
+
+fn queue_keys<Q: DomainKey>(keys: Result<BTreeSet<Q>, StoreError>) -> Result<Vec<QueueKey>, StoreError> {
+    Ok(keys?.into_iter().map(QueueKey::new).collect())
 }
 
 #[cfg(test)]

@@ -6,11 +6,12 @@
 mod controller;
 mod hub;
 mod kinds;
+mod life_cycle;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use futures::future::{BoxFuture, join_all};
+use futures::future::join_all;
 use k8s_openapi::api::core::v1::Event;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_sdk::clock::{Clock, SystemClock};
@@ -27,6 +28,7 @@ pub use crate::runtime::tuning::Tuning;
 use crate::store::KubeStore;
 use crate::telemetry::{NoTelemetry, Telemetry};
 pub use controller::{Controller, Waker};
+use life_cycle::AnyController;
 
 /// Returns the cluster-wide permissions that a process needs besides
 /// [those of its domains](konfidence_sdk::kernel::permissions).
@@ -34,14 +36,11 @@ pub fn permissions() -> BTreeSet<Permission> {
     [Permission::on::<CustomResourceDefinition>([Get, List, Watch]), Permission::on::<Event>([Create])].into()
 }
 
-/// [`Controller::run`] with its domain's type erased.
-type Run = Box<dyn for<'a> FnOnce(&'a Process, KubeStore, &'a CancellationToken) -> BoxFuture<'a, ()> + Send + Sync>;
-
 /// A set of domains on one client. The [crate's documentation](crate) has an example.
 #[must_use]
 pub struct Process {
     client: Client,
-    controllers: Vec<Run>,
+    controllers: Vec<AnyController>,
     clock: Arc<dyn Clock>,
     election: Option<Election>,
     namespaces: Option<BTreeSet<String>>,
@@ -77,8 +76,7 @@ impl Process {
     where
         D::Store: StoreOver<KubeStore>,
     {
-        let controller = domain.into();
-        self.controllers.push(Box::new(|process, store, stop| Box::pin(controller.run(process, store, stop))));
+        self.controllers.push(domain.into().erased());
         self
     }
 
@@ -130,8 +128,8 @@ impl Process {
             KubeStore::confined_group(self.client.clone(), self.namespaces.take(), self.has_hub.then_some(GROUP))
                 .with_write_observer(Arc::new(move |kind, verb| telemetry.wrote(kind, verb)));
         let mut running = Vec::new();
-        for run in std::mem::take(&mut self.controllers) {
-            running.push(run(&self, store.fork(), stop));
+        for controller in std::mem::take(&mut self.controllers) {
+            running.push(controller.run(&self, store.fork(), stop));
         }
         join_all(running).await;
     }

@@ -1,4 +1,4 @@
-//! The parts of a controller, generic over the domain.
+//! The parts of a controller, which know neither the type of the domain nor that of its keys.
 //!
 //! ```text
 //!   caches --changes--> follower --affected keys--> queue --one worker per key--> reconcile
@@ -13,6 +13,7 @@ pub(crate) mod definition_watches;
 pub(crate) mod definitions;
 pub(crate) mod follower;
 pub(crate) mod installation;
+pub(crate) mod key;
 pub(crate) mod queue;
 pub(crate) mod tuning;
 pub(crate) mod workers;

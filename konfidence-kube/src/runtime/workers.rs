@@ -1,21 +1,23 @@
 //! The workers of one domain: they reconcile queued keys while the process leads and the definitions are complete.
 
-use std::future::poll_fn;
+use std::future::{pending, poll_fn};
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use jiff::Timestamp;
 use konfidence_sdk::clock::Clock;
-use konfidence_sdk::kernel::{Background, Domain, DomainKey, Due, Interrupted, Outcome, Reconciler, Renewal};
+use konfidence_sdk::kernel::{Domain, Due, Interrupted, Outcome, Reconciler, Renewal};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument, debug, error, info, info_span, warn};
 
+use super::key::QueueKey;
 use super::queue::{Done, Queue};
 use super::tuning::{Tuning, real_delay};
 use crate::store::own_writes;
@@ -23,47 +25,54 @@ use crate::telemetry::{PassResult, Telemetry};
 
 /// What workers call: a [`Reconciler`], or a script in tests.
 pub(crate) trait Reconcile: Send + Sync + 'static {
-    type Key: DomainKey;
-    const NAME: &'static str;
-
+    fn name(&self) -> &'static str;
     fn elected(&self);
-    fn background(&self) -> Option<&Background<Self::Key>> {
-        None
+    /// Waits for the next job or key of the domain's background. Dropping the future loses nothing.
+    fn due(&self) -> BoxFuture<'_, Due<QueueKey>> {
+        Box::pin(pending())
     }
-    fn reconcile<'a>(
-        &'a self,
-        key: &'a Self::Key,
-        renewal: &'a Renewal<'a>,
-    ) -> impl Future<Output = Result<Outcome, Interrupted>> + Send;
+    fn reconcile<'a>(&'a self, key: &'a QueueKey, renewal: &'a Renewal<'a>) -> BoxFuture<'a, PassEnd>;
 }
 
+pub(crate) type PassEnd = Result<Outcome, Interrupted>;
+
 impl<D: Domain> Reconcile for Reconciler<D> {
-    type Key = D::Key;
-    const NAME: &'static str = D::NAME;
+    fn name(&self) -> &'static str {
+        D::NAME
+    }
 
     fn elected(&self) {
         Reconciler::elected(self);
     }
 
-    fn background(&self) -> Option<&Background<D::Key>> {
-        self.domain().background()
+    fn due(&self) -> BoxFuture<'_, Due<QueueKey>> {
+        let Some(background) = self.domain().background() else { return Box::pin(pending()) };
+        Box::pin(async {
+            loop {
+                match background.next().await {
+                    Due::Job(job) => return Due::Job(job),
+                    Due::Key(key) => return Due::Key(QueueKey::new(key)),
+                    _ => {}
+                }
+            }
+        })
     }
 
-    async fn reconcile<'a>(&'a self, key: &'a D::Key, renewal: &'a Renewal<'a>) -> Result<Outcome, Interrupted> {
-        self.reconcile_renewing(key, renewal).await
+    fn reconcile<'a>(&'a self, key: &'a QueueKey, renewal: &'a Renewal<'a>) -> BoxFuture<'a, PassEnd> {
+        Box::pin(self.reconcile_renewing(key.typed(), renewal))
     }
 }
 
 /// The workers of one queue.
-pub(crate) struct Workers<D: Reconcile> {
-    pub(crate) domain: Arc<D>,
-    pub(crate) queue: Arc<Queue<D::Key>>,
+pub(crate) struct Workers {
+    pub(crate) domain: Arc<dyn Reconcile>,
+    pub(crate) queue: Arc<Queue<QueueKey>>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) telemetry: Arc<dyn Telemetry>,
     pub(crate) tuning: Tuning,
 }
 
-impl<D: Reconcile> Workers<D> {
+impl Workers {
     /// Works while `leads` and `complete` are true, until `stop`; then drains. Passes are cancelled when `complete`
     /// becomes false: they may be deciding on objects that lack a gating field (P57).
     pub(crate) async fn run(
@@ -73,11 +82,11 @@ impl<D: Reconcile> Workers<D> {
         stop: &CancellationToken,
     ) {
         while matches!(stop.run_until_cancelled(leads.wait_for(|leads| *leads)).await, Some(Ok(_))) {
-            info!(domain = D::NAME, "workers started");
+            info!(domain = self.domain.name(), "workers started");
             self.domain.elected();
             self.queue.wake_all();
             self.work(&mut leads, complete.clone(), stop).await;
-            info!(domain = D::NAME, "workers stopped");
+            info!(domain = self.domain.name(), "workers stopped");
         }
     }
 
@@ -89,7 +98,6 @@ impl<D: Reconcile> Workers<D> {
     ) {
         // Jobs take no worker, so a server that hangs delays only the keys that wait for it (K-j).
         let (mut workers, mut jobs) = (JoinSet::new(), JoinSet::new());
-        let background = self.domain.background().cloned().unwrap_or_default();
         let mut is_complete = *complete.borrow_and_update();
         loop {
             tokio::select! {
@@ -106,10 +114,10 @@ impl<D: Reconcile> Workers<D> {
                 Some(_) = workers.join_next() => {}
                 Some(ended) = jobs.join_next() => {
                     if ended.is_err() {
-                        error!(domain = D::NAME, "a background job panicked; it will be tried again");
+                        error!(domain = self.domain.name(), "a background job panicked; it will be tried again");
                     }
                 }
-                due = background.next() => match due {
+                due = self.domain.due() => match due {
                     Due::Job(job) => drop(jobs.spawn(job)),
                     Due::Key(key) => self.queue.add(&key),
                     _ => {}
@@ -123,15 +131,19 @@ impl<D: Reconcile> Workers<D> {
         let drained = async { while workers.join_next().await.is_some() {} };
         if tokio::time::timeout(self.tuning.drain_timeout, drained).await.is_err() {
             // Harmless: any prefix of a plan is a legal state.
-            warn!(domain = D::NAME, left = workers.len(), "cancelling reconciles that did not finish in time");
+            warn!(
+                domain = self.domain.name(),
+                left = workers.len(),
+                "cancelling reconciles that did not finish in time"
+            );
         }
         workers.shutdown().await;
     }
 
-    fn reconcile(&self, key: D::Key, mut complete: watch::Receiver<bool>) -> impl Future<Output = ()> + Send + use<D> {
+    fn reconcile(&self, key: QueueKey, mut complete: watch::Receiver<bool>) -> impl Future<Output = ()> + Send + use<> {
         let (domain, queue, clock) = (self.domain.clone(), self.queue.clone(), self.clock.clone());
         let telemetry = self.telemetry.clone();
-        let span = info_span!("reconcile", domain = D::NAME, ?key);
+        let span = info_span!("reconcile", domain = self.domain.name(), ?key);
         // Dropped with the future, so that a cancelled worker releases its key too.
         let work = Work { queue, key, done: Done::Failed { progressed: false, conflict: false } };
         async move {
@@ -180,19 +192,19 @@ impl<D: Reconcile> Workers<D> {
                     PassResult::Panic
                 }
             };
-            telemetry.reconciled(D::NAME, ended, start.elapsed());
+            telemetry.reconciled(domain.name(), ended, start.elapsed());
         }
         .instrument(span)
     }
 }
 
-struct Work<K: DomainKey> {
-    queue: Arc<Queue<K>>,
-    key: K,
+struct Work {
+    queue: Arc<Queue<QueueKey>>,
+    key: QueueKey,
     done: Done,
 }
 
-impl<K: DomainKey> Drop for Work<K> {
+impl Drop for Work {
     fn drop(&mut self) {
         self.queue.done(&self.key, self.done);
     }

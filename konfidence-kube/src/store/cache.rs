@@ -1,20 +1,20 @@
 //! The cache of one kind: its state, and reads that wait for it.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use konfidence_sdk::kernel::CacheScope;
-use konfidence_sdk::store::{Index, Key, Listed, Object, Query, StoreError};
+use konfidence_sdk::store::StoreError;
 use kube::core::{Selector, SelectorExt};
 use kube::runtime::watcher::Event;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::info;
 
-use super::change::Change;
 use super::coverage::Coverage;
-use super::entry::Entry;
+use super::entry::{Entry, parsed};
 use super::expectation::Expectation;
+use super::kind::{AnyIndex, AnyKey, AnyListed, AnyQuery, Kind, Parsed, Trim};
 use super::state::{Listener, Obstacle, Selection, State};
 
 /// Timeout for a read that waits for the first list or for own writes.
@@ -24,15 +24,16 @@ pub(super) const READ_WAIT: Duration = Duration::from_secs(30);
 pub(super) const CONFLICT_WAIT: Duration = Duration::from_secs(2);
 
 /// A cache that can be waited for.
-pub(super) struct Cache<K> {
+pub(super) struct Cache {
+    pub(super) kind: Kind,
     pub(super) scope: CacheScope,
     /// The part of the scope that it holds, if the process is confined to namespaces.
     pub(super) part: Option<String>,
     /// Whether it is a state, and not an error, that the kind is not served.
     pub(super) optional: bool,
     /// Removes what is not kept of an object.
-    pub(super) trim: Option<fn(&mut K)>,
-    state: Mutex<State<K>>,
+    pub(super) trim: Option<Trim>,
+    state: Mutex<State>,
     /// Fires whenever the state changes.
     moved: watch::Sender<()>,
     /// Fires when the watch recovers from an error.
@@ -41,21 +42,22 @@ pub(super) struct Cache<K> {
     wants_list: watch::Sender<bool>,
 }
 
-impl<K: Object> Cache<K> {
-    pub(super) fn new(scope: CacheScope, optional: bool) -> Self {
+impl Cache {
+    pub(super) fn new(kind: Kind, scope: CacheScope, optional: bool) -> Self {
         Self {
+            kind,
             scope,
             part: None,
             optional,
             trim: None,
-            state: Mutex::default(),
+            state: Mutex::new(State::new(kind)),
             moved: watch::Sender::new(()),
             recovered: watch::Sender::new(()),
             wants_list: watch::Sender::new(false),
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State<K>> {
+    fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -70,13 +72,13 @@ impl<K: Object> Cache<K> {
     }
 
     /// Builds `index` and maintains it from now on.
-    pub(super) fn keep(&self, index: Index<K>) {
+    pub(super) fn keep(&self, index: &dyn AnyIndex) {
         self.state().objects.keep(index);
     }
 
     /// Packs the objects that nothing reads, from now on.
     pub(super) fn pack(&self) {
-        self.state().objects.pack(self.trim);
+        self.state().objects.pack(self.trim.clone());
     }
 
     /// Empties the cache, and makes reads report that the kind is not served until a list completes.
@@ -90,20 +92,14 @@ impl<K: Object> Cache<K> {
     }
 
     /// Applies an event of the watch.
-    pub(super) fn apply(&self, mut event: Event<Entry<K>>) {
+    pub(super) fn apply(&self, event: Event<Entry>) {
         // An object that will be packed stays parsed only for a while, so it is not worth compacting.
         let is_passing = matches!(&event, Event::Apply(entry) if self.state().objects.packs(entry));
-        if let Event::Apply(entry) | Event::InitApply(entry) = &mut event
-            && let Ok(object) = &mut entry.content
-        {
-            if let Some(trim) = self.trim {
-                trim(Arc::make_mut(object));
-            }
-            if !is_passing {
-                // The parser leaves room for four items in each list; a copy has none to spare.
-                *object = Arc::new(K::clone(object));
-            }
-        }
+        let event = match event {
+            Event::Apply(entry) => Event::Apply(self.shrink(entry, is_passing)),
+            Event::InitApply(entry) => Event::InitApply(self.shrink(entry, is_passing)),
+            other => other,
+        };
         let mut state = self.state();
         // A part of a list does not show that it will succeed.
         let is_visible = !matches!(event, Event::Init | Event::InitApply(_));
@@ -119,11 +115,23 @@ impl<K: Object> Cache<K> {
             self.moved.send_replace(());
         }
         if recovered {
-            info!(kind = %K::kind(&()), "the watch is back");
+            info!(kind = %self.kind.name(), "the watch is back");
         }
         if recovered || appeared {
             self.recovered.send_replace(());
         }
+    }
+
+    /// Trims the object of `entry`, and compacts it unless it `is_passing`.
+    fn shrink(&self, entry: Entry, is_passing: bool) -> Entry {
+        let content = entry.content.map(|mut object| {
+            if let Some(trim) = &self.trim {
+                object = trim(object);
+            }
+            // The parser leaves room for four items in each list; a copy has none to spare.
+            if is_passing { object } else { object.copy() }
+        });
+        Entry { content, ..entry }
     }
 
     /// Makes reads fail until a new list is complete, because the objects may lack fields (P57).
@@ -145,7 +153,7 @@ impl<K: Object> Cache<K> {
     /// Records that the watch has resumed without an event.
     pub(super) fn resumed(&self) {
         if self.state().watch_error.take().is_some() {
-            info!(kind = %K::kind(&()), "the watch has resumed");
+            info!(kind = %self.kind.name(), "the watch has resumed");
             self.moved.send_replace(());
             self.recovered.send_replace(());
         }
@@ -179,18 +187,13 @@ impl<K: Object> Cache<K> {
         self.recovered.subscribe()
     }
 
-    /// Sends all changes from now on, in order, after an addition for each existing object.
-    pub(super) fn subscribe(&self, sender: mpsc::UnboundedSender<Change<K>>) {
-        self.state().subscribe(sender);
-    }
-
-    /// Calls `observer` with an addition for each existing object, then with every change.
-    pub(super) fn observe(&self, observer: Box<Listener<K>>) {
-        self.state().observe(observer);
+    /// Calls `listener` with an addition for each existing object, then with every change.
+    pub(super) fn listen(&self, listener: Listener) {
+        self.state().listen(listener);
     }
 
     /// Makes reads wait for an own write whose result was `written`. Returns whether they have to.
-    pub(super) fn expect_written(&self, written: Entry<K>) -> bool {
+    pub(super) fn expect_written(&self, written: Entry) -> bool {
         let labels = || serde_json::from_value(written.json()["metadata"]["labels"].clone()).unwrap_or_default();
         let is_watched = self.labels().is_none_or(|selector| selector.matches(&labels()));
         let mut state = self.state();
@@ -199,29 +202,29 @@ impl<K: Object> Cache<K> {
     }
 
     /// Returns the result of an own write that the watch has yet to deliver, if it was parsed from `text`.
-    pub(super) fn echo(&self, text: &str) -> Option<Entry<K>> {
+    pub(super) fn echo(&self, text: &str) -> Option<Entry> {
         self.state().echo(text)
     }
 
     /// Remembers `expectation` unless the cache meets it already.
-    pub(super) fn expect(&self, key: &Key<K>, written: Option<Entry<K>>, expectation: Expectation) {
+    pub(super) fn expect(&self, key: &AnyKey, written: Option<Entry>, expectation: Expectation) {
         self.state().expect(key, written, expectation, Instant::now());
     }
 
     /// Waits as a read of `key` would.
-    pub(super) async fn caught_up(&self, key: &Key<K>) {
+    pub(super) async fn caught_up(&self, key: &AnyKey) {
         _ = self.read(&Selection::One(key), true, |_| ()).await;
     }
 
-    pub(super) async fn get(&self, key: &Key<K>, waits: bool) -> Result<Option<Arc<K>>, StoreError> {
+    pub(super) async fn get(&self, key: &AnyKey, waits: bool) -> Result<Option<Parsed>, StoreError> {
         let selection = Selection::One(key);
         let found = self.read(&selection, waits, |state| state.get(key)).await?;
-        found.transpose().map_err(|unreadable| StoreError::Unreadable(Box::new((*unreadable).clone())))
+        found.map(parsed).transpose()
     }
 
-    pub(super) async fn list(&self, query: &Query<K>, waits: bool) -> Result<Listed<K>, StoreError> {
-        if let Some((index, _)) = &query.index {
-            self.keep(*index);
+    pub(super) async fn list(&self, query: AnyQuery<'_>, waits: bool) -> Result<AnyListed, StoreError> {
+        if let Some((index, _)) = query.index {
+            self.keep(index);
         }
         self.read(&Selection::All(query), waits, |state| state.select(query)).await
     }
@@ -229,9 +232,9 @@ impl<K: Object> Cache<K> {
     /// Waits for the first page and, if the reader `waits`, until `selection` is covered and no write to it is outstanding.
     async fn read<T>(
         &self,
-        selection: &Selection<'_, K>,
+        selection: &Selection<'_>,
         waits: bool,
-        read: impl Fn(&State<K>) -> T,
+        read: impl Fn(&State) -> T,
     ) -> Result<T, StoreError> {
         // A task that reads a lot must let others run: the process may have one thread.
         tokio::task::coop::consume_budget().await;
@@ -241,17 +244,19 @@ impl<K: Object> Cache<K> {
             let (until, why, mut moved) = {
                 let mut state = self.state();
                 if state.unserved {
-                    return Err(StoreError::NotServed { object: selection.object() });
+                    return Err(StoreError::NotServed { object: selection.object(self.kind) });
                 }
                 if !waits && state.coverage != Coverage::Nothing {
                     return Ok(read(&state));
                 }
                 if let Some(error) = state.watch_error.as_ref().filter(|_| state.coverage == Coverage::All) {
                     // Not waited for: what the decision has read of other kinds would grow old meanwhile (P66).
-                    return Err(unavailable(selection, format!("the watch is failing: {error}")));
+                    return Err(self.unavailable(selection, format!("the watch is failing: {error}")));
                 }
                 if state.may_be_pruned() {
-                    return Err(unavailable(selection, "it is being listed again after a change of its CRD".into()));
+                    return Err(
+                        self.unavailable(selection, "it is being listed again after a change of its CRD".into())
+                    );
                 }
                 let undelivered = "the watch has not delivered a write of our own yet";
                 let (until, why) = match state.obstacle(selection, now) {
@@ -268,7 +273,7 @@ impl<K: Object> Cache<K> {
             if now >= deadline {
                 self.wants_list.send_replace(true);
                 let message = self.watch_error().map_or_else(|| why.to_owned(), |error| format!("{why}: {error}"));
-                return Err(unavailable(selection, message));
+                return Err(self.unavailable(selection, message));
             }
             // The channel cannot be closed: `self` owns the sender.
             let _ = tokio::time::timeout_at(until, moved.changed()).await;
@@ -291,10 +296,10 @@ impl<K: Object> Cache<K> {
             }
         }
     }
-}
 
-fn unavailable<K: Object>(selection: &Selection<'_, K>, message: String) -> StoreError {
-    StoreError::Unavailable { object: selection.object(), message, outage: true, source: None }
+    fn unavailable(&self, selection: &Selection<'_>, message: String) -> StoreError {
+        StoreError::Unavailable { object: selection.object(self.kind), message, outage: true, source: None }
+    }
 }
 
 #[cfg(test)]

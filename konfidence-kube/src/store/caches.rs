@@ -5,55 +5,53 @@
 //!
 //! The API watches one namespace or all, so a process that is confined to namespaces has a cache for each (P62).
 
-use std::any::{Any, TypeId};
+use std::any::TypeId;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use foldhash::HashMap;
 use konfidence_sdk::kernel::CacheScope;
-use konfidence_sdk::store::Object;
 use kube::Client;
-use kube::core::ClusterResourceScope;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use super::cache::Cache;
 use super::feed::feed;
+use super::kind::{AnyIndex, Kind, Trim};
 
 /// The caches of one kind and scope: one, or one per namespace.
-pub(super) type Parts<K> = Arc<Vec<Arc<Cache<K>>>>;
+pub(super) type Parts = Arc<[Arc<Cache>]>;
 
-/// The [`Parts`] of any kind.
-trait AnyParts: Any + Send + Sync {
-    fn are_interrupted(&self, namespace: &str) -> bool;
-    fn require_list(&self, definition: &str);
+/// The cache that a domain asks for. [`KindUse`](konfidence_sdk::kernel::KindUse) describes the fields.
+pub(crate) struct CacheRequest {
+    pub(crate) kind: Kind,
+    pub(super) scope: CacheScope,
+    pub(super) optional: bool,
+    /// Whether the domain uses the kind in one namespace of its settings.
+    pub(super) is_unconfined: bool,
+    pub(super) is_packed: bool,
+    pub(super) trim: Option<Trim>,
+    pub(super) indexes: Vec<Box<dyn AnyIndex>>,
 }
 
-impl<K: Object> AnyParts for Vec<Arc<Cache<K>>> {
-    fn are_interrupted(&self, namespace: &str) -> bool {
-        let mut watching = self.iter().filter(|it| it.namespace().is_none_or(|own| own == namespace));
-        watching.any(|it| it.watch_error().is_some() && !it.is_unserved())
+impl CacheRequest {
+    pub(super) fn everything(kind: Kind) -> Self {
+        let scope = CacheScope::Everything;
+        Self { kind, scope, optional: false, is_unconfined: false, is_packed: false, trim: None, indexes: Vec::new() }
     }
 
-    fn require_list(&self, definition: &str) {
-        if definition.split_once('.') == Some((&K::plural(&()), &K::group(&()))) {
-            for cache in self {
-                cache.require_list();
-            }
-        }
+    /// Returns whether another domain's `cache` serves this request too.
+    fn is_met_by(&self, cache: &Cache) -> bool {
+        // What one domain trims, another may read.
+        let is_whole = cache.trim.is_none() && self.trim.is_none();
+        cache.kind.id() == self.kind.id() && cache.scope == self.scope && cache.optional == self.optional && is_whole
     }
 }
 
 /// The caches of a kind, and the tasks that feed them.
 struct Running {
-    parts: Arc<dyn AnyParts>,
+    parts: Parts,
     feeds: Vec<AbortHandle>,
-}
-
-impl Running {
-    fn parts<K: Object>(&self) -> Option<Parts<K>> {
-        Arc::<dyn Any + Send + Sync>::downcast(self.parts.clone()).ok()
-    }
 }
 
 impl Drop for Running {
@@ -80,16 +78,16 @@ impl Caches {
         Self { namespaces, group, ..Self::default() }
     }
 
-    /// Returns the namespaces that requests for `K` are confined to, if they are.
-    pub(super) fn namespaces<K: Object>(&self) -> Option<&BTreeSet<String>> {
-        let namespaces = self.namespaces.as_ref().filter(|_| self.group.is_none_or(|it| K::group(&()) == it))?;
-        let is_unconfined = self.unconfined.lock().unwrap_or_else(PoisonError::into_inner).contains(&TypeId::of::<K>());
-        (!is_unconfined && TypeId::of::<K::Scope>() != TypeId::of::<ClusterResourceScope>()).then_some(namespaces)
+    /// Returns the namespaces that requests for `kind` are confined to, if they are.
+    pub(super) fn namespaces(&self, kind: Kind) -> Option<&BTreeSet<String>> {
+        let namespaces = self.namespaces.as_ref().filter(|_| self.group.is_none_or(|it| kind.group() == it))?;
+        let is_unconfined = self.unconfined.lock().unwrap_or_else(PoisonError::into_inner).contains(&kind.id());
+        (!is_unconfined && !kind.is_cluster_scoped()).then_some(namespaces)
     }
 
-    /// Exempts `K` from the confinement. Call it before its cache starts.
-    pub(super) fn unconfine<K: Object>(&self) {
-        self.unconfined.lock().unwrap_or_else(PoisonError::into_inner).insert(TypeId::of::<K>());
+    /// Exempts `kind` from the confinement. Call it before its cache starts.
+    pub(super) fn unconfine(&self, kind: Kind) {
+        self.unconfined.lock().unwrap_or_else(PoisonError::into_inner).insert(kind.id());
     }
 
     /// Returns an empty choice from the same pool.
@@ -97,66 +95,60 @@ impl Caches {
         Self { pool: self.pool.clone(), ..Self::within(self.namespaces.clone(), self.group) }
     }
 
-    pub(super) fn of<K: Object>(&self) -> Option<Parts<K>> {
-        self.running::<K>()?.parts()
+    pub(super) fn of(&self, kind: Kind) -> Option<Parts> {
+        Some(self.chosen().get(&kind.id())?.parts.clone())
     }
 
-    pub(super) fn is_watching<K: Object>(&self) -> bool {
-        self.running::<K>().is_some_and(|running| !running.feeds.iter().any(AbortHandle::is_finished))
+    pub(super) fn is_watching(&self, kind: Kind) -> bool {
+        self.chosen().get(&kind.id()).is_some_and(|running| !running.feeds.iter().any(AbortHandle::is_finished))
     }
 
     /// Returns whether the watch of any kind is failing for `namespace`.
     pub(super) fn are_interrupted(&self, namespace: &str) -> bool {
-        let chosen = self.chosen.lock().unwrap_or_else(PoisonError::into_inner);
-        chosen.values().any(|running| running.parts.are_interrupted(namespace))
+        let chosen = self.chosen();
+        let all = chosen.values().flat_map(|running| running.parts.iter());
+        let mut watching = all.filter(|cache| cache.namespace().is_none_or(|own| own == namespace));
+        watching.any(|cache| cache.watch_error().is_some() && !cache.is_unserved())
     }
 
     pub(super) fn require_list(&self, definition: &str) {
-        let chosen = self.chosen.lock().unwrap_or_else(PoisonError::into_inner);
-        chosen.values().for_each(|running| running.parts.require_list(definition));
+        for cache in self.chosen().values().flat_map(|running| running.parts.iter()) {
+            if definition.split_once('.') == Some((&cache.kind.plural(), &cache.kind.group())) {
+                cache.require_list();
+            }
+        }
     }
 
-    fn running<K: Object>(&self) -> Option<Arc<Running>> {
-        self.chosen.lock().unwrap_or_else(PoisonError::into_inner).get(&TypeId::of::<K>()).cloned()
+    fn chosen(&self) -> MutexGuard<'_, HashMap<TypeId, Arc<Running>>> {
+        self.chosen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the cache of `K`. The first call chooses it, and starts a watch unless the pool has an equal one.
-    pub(super) fn start<K: Object>(
-        &self,
-        client: &Client,
-        scope: &CacheScope,
-        optional: bool,
-        trim: Option<fn(&mut K)>,
-    ) -> Option<Parts<K>> {
-        let mut chosen = self.chosen.lock().unwrap_or_else(PoisonError::into_inner);
-        let running = chosen.entry(TypeId::of::<K>()).or_insert_with(|| {
+    /// Returns the cache of a kind. The first call chooses it, and starts a watch unless the pool has an equal one.
+    pub(super) fn start(&self, client: &Client, request: &CacheRequest) -> Parts {
+        let mut chosen = self.chosen();
+        let running = chosen.entry(request.kind.id()).or_insert_with(|| {
             let mut pool = self.pool.lock().unwrap_or_else(PoisonError::into_inner);
-            // What one domain trims, another may read.
-            let is_equal = |parts: Parts<K>| {
-                parts
-                    .first()
-                    .is_some_and(|it| it.scope == *scope && it.optional == optional && it.trim.or(trim).is_none())
-            };
-            if let Some(running) = pool.iter().find(|running| running.parts().is_some_and(is_equal)) {
+            let is_equal = |running: &&Arc<Running>| running.parts.first().is_some_and(|it| request.is_met_by(it));
+            if let Some(running) = pool.iter().find(is_equal) {
                 return running.clone();
             }
             let recovered = watch::Sender::new(());
             let cache = |part: Option<&String>| {
-                let mut cache = Cache::new(scope.clone(), optional);
-                (cache.part, cache.trim, cache.recovered) = (part.cloned(), trim, recovered.clone());
+                let mut cache = Cache::new(request.kind, request.scope.clone(), request.optional);
+                (cache.part, cache.trim, cache.recovered) = (part.cloned(), request.trim.clone(), recovered.clone());
                 Arc::new(cache)
             };
-            let parts: Vec<_> = match self.namespaces::<K>() {
+            let parts: Parts = match self.namespaces(request.kind) {
                 Some(all) => {
                     all.iter().map(Some).map(cache).filter(|it| it.namespace() == it.part.as_deref()).collect()
                 }
-                None => vec![cache(None)],
+                None => [cache(None)].into(),
             };
             let feeds = parts.iter().map(|it| tokio::spawn(feed(client.clone(), it.clone())).abort_handle()).collect();
-            let running = Arc::new(Running { parts: Arc::new(parts), feeds });
+            let running = Arc::new(Running { parts, feeds });
             pool.push(running.clone());
             running
         });
-        running.parts()
+        running.parts.clone()
     }
 }

@@ -1,9 +1,9 @@
 //! Changes of cached objects, and which of them are noise.
 
-use konfidence_sdk::store::Object;
 use serde_json::Value;
 
-use super::entry::Content;
+use super::Content;
+use super::kind::AnyContent;
 
 /// One change of a cached object. At least one side is present.
 #[derive(Clone, Debug)]
@@ -14,7 +14,14 @@ pub struct Change<K> {
     pub after: Option<Content<K>>,
 }
 
-impl<K: Object> Change<K> {
+/// A [`Change`] of any kind.
+#[derive(Clone)]
+pub(crate) struct AnyChange {
+    pub(crate) before: Option<AnyContent>,
+    pub(crate) after: Option<AnyContent>,
+}
+
+impl AnyChange {
     /// Returns whether only the version, field managers, the top-level fields `unread`, or labels and annotations
     /// without one of `prefixes` changed.
     pub(crate) fn is_noise(&self, unread: &[&str], prefixes: &[&str]) -> bool {
@@ -27,9 +34,9 @@ impl<K: Object> Change<K> {
 }
 
 /// Returns the part of an object that decisions may read.
-fn relevant_part<K: Object>(content: &Content<K>, unread: &[&str], prefixes: &[&str]) -> Option<Value> {
+fn relevant_part(content: &AnyContent, unread: &[&str], prefixes: &[&str]) -> Option<Value> {
     let mut object = match content {
-        Ok(object) => serde_json::to_value(&**object).ok()?,
+        Ok(object) => object.json().ok()?,
         Err(unreadable) => Value::clone(&unreadable.raw),
     };
     let fields = object.as_object_mut()?;

@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
-use konfidence_sdk::store::{Key, Listed, Object, ObjectRef, Query, StoreError, Unreadable};
+use konfidence_sdk::store::{Object, StoreError, Unreadable};
 use kube::Client;
 
+use super::kind::{self, AnyKey, AnyQuery, Kind};
 use super::{Caches, KubeStore};
 
 impl KubeStore {
@@ -28,44 +28,32 @@ impl KubeStore {
     /// Returns those of its namespaces in which `K` cannot be watched for lack of a Role.
     #[doc(hidden)]
     pub fn forbidden_namespaces<K: Object>(&self) -> Vec<String> {
-        self.namespaces::<K>().into_iter().flatten().filter(|it| self.is_forbidden::<K>(Some(it))).cloned().collect()
+        let kind = kind::of::<K>();
+        self.namespaces(kind).into_iter().flatten().filter(|it| self.is_forbidden(kind, Some(it))).cloned().collect()
     }
 
-    fn namespaces<K: Object>(&self) -> Option<&BTreeSet<String>> {
-        self.caches.as_ref()?.namespaces::<K>()
+    fn namespaces(&self, kind: Kind) -> Option<&BTreeSet<String>> {
+        self.caches.as_ref()?.namespaces(kind)
     }
 
     /// Refuses a request outside of the namespaces, whatever the roles allow.
-    pub(super) fn check_scope<K: Object>(&self, key: &Key<K>) -> Result<(), StoreError> {
-        if self.namespaces::<K>().is_none_or(|namespaces| namespaces.contains(key.namespace())) {
+    pub(super) fn check_scope(&self, kind: Kind, key: &AnyKey) -> Result<(), StoreError> {
+        if self.namespaces(kind).is_none_or(|namespaces| namespaces.contains(key.namespace())) {
             return Ok(());
         }
-        let Unreadable { object, message, .. } = Unreadable::out_of_scope(ObjectRef::named(key));
+        let Unreadable { object, message, .. } = Unreadable::out_of_scope(kind.named(key));
         Err(StoreError::Forbidden { object, message })
     }
 
     /// Returns whether `namespace` is one of the namespaces, and it cannot be watched for lack of a Role.
-    pub(super) fn is_forbidden<K: Object>(&self, namespace: Option<&str>) -> bool {
-        let parts = self.parts::<K>().unwrap_or_default();
+    pub(super) fn is_forbidden(&self, kind: Kind, namespace: Option<&str>) -> bool {
+        let parts = self.parts(kind);
         parts.iter().any(|cache| cache.part.as_deref() == namespace && !cache.optional && cache.is_unserved())
     }
 
     /// Returns a query for each of the namespaces, in order, if `query` is for all.
-    pub(super) fn split<K: Object>(&self, query: &Query<K>) -> Option<Vec<Query<K>>> {
-        let namespaces = self.namespaces::<K>().filter(|_| query.namespace.is_none())?;
-        Some(namespaces.iter().map(|it| Query { namespace: Some(it.clone()), index: query.index.clone() }).collect())
+    pub(super) fn split<'a>(&'a self, kind: Kind, query: AnyQuery<'a>) -> Option<Vec<AnyQuery<'a>>> {
+        let namespaces = self.namespaces(kind).filter(|_| query.namespace.is_none())?;
+        Some(namespaces.iter().map(|it| AnyQuery { namespace: Some(it), ..query }).collect())
     }
-}
-
-/// Concatenates lists. The result has no version, since they differ in age.
-pub(super) async fn union<K>(
-    lists: Vec<BoxFuture<'_, Result<Listed<K>, StoreError>>>,
-) -> Result<Listed<K>, StoreError> {
-    let mut all = Listed::default();
-    for list in lists {
-        let part = list.await?;
-        all.items.extend(part.items);
-        all.unreadable.extend(part.unreadable);
-    }
-    Ok(all)
 }

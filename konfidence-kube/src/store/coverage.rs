@@ -12,7 +12,7 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk::store::Key;
+use super::kind::AnyKey;
 
 /// The namespaces of which a cache has all objects.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,14 +43,14 @@ fn precedes(namespace: &str, other: &str) -> bool {
 }
 
 /// The progress of a first list.
-pub(super) struct FirstList<K> {
+pub(super) struct FirstList {
     /// The keys for which the watch is ahead of the list.
-    pub(super) overtaken: BTreeSet<Key<K>>,
+    pub(super) overtaken: BTreeSet<AnyKey>,
     /// The greatest namespace so far; `None`: reads wait for the whole list.
     pub(super) reached: Option<String>,
 }
 
-impl<K> FirstList<K> {
+impl FirstList {
     pub(super) fn new() -> Self {
         Self { overtaken: BTreeSet::new(), reached: Some(String::new()) }
     }

@@ -4,7 +4,7 @@
 //! reads wait until the watch has delivered the write. After a conflict the cache is known to be behind for one object:
 //! an immediate read would lead to the same decision and the same conflict.
 
-use konfidence_sdk::store::{Object, Version};
+use konfidence_sdk::store::Version;
 use tokio::time::Instant;
 
 use super::entry::Entry;
@@ -40,12 +40,7 @@ pub(super) struct Progress {
 
 impl Expectation {
     /// Returns whether a cache at `progress`, with `entry` under the object's name, meets the expectation.
-    pub(super) fn is_met<K: Object>(
-        &self,
-        entry: impl Fn() -> Option<Entry<K>>,
-        progress: Progress,
-        now: Instant,
-    ) -> bool {
+    pub(super) fn is_met(&self, entry: impl Fn() -> Option<Entry>, progress: Progress, now: Instant) -> bool {
         match self {
             Self::Written { number, lists } => progress.number >= *number || progress.list > *lists,
             Self::OutOfScope { number: written, lists, earlier } => {

@@ -23,7 +23,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::TryStreamExt;
-use konfidence_sdk::store::Object;
 use kube::Client;
 use kube::api::{ListParams, Request, WatchEvent};
 use kube::runtime::watcher::Event;
@@ -58,8 +57,8 @@ const PAGE_TIMEOUT: Duration = Duration::from_secs(65);
 const SLICE: usize = 64 * 1024;
 
 /// Feeds `cache` until the task is aborted.
-pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
-    let kind = K::kind(&());
+pub(super) async fn feed(client: Client, cache: Arc<Cache>) {
+    let kind = cache.kind.name();
     let source = Source { client: &client, cache: &cache, has_watched: AtomicBool::new(false) };
     let mut backoff = WatchBackoff::default();
     // Watched only while the kind is not served.
@@ -96,7 +95,7 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
         let delay = backoff.after(&error);
         if cache.optional && code == Some(404) {
             cache.mark_unserved(None);
-            if definition.get_or_insert_with(|| Definition::watch::<K>(&client)).changed(delay).await {
+            if definition.get_or_insert_with(|| Definition::watch(&client, cache.kind)).changed(delay).await {
                 sleep(REGISTRATION).await;
                 // A slower server is found by the next attempts.
                 backoff.reset();
@@ -123,14 +122,14 @@ pub(super) async fn feed<K: Object>(client: Client, cache: Arc<Cache<K>>) {
 }
 
 /// The requests of one feed.
-struct Source<'a, K> {
+struct Source<'a> {
     client: &'a Client,
-    cache: &'a Arc<Cache<K>>,
+    cache: &'a Arc<Cache>,
     /// Whether a watch has worked since the last error.
     has_watched: AtomicBool,
 }
 
-impl<K: Object> Source<'_, K> {
+impl Source<'_> {
     /// Lists all objects, and returns the version that the cache has then.
     async fn list(&self) -> kube::Result<String> {
         self.cache.apply(Event::Init);
@@ -159,17 +158,18 @@ impl<K: Object> Source<'_, K> {
 
     /// Passes one page to the cache. Returns its version, and the token of the next.
     async fn page(&self, continue_token: Option<String>) -> kube::Result<(String, Option<String>)> {
+        let kind = self.cache.kind;
         let label_selector = self.cache.labels().map(ToString::to_string);
         let params =
-            ListParams { label_selector, continue_token, ..ListParams::default().limit(live::page_size::<K>()) };
-        let list = if K::metadata_api() { Request::list_metadata } else { Request::list };
-        let request = list(&live::path::<K>(self.cache.namespace()), &params).map_err(kube::Error::BuildRequest)?;
+            ListParams { label_selector, continue_token, ..ListParams::default().limit(live::page_size(kind)) };
+        let list = if kind.is_metadata() { Request::list_metadata } else { Request::list };
+        let request = list(&live::path(kind, self.cache.namespace()), &params).map_err(kube::Error::BuildRequest)?;
         let text = within(PAGE_TIMEOUT, self.client.request_text(request)).await.map_err(kube::Error::Service)??;
         let page = decode::Page::split(&text).map_err(kube::Error::SerdeError)?;
         check_version(&page.version)?;
         let mut decoded = 0;
         for item in page.items {
-            self.cache.apply(Event::InitApply(decode::item(item).map_err(kube::Error::SerdeError)?));
+            self.cache.apply(Event::InitApply(decode::item(kind, item).map_err(kube::Error::SerdeError)?));
             decoded += item.len();
             if decoded > SLICE {
                 decoded = 0;
@@ -210,11 +210,17 @@ impl<K: Object> Source<'_, K> {
     }
 
     /// Opens a watch. If that is slow, the cache is not read meanwhile (P66).
-    async fn open(&self, version: &str) -> kube::Result<Events<K>> {
+    async fn open(&self, version: &str) -> kube::Result<Events> {
         let cache = self.cache.clone();
         let echo = move |text: &str| cache.echo(text);
-        let mut opening =
-            pin!(watch_request::open(self.client, self.cache.namespace(), self.cache.labels(), version, echo));
+        let mut opening = pin!(watch_request::open(
+            self.client,
+            self.cache.kind,
+            self.cache.namespace(),
+            self.cache.labels(),
+            version,
+            echo
+        ));
         match within(OPENING, &mut opening).await {
             Ok(opened) => return opened,
             Err(silence) if self.cache.watch_error().is_none() => note(self.cache, &kube::Error::Service(silence)),
@@ -224,9 +230,9 @@ impl<K: Object> Source<'_, K> {
     }
 
     /// Reads the events of one response to its end.
-    async fn read(&self, mut events: Events<K>, version: &mut String) -> kube::Result<()> {
+    async fn read(&self, mut events: Events, version: &mut String) -> kube::Result<()> {
         while let Some(event) = events.try_next().await? {
-            let (entry, change): (Entry<K>, fn(_) -> _) = match event {
+            let (entry, change): (Entry, fn(_) -> _) = match event {
                 WatchEvent::Added(entry) | WatchEvent::Modified(entry) => (entry, Event::Apply),
                 WatchEvent::Deleted(entry) => (entry, Event::Delete),
                 WatchEvent::Bookmark(bookmark) => {
@@ -256,8 +262,8 @@ fn check_version(version: &str) -> kube::Result<&str> {
     Ok(version)
 }
 
-fn note<K: Object>(cache: &Cache<K>, error: &kube::Error) {
-    let kind = K::kind(&());
+fn note(cache: &Cache, error: &kube::Error) {
+    let kind = cache.kind.name();
     if cache.watch_error().is_none() {
         warn!(%kind, %error, "the watch failed; it will be tried again");
     } else {

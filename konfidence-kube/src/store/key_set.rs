@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use konfidence_sdk::store::Key;
+use super::kind::AnyKey;
 
 /// An ordered set of keys. Most have one, for which a tree would allocate room for eleven.
-pub(super) enum KeySet<K> {
-    One(Key<K>),
+pub(super) enum KeySet {
+    One(AnyKey),
     #[expect(clippy::box_collection, reason = "halves the size of every set")]
-    Many(Box<BTreeSet<Key<K>>>),
+    Many(Box<BTreeSet<AnyKey>>),
 }
 
-impl<K> KeySet<K> {
-    pub(super) fn insert(&mut self, key: Key<K>) {
+impl KeySet {
+    pub(super) fn insert(&mut self, key: AnyKey) {
         match self {
             Self::One(only) if *only == key => {}
             Self::One(only) => *self = Self::Many(Box::new([only.clone(), key].into())),
@@ -21,7 +21,7 @@ impl<K> KeySet<K> {
     }
 
     /// Removes `key`, unless it is the last. Returns whether it is, in which case the caller drops the set.
-    pub(super) fn remove_unless_last(&mut self, key: &Key<K>) -> bool {
+    pub(super) fn remove_unless_last(&mut self, key: &AnyKey) -> bool {
         match self {
             Self::Many(keys) if keys.len() > 1 => {
                 keys.remove(key);
@@ -31,7 +31,7 @@ impl<K> KeySet<K> {
         }
     }
 
-    pub(super) fn contains(&self, key: &Key<K>) -> bool {
+    pub(super) fn contains(&self, key: &AnyKey) -> bool {
         match self {
             Self::One(only) => only == key,
             Self::Many(keys) => keys.contains(key),
@@ -39,7 +39,7 @@ impl<K> KeySet<K> {
     }
 
     /// Returns the keys from `first` on, in order.
-    pub(super) fn starting_at(&self, first: Key<K>) -> impl Iterator<Item = &Key<K>> {
+    pub(super) fn starting_at(&self, first: AnyKey) -> impl Iterator<Item = &AnyKey> {
         let (one, many) = match self {
             Self::One(only) => (Some(only).filter(|only| **only >= first), None),
             Self::Many(keys) => (None, Some(keys.range(first..))),

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use konfidence_sdk::store::{Key, Listed, Object, ObjectRef, Query, StoreError};
+use konfidence_sdk::store::{ObjectRef, StoreError};
 use kube::Client;
 use kube::api::{ListParams, VersionMatch};
 use kube::core::request::{Error as RequestError, Request};
 
 use super::entry::Entry;
+use super::kind::{AnyKey, AnyListed, AnyQuery, Kind};
 use super::{answer, decode};
 
 /// Timeout for one read: a page of large objects takes its time.
@@ -21,40 +22,39 @@ pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 const RESTARTS: usize = 3;
 
 /// Returns the maximum number of objects in a page. A page is held in memory whole, and a history may have 512 KiB.
-pub(super) fn page_size<K: Object>() -> u32 {
-    if K::kind(&()) == "StageHistory" { 25 } else { 500 }
+pub(super) fn page_size(kind: Kind) -> u32 {
+    if kind.name() == "StageHistory" { 25 } else { 500 }
 }
 
 /// A request, or why it could not be built.
 pub(super) type Built = Result<http::Request<Vec<u8>>, RequestError>;
 
 /// Returns the path of the kind's objects; a cluster-scoped key has the empty namespace.
-pub(super) fn path<K: Object>(namespace: Option<&str>) -> Request {
-    Request::new(K::url_path(&(), namespace.filter(|namespace| !namespace.is_empty())))
+pub(super) fn path(kind: Kind, namespace: Option<&str>) -> Request {
+    Request::new(kind.url_path(namespace.filter(|namespace| !namespace.is_empty())))
 }
 
 /// Rejects names that are not one segment of a URL path (RFC 3986).
-pub(super) fn check<K: Object>(key: &Key<K>) -> Result<(), StoreError> {
+pub(super) fn check(kind: Kind, key: &AnyKey) -> Result<(), StoreError> {
     let is_path_character = |c: char| c.is_ascii_alphanumeric() || "-._~!$&'()*+,;=:@".contains(c);
     let legal = |text: &str| !matches!(text, "." | "..") && text.chars().all(is_path_character);
     if !key.name().is_empty() && [key.name(), key.namespace()].iter().all(|text| legal(text)) {
         return Ok(());
     }
-    Err(StoreError::Invalid { object: ObjectRef::named(key), message: "this is no legal name".into(), fields: vec![] })
+    Err(StoreError::Invalid { object: kind.named(key), message: "this is no legal name".into(), fields: vec![] })
 }
 
-pub(super) async fn send<T>(
+/// Returns the text of the response. An error names `object`.
+pub(super) async fn send(
     client: &Client,
-    object: impl Fn() -> ObjectRef,
+    object: &(dyn Fn() -> ObjectRef + Sync),
     within: Duration,
     request: Built,
-    decode: fn(&str) -> serde_json::Result<T>,
-) -> Result<T, StoreError> {
+) -> Result<String, StoreError> {
     let failed = |error| answer::error(object(), error);
     let request = request.map_err(kube::Error::BuildRequest).map_err(failed)?;
     let answered = tokio::time::timeout(within, client.request_text(request)).await;
-    let text = answered.map_err(|elapsed| answer::timed_out(object(), within, elapsed))?.map_err(failed)?;
-    decode(&text).map_err(kube::Error::SerdeError).map_err(failed)
+    answered.map_err(|elapsed| answer::timed_out(object(), within, elapsed))?.map_err(failed)
 }
 
 /// Returns what the server holds of `query`'s namespace at one moment, read in pages, and the version of that moment. The
@@ -62,17 +62,18 @@ pub(super) async fn send<T>(
 /// [`select`].
 ///
 /// With `at`, reads exactly that version.
-pub(super) async fn list<K: Object>(
+pub(super) async fn list(
     client: &Client,
-    query: &Query<K>,
+    kind: Kind,
+    query: AnyQuery<'_>,
     at: Option<&str>,
-) -> Result<(Vec<Entry<K>>, String), StoreError> {
-    let mut params = ListParams::default().limit(page_size::<K>());
+) -> Result<(Vec<Entry>, String), StoreError> {
+    let mut params = ListParams::default().limit(page_size(kind));
     if let Some(version) = at {
         params = params.at(version).matching(VersionMatch::Exact);
     }
-    if let Some((index, value)) = &query.index
-        && let Some(label) = index.label
+    if let Some((index, value)) = query.index
+        && let Some(label) = index.untyped().label
     {
         // No object has a label with any other character, and the server would take it for the syntax of a selector.
         if value.len() <= 63 && value.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c)) {
@@ -80,39 +81,37 @@ pub(super) async fn list<K: Object>(
         }
     }
     if let Some(selector) = field_selector(query) {
-        match whole(client, query, params.clone().fields(&selector)).await {
+        match whole(client, kind, query, params.clone().fields(&selector)).await {
             // An older definition or server cannot select by this field; the caller filters.
             Err(StoreError::Invalid { .. }) => {}
             answered => return answered,
         }
     }
-    whole(client, query, params).await
+    whole(client, kind, query, params).await
 }
 
 /// Returns `field=value` if the query's index has a selectable field.
-fn field_selector<K: Object>(query: &Query<K>) -> Option<String> {
-    let (index, value) = query.index.as_ref()?;
-    let field = index.selectable?;
+fn field_selector(query: AnyQuery<'_>) -> Option<String> {
+    let (index, value) = query.index?;
+    let field = index.untyped().selectable?;
     let escaped = value.replace('\\', "\\\\").replace(',', "\\,").replace('=', "\\=");
     Some(format!("{field}={escaped}"))
 }
 
 /// Reads all pages of the list that `first` begins; from the beginning again when the server no longer has its version.
-async fn whole<K: Object>(
+async fn whole(
     client: &Client,
-    query: &Query<K>,
+    kind: Kind,
+    query: AnyQuery<'_>,
     first: ListParams,
-) -> Result<(Vec<Entry<K>>, String), StoreError> {
-    let request = path::<K>(query.namespace.as_deref());
-    let object = || ObjectRef::named(&Key::<K>::new(query.namespace.clone().unwrap_or_default(), ""));
-    let list = if K::metadata_api() { Request::list_metadata } else { Request::list };
-    let page = |text: &str| {
-        let decode::Page { items, version, next } = decode::Page::split(text)?;
-        Ok((items.into_iter().map(decode::object).collect::<Result<Vec<_>, _>>()?, version, next))
-    };
+) -> Result<(Vec<Entry>, String), StoreError> {
+    let request = path(kind, query.namespace);
+    let object = || kind.object(query.namespace.unwrap_or_default(), "");
+    let list = if kind.is_metadata() { Request::list_metadata } else { Request::list };
+    let undecodable = |error| answer::error(object(), kube::Error::SerdeError(error));
     let (mut received, mut params, mut restarts) = (Vec::new(), first.clone(), 0);
     loop {
-        let (entries, version, next) = match send(client, object, READ, list(&request, &params), page).await {
+        let text = match send(client, &object, READ, list(&request, &params)).await {
             Err(StoreError::Expired { .. }) if params.continue_token.is_some() && restarts < RESTARTS => {
                 restarts += 1;
                 received.clear();
@@ -121,7 +120,10 @@ async fn whole<K: Object>(
             }
             answered => answered?,
         };
-        received.extend(entries);
+        let decode::Page { items, version, next } = decode::Page::split(&text).map_err(undecodable)?;
+        for item in items {
+            received.push(decode::object(kind, item).map_err(undecodable)?);
+        }
         match next {
             // The token contains the version, and sending both is an error. It does not contain the selector.
             Some(token) => {
@@ -138,16 +140,13 @@ async fn whole<K: Object>(
 }
 
 /// Returns the part of a list that `query` selects.
-pub(super) fn select<K: Object>(mut entries: Vec<Entry<K>>, version: String, query: &Query<K>) -> Listed<K> {
-    let mut listed = Listed { resource_version: version, ..Listed::default() };
+pub(super) fn select(mut entries: Vec<Entry>, version: String, query: AnyQuery<'_>) -> AnyListed {
+    let mut listed = AnyListed { resource_version: version, ..AnyListed::default() };
     entries.retain(|entry| entry.is_selected_by(query));
     // The server's order differs where one namespace is a prefix of another.
     entries.sort_by(|a, b| a.key.cmp(&b.key));
     for entry in entries {
-        match &entry.content {
-            Ok(object) => listed.items.push(object.clone()),
-            Err(unreadable) => listed.unreadable.push((**unreadable).clone()),
-        }
+        listed.push(entry.content);
     }
     listed
 }

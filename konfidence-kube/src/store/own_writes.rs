@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use konfidence_sdk::store::{Key, Object};
 
 use super::cache::Cache;
+use super::kind::AnyKey;
 
 /// Maximum wait. It only saves work: a read that depends on a write waits for it in any case.
 const PATIENCE: Duration = Duration::from_millis(250);
@@ -25,7 +25,7 @@ pub(crate) fn tracked<F: Future>(pass: F) -> impl Future<Output = F::Output> {
 }
 
 /// Records that `cache` expects a write of `key`. Does nothing outside of [`tracked`].
-pub(super) fn note<K: Object>(cache: Arc<Cache<K>>, key: &Key<K>) {
+pub(super) fn note(cache: Arc<Cache>, key: &AnyKey) {
     let key = key.clone();
     _ = UNDELIVERED.try_with(|writes| writes.borrow_mut().push(Box::pin(async move { cache.caught_up(&key).await })));
 }

@@ -6,10 +6,10 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk::store::Object;
 use lz4_flex::block::{compress_with_dict, decompress_with_dict};
 
 use super::decode;
+use super::kind::{Kind, Parsed};
 
 /// Maximum length of a text that is packed. Most of a longer one may be what the cache trims, and would be kept by packing.
 pub(super) const LONGEST: usize = 8 * 1024;
@@ -44,9 +44,9 @@ impl Packer {
 impl Packed {
     /// Parses the object, which has parsed from the same text before.
     #[expect(clippy::expect_used, reason = "to leave the object out would let decisions take it for deleted")]
-    pub(super) fn unpack<K: Object>(&self) -> K {
+    pub(super) fn unpack(&self, kind: Kind) -> Parsed {
         let bytes = decompress_with_dict(&self.bytes, self.length, &self.dictionary).ok();
         let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
-        text.and_then(|text| decode::typed(&text)).expect("a packed text parses as it did when it was received")
+        text.and_then(|text| decode::typed(kind, &text)).expect("a packed text parses as it did when it was received")
     }
 }

@@ -2,12 +2,11 @@
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use foldhash::HashMap;
-use konfidence_sdk::store::{Key, Object};
 
-use super::entry::{Content, Entry, Text};
+use super::entry::{Entry, Text};
+use super::kind::{AnyContent, AnyKey, Kind, Parsed, Trim};
 use super::packed::{LONGEST, Packed, Packer};
 
 /// Number of objects up to which a cache keeps all of them parsed as well.
@@ -16,39 +15,40 @@ pub(super) const PARSED: usize = 2048;
 /// Number of objects that a larger cache keeps parsed: enough for 64 workers that each read eleven promotions.
 const RECENT: usize = 768;
 
-enum Form<K> {
+enum Form {
     /// Has no text to be packed.
-    Parsed(Content<K>),
+    Parsed(AnyContent),
     /// Is among the recent ones since it arrived. Most versions of an object are replaced before they have to be packed.
-    Fresh(Arc<K>, Box<str>),
+    Fresh(Parsed, Box<str>),
     /// With the parsed object, while it is among the recent ones.
-    Packed(Packed, Option<Arc<K>>),
+    Packed(Packed, Option<Parsed>),
 }
 
-impl<K> Form<K> {
+impl Form {
     fn is_recent(&self) -> bool {
         matches!(self, Self::Fresh(..) | Self::Packed(_, Some(_)))
     }
 }
 
 /// Entries, each with a note of type `N`.
-pub(super) struct Shelf<K, N> {
-    entries: HashMap<Key<K>, (RefCell<Form<K>>, N)>,
+pub(super) struct Shelf<N> {
+    kind: Kind,
+    entries: HashMap<AnyKey, (RefCell<Form>, N)>,
     /// `None`: nothing is packed.
     packer: Option<RefCell<Packer>>,
     /// The entries that were last written or parsed again, oldest first. A key may be outdated.
-    recent: RefCell<VecDeque<Key<K>>>,
+    recent: RefCell<VecDeque<AnyKey>>,
     /// Removes what is not kept of an object.
-    trim: Option<fn(&mut K)>,
+    trim: Option<Trim>,
 }
 
-impl<K: Object, N> Shelf<K, N> {
-    pub(super) fn new() -> Self {
-        Self { entries: HashMap::default(), packer: None, recent: RefCell::default(), trim: None }
+impl<N> Shelf<N> {
+    pub(super) fn new(kind: Kind) -> Self {
+        Self { kind, entries: HashMap::default(), packer: None, recent: RefCell::default(), trim: None }
     }
 
     /// Packs from now on. `trim` is what was applied to the entries that arrive.
-    pub(super) fn pack(&mut self, trim: Option<fn(&mut K)>) {
+    pub(super) fn pack(&mut self, trim: Option<Trim>) {
         self.packer.get_or_insert_default();
         self.trim = trim;
     }
@@ -66,7 +66,7 @@ impl<K: Object, N> Shelf<K, N> {
         self.entries.is_empty()
     }
 
-    pub(super) fn get(&self, key: &Key<K>) -> Option<Content<K>> {
+    pub(super) fn get(&self, key: &AnyKey) -> Option<AnyContent> {
         let (key, (form, _)) = self.entries.get_key_value(key)?;
         let mut form = form.borrow_mut();
         let content = self.content(&form);
@@ -79,7 +79,7 @@ impl<K: Object, N> Shelf<K, N> {
     }
 
     /// Stores `entry`, and returns the content and the note that it replaces.
-    pub(super) fn insert(&mut self, entry: Entry<K>, note: N) -> Option<(Content<K>, N)> {
+    pub(super) fn insert(&mut self, entry: Entry, note: N) -> Option<(AnyContent, N)> {
         let Entry { key, content, text } = entry;
         let form = match (content, text.filter(|text| self.can_pack(text)), &self.packer) {
             (Ok(object), Some(text), _) if self.packs(&text) => Form::Fresh(object, text.parsed()),
@@ -98,34 +98,36 @@ impl<K: Object, N> Shelf<K, N> {
         before.map(|(form, note)| (self.content(&form), note))
     }
 
-    pub(super) fn remove(&mut self, key: &Key<K>) -> Option<(Content<K>, N)> {
+    pub(super) fn remove(&mut self, key: &AnyKey) -> Option<(AnyContent, N)> {
         self.entries.remove(key).map(|(form, note)| (self.content(&form.into_inner()), note))
     }
 
     /// Returns the stored copy of `key`, and the note of its entry.
-    pub(super) fn note(&self, key: &Key<K>) -> Option<(&Key<K>, &N)> {
+    pub(super) fn note(&self, key: &AnyKey) -> Option<(&AnyKey, &N)> {
         self.entries.get_key_value(key).map(|(key, (_, note))| (key, note))
     }
 
-    pub(super) fn set_note(&mut self, key: &Key<K>, note: N) {
+    pub(super) fn set_note(&mut self, key: &AnyKey, note: N) {
         if let Some(entry) = self.entries.get_mut(key) {
             entry.1 = note;
         }
     }
 
-    fn content(&self, form: &Form<K>) -> Content<K> {
+    fn content(&self, form: &Form) -> AnyContent {
         match form {
             Form::Parsed(content) => content.clone(),
             Form::Fresh(object, _) | Form::Packed(_, Some(object)) => Ok(object.clone()),
             Form::Packed(packed, None) => {
-                let mut object = packed.unpack();
-                self.trim.inspect(|trim| trim(&mut object));
-                Ok(Arc::new(object))
+                let object = packed.unpack(self.kind);
+                Ok(match &self.trim {
+                    Some(trim) => trim(object),
+                    None => object,
+                })
             }
         }
     }
 
-    fn note_recent(&self, key: &Key<K>) {
+    fn note_recent(&self, key: &AnyKey) {
         let mut recent = self.recent.borrow_mut();
         recent.push_back(key.clone());
         let kept = if self.entries.len() <= PARSED { PARSED } else { RECENT };

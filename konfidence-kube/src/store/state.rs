@@ -4,21 +4,22 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use konfidence_sdk::store::{Key, Listed, Object, ObjectRef, Query};
+use konfidence_sdk::store::ObjectRef;
 use kube::runtime::watcher::Event;
 use serde_json::Value;
-use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tracing::trace;
 
-use super::change::Change;
+use super::change::AnyChange;
 use super::coverage::{Coverage, FirstList};
-use super::entry::{Content, Entry};
+use super::entry::Entry;
 use super::expectation::{Expectation, Progress};
-use super::objects::{Objects, is_in};
+use super::kind::{AnyContent, AnyKey, AnyListed, AnyQuery, Kind};
+use super::objects::Objects;
 
-/// A callback for each change. It runs under the cache's lock, before a read can see the change.
-pub(super) type Listener<K> = dyn Fn(&Change<K>) + Send + Sync;
+/// A callback for each change, which returns whether it wants further ones. It runs under the cache's lock, before a read
+/// can see the change.
+pub(crate) type Listener = Arc<dyn Fn(&AnyChange) -> bool + Send + Sync>;
 
 /// What keeps a read waiting.
 pub(super) enum Obstacle {
@@ -29,48 +30,48 @@ pub(super) enum Obstacle {
 }
 
 /// What a read asks for.
-pub(super) enum Selection<'a, K> {
-    One(&'a Key<K>),
-    All(&'a Query<K>),
+pub(super) enum Selection<'a> {
+    One(&'a AnyKey),
+    All(AnyQuery<'a>),
 }
 
-impl<K: Object> Selection<'_, K> {
+impl Selection<'_> {
     /// Returns its namespace; empty for all.
     pub(super) fn namespace(&self) -> &str {
         match self {
             Self::One(key) => key.namespace(),
-            Self::All(query) => query.namespace.as_deref().unwrap_or_default(),
+            Self::All(query) => query.namespace.unwrap_or_default(),
         }
     }
 
     /// Names the selection, for errors.
-    pub(super) fn object(&self) -> ObjectRef {
+    pub(super) fn object(&self, kind: Kind) -> ObjectRef {
         match self {
-            Self::One(key) => ObjectRef::named(*key),
-            Self::All(query) => ObjectRef::named(&Key::<K>::new(
-                query.namespace.clone().unwrap_or_default(),
-                query.index.as_ref().map(|(index, value)| format!("{index:?}={value}")).unwrap_or_default(),
-            )),
+            Self::One(key) => kind.named(key),
+            Self::All(query) => {
+                let index = query.index.map(|(index, value)| format!("{}={value}", index.untyped().name));
+                kind.object(self.namespace(), &index.unwrap_or_default())
+            }
         }
     }
 }
 
-struct Expected<K> {
-    key: Key<K>,
+struct Expected {
+    key: AnyKey,
     /// The object as it was written, and its JSON once a query has needed it. The cached entry is matched too.
-    written: Vec<(Entry<K>, OnceCell<Arc<Value>>)>,
+    written: Vec<(Entry, OnceCell<Arc<Value>>)>,
     expectation: Expectation,
 }
 
-impl<K: Object> Expected<K> {
-    fn concerns(&self, selection: &Selection<'_, K>, objects: &Objects<K>) -> bool {
+impl Expected {
+    fn concerns(&self, selection: &Selection<'_>, objects: &Objects) -> bool {
         match selection {
             Selection::One(key) => **key == self.key,
             Selection::All(query) => {
-                is_in(query, &self.key)
-                    && query.index.as_ref().is_none_or(|(index, value)| {
-                        objects.is_indexed(query, &self.key)
-                            || self.written.iter().any(|(entry, json)| entry.values(index, json).contains(value))
+                query.covers(&self.key)
+                    && query.index.is_none_or(|(index, value)| {
+                        objects.is_indexed(*query, &self.key)
+                            || self.written.iter().any(|(entry, json)| entry.has_value(index, value, json))
                     })
             }
         }
@@ -78,54 +79,49 @@ impl<K: Object> Expected<K> {
 }
 
 /// A list in progress.
-enum Listing<K> {
+enum Listing {
     /// Fills an empty cache, page by page.
-    First(FirstList<K>),
+    First(FirstList),
     /// Replaces the objects when it is complete, not before.
     Again {
         /// `None` stands for an object that the cache has already, so that a list does not double the memory.
-        listed: BTreeMap<Key<K>, Option<Entry<K>>>,
+        listed: BTreeMap<AnyKey, Option<Entry>>,
         newest: Option<u64>,
     },
 }
 
 /// The cached objects: within their coverage, always a state that the server had at some moment.
-pub(super) struct State<K> {
-    pub(super) objects: Objects<K>,
-    listing: Option<Listing<K>>,
+pub(super) struct State {
+    pub(super) objects: Objects,
+    listing: Option<Listing>,
     pub(super) coverage: Coverage,
     /// Whether an optional kind is not served, or the namespace is forbidden.
     pub(super) unserved: bool,
     progress: Progress,
     /// The number of the first list that is known to have the present schema (P57).
     required_list: u64,
-    expected: Vec<Expected<K>>,
-    /// Called before a change can be read.
-    observers: Vec<Box<Listener<K>>>,
-    subscribers: Vec<mpsc::UnboundedSender<Change<K>>>,
+    expected: Vec<Expected>,
+    listeners: Vec<Listener>,
     /// The current error of the watch.
     pub(super) watch_error: Option<String>,
 }
 
-impl<K: Object> Default for State<K> {
-    fn default() -> Self {
+impl State {
+    pub(super) fn new(kind: Kind) -> Self {
         Self {
-            objects: Objects::new(),
+            objects: Objects::new(kind),
             listing: None,
             coverage: Coverage::Nothing,
             unserved: false,
             progress: Progress::default(),
             required_list: 0,
             expected: Vec::new(),
-            observers: Vec::new(),
-            subscribers: Vec::new(),
+            listeners: Vec::new(),
             watch_error: None,
         }
     }
-}
 
-impl<K: Object> State<K> {
-    pub(super) fn apply(&mut self, event: Event<Entry<K>>) {
+    pub(super) fn apply(&mut self, event: Event<Entry>) {
         match event {
             Event::Init => {
                 self.listing = Some(match self.coverage {
@@ -155,7 +151,7 @@ impl<K: Object> State<K> {
         }
     }
 
-    fn apply_listed(&mut self, entry: Entry<K>) {
+    fn apply_listed(&mut self, entry: Entry) {
         let is_known = matches!(self.listing, Some(Listing::Again { .. })) && self.has(&entry);
         match &mut self.listing {
             Some(Listing::First(first)) => {
@@ -200,7 +196,7 @@ impl<K: Object> State<K> {
         }
     }
 
-    fn note_watched(&mut self, entry: &Entry<K>) {
+    fn note_watched(&mut self, entry: &Entry) {
         self.progress.number = self.progress.number.max(entry.number());
         if let Some(Listing::First(first)) = &mut self.listing {
             first.overtaken.insert(entry.key.clone());
@@ -208,7 +204,7 @@ impl<K: Object> State<K> {
     }
 
     /// Replaces the content with a completed list, and reports the differences as changes.
-    fn replace(&mut self, listed: BTreeMap<Key<K>, Option<Entry<K>>>) {
+    fn replace(&mut self, listed: BTreeMap<AnyKey, Option<Entry>>) {
         let gone: Vec<_> = self.objects.keys().filter(|key| !listed.contains_key(key)).cloned().collect();
         for key in gone {
             self.remove(&key);
@@ -219,7 +215,7 @@ impl<K: Object> State<K> {
     }
 
     /// Returns whether the cache has the object as `entry` shows it.
-    fn has(&self, entry: &Entry<K>) -> bool {
+    fn has(&self, entry: &Entry) -> bool {
         // A schema changes what is served of an object, but not its version.
         self.objects.get(&entry.key).is_some_and(|it| {
             it.resource_version() == entry.resource_version()
@@ -228,44 +224,33 @@ impl<K: Object> State<K> {
         })
     }
 
-    fn set(&mut self, entry: Entry<K>) {
+    fn set(&mut self, entry: Entry) {
         if !self.has(&entry) {
             let after = Some(entry.content.clone());
             let before = self.objects.insert(entry);
-            self.notify(&Change { before, after });
+            self.notify(&AnyChange { before, after });
         }
     }
 
-    fn remove(&mut self, key: &Key<K>) {
+    fn remove(&mut self, key: &AnyKey) {
         if let Some(before) = self.objects.remove(key) {
-            self.notify(&Change { before: Some(before), after: None });
+            self.notify(&AnyChange { before: Some(before), after: None });
         }
     }
 
-    fn notify(&mut self, change: &Change<K>) {
-        self.observers.iter().for_each(|observer| observer(change));
-        self.subscribers.retain(|subscriber| subscriber.send(change.clone()).is_ok());
+    fn notify(&mut self, change: &AnyChange) {
+        self.listeners.retain(|listener| listener(change));
     }
 
-    /// Adds a subscriber and sends it the existing objects.
-    pub(super) fn subscribe(&mut self, sender: mpsc::UnboundedSender<Change<K>>) {
-        for content in self.objects.all() {
-            // A closed channel is removed at the next change.
-            let _ = sender.send(Change { before: None, after: Some(content) });
+    /// Calls `listener` with the existing objects, and adds it.
+    pub(super) fn listen(&mut self, listener: Listener) {
+        if self.objects.all().all(|content| listener(&AnyChange { before: None, after: Some(content) })) {
+            self.listeners.push(listener);
         }
-        self.subscribers.push(sender);
-    }
-
-    /// Adds an observer and calls it with the existing objects.
-    pub(super) fn observe(&mut self, observer: Box<Listener<K>>) {
-        for content in self.objects.all() {
-            observer(&Change { before: None, after: Some(content) });
-        }
-        self.observers.push(observer);
     }
 
     /// Returns the expectation for an own write that has just succeeded.
-    pub(super) fn written(&self, written: &Entry<K>, is_watched: bool) -> Expectation {
+    pub(super) fn written(&self, written: &Entry, is_watched: bool) -> Expectation {
         let (number, lists) = (written.number(), self.progress.lists_begun);
         if is_watched {
             return Expectation::Written { number, lists };
@@ -280,8 +265,8 @@ impl<K: Object> State<K> {
     /// Remembers `expectation` unless it is already met. Returns whether it does.
     pub(super) fn expect(
         &mut self,
-        key: &Key<K>,
-        written: Option<Entry<K>>,
+        key: &AnyKey,
+        written: Option<Entry>,
         expectation: Expectation,
         now: Instant,
     ) -> bool {
@@ -304,24 +289,24 @@ impl<K: Object> State<K> {
     }
 
     /// Returns an expected write whose response was `text`, and gives up its copy of that.
-    pub(super) fn echo(&mut self, text: &str) -> Option<Entry<K>> {
+    pub(super) fn echo(&mut self, text: &str) -> Option<Entry> {
         self.expected.iter_mut().flat_map(|expected| &mut expected.written).find_map(|(entry, _)| {
             let text = Some(entry.text.take_if(|response| *response.whole == *text)?);
             Some(Entry { text, ..entry.clone() })
         })
     }
 
-    pub(super) fn get(&self, key: &Key<K>) -> Option<Content<K>> {
+    pub(super) fn get(&self, key: &AnyKey) -> Option<AnyContent> {
         trace!(entries = 1, "cached read");
         self.objects.get(key).map(|entry| entry.content)
     }
 
-    fn is_met(&self, key: &Key<K>, expectation: &Expectation, now: Instant) -> bool {
+    fn is_met(&self, key: &AnyKey, expectation: &Expectation, now: Instant) -> bool {
         // Outside of the coverage, an absent object may be on a later page.
         self.coverage.includes(key.namespace()) && expectation.is_met(|| self.objects.get(key), self.progress, now)
     }
 
-    pub(super) fn obstacle(&mut self, selection: &Selection<'_, K>, now: Instant) -> Option<Obstacle> {
+    pub(super) fn obstacle(&mut self, selection: &Selection<'_>, now: Instant) -> Option<Obstacle> {
         let mut expected = std::mem::take(&mut self.expected);
         expected.retain(|it| !self.is_met(&it.key, &it.expectation, now));
         self.expected = expected;
@@ -334,12 +319,9 @@ impl<K: Object> State<K> {
         }
     }
 
-    pub(super) fn select(&self, query: &Query<K>) -> Listed<K> {
-        let mut listed = Listed { resource_version: self.progress.number.to_string(), ..Listed::default() };
-        self.objects.select(query, |content| match content {
-            Ok(object) => listed.items.push(object),
-            Err(unreadable) => listed.unreadable.push((*unreadable).clone()),
-        });
+    pub(super) fn select(&self, query: AnyQuery<'_>) -> AnyListed {
+        let mut listed = AnyListed { resource_version: self.progress.number.to_string(), ..AnyListed::default() };
+        self.objects.select(query, |content| listed.push(content));
         trace!(entries = listed.items.len() + listed.unreadable.len(), "cached read");
         listed
     }

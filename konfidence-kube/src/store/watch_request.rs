@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use futures::stream::{self, BoxStream};
 use futures::{AsyncBufReadExt, StreamExt};
-use konfidence_sdk::store::Object;
 use kube::Client;
 use kube::api::{Request, WatchEvent, WatchParams};
 use kube::core::Selector;
 use tokio::time::timeout;
 
 use super::entry::Entry;
+use super::kind::Kind;
 use super::{decode, live};
 use crate::client::within;
 
@@ -27,26 +27,27 @@ pub(super) const AT_ONCE: Duration = Duration::from_millis(500);
 const SILENCE: Duration = Duration::from_secs(75);
 
 /// The events of one response. It ends without an error where the watch should be resumed.
-pub(super) type Events<K> = BoxStream<'static, kube::Result<WatchEvent<Entry<K>>>>;
+pub(super) type Events = BoxStream<'static, kube::Result<WatchEvent<Entry>>>;
 
 /// Requests the changes after `version`. An object is not parsed if `known` has the entry for its text.
-pub(super) async fn open<K: Object>(
+pub(super) async fn open(
     client: &Client,
+    kind: Kind,
     namespace: Option<&str>,
     labels: Option<&Selector>,
     version: &str,
-    known: impl Fn(&str) -> Option<Entry<K>> + Send + Sync + 'static,
-) -> kube::Result<Events<K>> {
+    known: impl Fn(&str) -> Option<Entry> + Send + Sync + 'static,
+) -> kube::Result<Events> {
     let label_selector = labels.map(ToString::to_string);
     let params = WatchParams { label_selector, ..WatchParams::default().timeout(WATCH_SECONDS) };
-    let watch = if K::metadata_api() { Request::watch_metadata } else { Request::watch };
-    let mut request = watch(&live::path::<K>(namespace), &params, version).map_err(kube::Error::BuildRequest)?;
+    let watch = if kind.is_metadata() { Request::watch_metadata } else { Request::watch };
+    let mut request = watch(&live::path(kind, namespace), &params, version).map_err(kube::Error::BuildRequest)?;
     // With kube's feature `gzip`, which a program may enable, only the first compressed event would be read.
     request.headers_mut().insert(http::header::ACCEPT_ENCODING, http::HeaderValue::from_static("identity"));
     let body = within(live::READ, client.request_stream(request)).await.map_err(kube::Error::Service)??;
-    let events = stream::unfold((Box::pin(body.lines()), known), |(mut lines, known)| async move {
+    let events = stream::unfold((Box::pin(body.lines()), known), move |(mut lines, known)| async move {
         let line = timeout(SILENCE, lines.next()).await.ok()??;
-        let event = match line.map(|line| decode::event(&line, &known)) {
+        let event = match line.map(|line| decode::event(kind, &line, &known)) {
             Ok(Err(error)) if error.is_eof() => return None,
             Ok(decoded) => decoded.map_err(kube::Error::SerdeError),
             Err(error) if is_cut(&error) => return None,

@@ -20,15 +20,22 @@ struct Scripted {
 }
 
 impl Reconcile for Scripted {
-    type Key = String;
-    const NAME: &'static str = "scripted";
+    fn name(&self) -> &'static str {
+        "scripted"
+    }
 
     fn elected(&self) {
         self.log.lock().unwrap().push("elected".into());
     }
 
-    async fn reconcile<'a>(&'a self, key: &'a String, _: &'a Renewal<'a>) -> Result<Outcome, Interrupted> {
-        self.log.lock().unwrap().push(key.clone());
+    fn reconcile<'a>(&'a self, key: &'a QueueKey, _: &'a Renewal<'a>) -> BoxFuture<'a, PassEnd> {
+        Box::pin(self.pass(key.typed::<String>()))
+    }
+}
+
+impl Scripted {
+    async fn pass(&self, key: &str) -> PassEnd {
+        self.log.lock().unwrap().push(key.to_owned());
         let busy = self.busy.fetch_add(1, Ordering::SeqCst) + 1;
         self.busiest.fetch_max(busy, Ordering::SeqCst);
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -50,7 +57,7 @@ struct Fixture {
     log: Arc<Mutex<Vec<String>>>,
     busiest: Arc<AtomicUsize>,
     gate: Arc<Semaphore>,
-    queue: Arc<Queue<String>>,
+    queue: Arc<Queue<QueueKey>>,
     leads: watch::Sender<bool>,
     complete: watch::Sender<bool>,
     stop: CancellationToken,
@@ -75,7 +82,7 @@ impl Fixture {
 
     fn add(&self, keys: &[&str]) {
         for key in keys {
-            self.queue.add(&(*key).to_owned());
+            self.queue.add(&QueueKey::new((*key).to_owned()));
         }
     }
 
@@ -142,7 +149,7 @@ async fn concurrency_is_bounded() {
     let fixture = Fixture::new(true, 3);
     let keys: Vec<_> = (0..50).map(|n| format!("key-{n}")).collect();
     for key in &keys {
-        fixture.queue.add(key);
+        fixture.add(&[key]);
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
     assert_eq!(fixture.busiest.load(Ordering::SeqCst), 3);
@@ -154,7 +161,7 @@ async fn p61_slow_work_of_one_namespace_does_not_delay_another() {
     let fixture = Fixture::new(true, 16);
     let slow: Vec<_> = (0..48).map(|n| format!("bakery/{n}-slow")).collect();
     for key in &slow {
-        fixture.queue.add(key);
+        fixture.add(&[key]);
     }
     fixture.log().await;
     fixture.add(&["annex/menu"]);

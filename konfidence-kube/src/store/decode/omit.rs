@@ -10,7 +10,7 @@ use serde::forward_to_deserialize_any;
 
 /// Wraps each of serde's roles on the way to the field. Fails unless that way leads through objects whose keys need no
 /// unescaping.
-pub(super) struct Omit<'a, T> {
+pub(crate) struct Omit<'a, T> {
     inner: T,
     /// Path from here to the field; empty: none is hidden.
     path: &'static [&'static str],

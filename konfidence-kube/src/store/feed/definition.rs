@@ -6,12 +6,12 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use konfidence_sdk::store::Object;
 use kube::runtime::watcher::{self, Event};
 use kube::{Api, Client};
 use tokio::time::{sleep, timeout};
 
 use crate::backoff::LONGEST;
+use crate::store::kind::Kind;
 use crate::store::watch_request::WATCH_SECONDS;
 
 pub(super) struct Definition {
@@ -23,8 +23,8 @@ pub(super) struct Definition {
 }
 
 impl Definition {
-    pub(super) fn watch<K: Object>(client: &Client) -> Self {
-        let name = format!("metadata.name={}.{}", K::plural(&()), K::group(&()));
+    pub(super) fn watch(client: &Client, kind: Kind) -> Self {
+        let name = format!("metadata.name={}.{}", kind.plural(), kind.group());
         let config = watcher::Config::default().fields(&name).timeout(WATCH_SECONDS);
         let events = watcher::watcher(Api::all(client.clone()), config).then(|event| async move {
             if event.is_err() {

@@ -10,15 +10,29 @@ use crate::store::{Object, ObjectStore};
 
 /// Returns the permissions that `domain` needs with its settings: one for each resource and namespace, in order.
 pub fn permissions<D: Domain>(domain: &D) -> BTreeSet<Permission> {
-    let mut collected = Collected { domain, verbs: BTreeMap::new() };
+    let mut collected = Collected { domain, granted: Granted::default() };
     D::kinds(&mut collected);
-    collected.verbs.into_iter().map(|(on, verbs)| Permission { verbs, ..on }).collect()
+    collected.granted.permissions()
 }
 
 struct Collected<'a, D> {
     domain: &'a D,
-    /// By permission without verbs: a kind and its metadata are two rows and one resource.
-    verbs: BTreeMap<Permission, BTreeSet<ApiVerb>>,
+    granted: Granted,
+}
+
+/// Verbs by permission without verbs: a kind and its metadata are two rows and one resource.
+#[derive(Default)]
+struct Granted(BTreeMap<Permission, BTreeSet<ApiVerb>>);
+
+impl Granted {
+    fn add(&mut self, on: &Permission, subresource: &str, verbs: impl IntoIterator<Item = ApiVerb>) {
+        let resource = format!("{}{subresource}", on.resource);
+        self.0.entry(Permission { resource, ..on.clone() }).or_default().extend(verbs);
+    }
+
+    fn permissions(self) -> BTreeSet<Permission> {
+        self.0.into_iter().map(|(on, verbs)| Permission { verbs, ..on }).collect()
+    }
 }
 
 impl<D: Domain> KindVisitor<D> for Collected<'_, D> {
@@ -26,17 +40,16 @@ impl<D: Domain> KindVisitor<D> for Collected<'_, D> {
     where
         D::Store: ObjectStore<K>,
     {
-        let mut grant = |subresource: &str, verbs: BTreeSet<ApiVerb>| {
-            let resource = format!("{}{subresource}", K::plural(&()));
-            let namespace = usage.only_in.map(|namespace| namespace(self.domain).to_owned());
-            self.verbs.entry(Permission { resource, namespace, ..Permission::on::<K>([]) }).or_default().extend(verbs);
-        };
-        grant("", usage.verbs);
+        let mut on = Permission::on::<K>([]);
+        if let Some(namespace) = usage.only_in {
+            on.namespace = Some(namespace(self.domain).to_owned());
+        }
+        self.granted.add(&on, "", usage.verbs);
         if usage.writes_status {
-            grant("/status", [ApiVerb::Patch].into());
+            self.granted.add(&on, "/status", [ApiVerb::Patch]);
         }
         if usage.blocks_deletion {
-            grant("/finalizers", [ApiVerb::Update].into());
+            self.granted.add(&on, "/finalizers", [ApiVerb::Update]);
         }
     }
 }

@@ -16,18 +16,22 @@ pub fn check_reading<D: Domain>() -> Result<(), Vec<String>> {
 
 struct Problems(Vec<String>);
 
+impl Problems {
+    fn check(&mut self, domain: &str, kind: &str, reads: &[&str], is_always_parsed: fn(&str) -> bool) {
+        self.0.extend(reads.iter().find(|field| !is_always_parsed(field)).map(|field| {
+            format!(
+                "{domain} reads {field} of {kind}, but that type drops what does not parse there; name fewer fields with \
+                 KindUse::reading, or read Strict<{kind}>"
+            )
+        }));
+    }
+}
+
 impl<D: Domain> KindVisitor<D> for Problems {
     fn kind<K: Object>(&mut self, usage: KindUse<K, D>)
     where
         D::Store: ObjectStore<K>,
     {
-        let kind = K::kind(&());
-        self.0.extend(usage.reads.iter().find(|field| !is_always_parsed::<K>(field)).map(|field| {
-            format!(
-                "{} reads {field} of {kind}, but that type drops what does not parse there; name fewer fields with \
-                 KindUse::reading, or read Strict<{kind}>",
-                D::NAME
-            )
-        }));
+        self.check(D::NAME, &K::kind(&()), usage.reads, is_always_parsed::<K>);
     }
 }

@@ -43,6 +43,12 @@ impl<K> Key<K> {
     pub fn name(&self) -> &str {
         &self.names.1
     }
+
+    /// Returns the key without its kind, for stores that keep many kinds.
+    #[doc(hidden)]
+    pub fn untyped(&self) -> Key<()> {
+        Key { names: self.names.clone(), kind: PhantomData }
+    }
 }
 
 impl<K: Resource> Key<K> {

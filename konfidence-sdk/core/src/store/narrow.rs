@@ -24,9 +24,9 @@ struct Tolerance {
     extract: fn(&Value) -> Option<Value>,
 }
 
-/// Returns the tolerance of `K`. Types without one are parsed as a whole.
-fn tolerance<K: Object>() -> Option<Tolerance> {
-    let is = |other| TypeId::of::<K>() == other;
+/// Returns the tolerance of a type. Types without one are parsed as a whole.
+fn tolerance(of: TypeId) -> Option<Tolerance> {
+    let is = |other| of == other;
     Some(if is(TypeId::of::<ResourceBinding>()) || is(TypeId::of::<PromiseRevision>()) {
         // These types keep unknown fields, in which a store may have skipped a part that is nested too deeply.
         Tolerance { required: &["/spec", "/status"], extract: |object| Some(object.clone()) }
@@ -85,7 +85,7 @@ fn tolerance<K: Object>() -> Option<Tolerance> {
 pub fn is_always_parsed<K: Object>(pointer: &str) -> bool {
     let covers =
         |required: &&str| pointer.strip_prefix(required).is_some_and(|it| it.is_empty() || it.starts_with('/'));
-    tolerance::<K>().is_none_or(|tolerance| tolerance.required.iter().any(covers))
+    tolerance(TypeId::of::<K>()).is_none_or(|tolerance| tolerance.required.iter().any(covers))
 }
 
 /// Returns the keys in `metadata.managedFields` that decisions look for (P57). A store may leave `managedFields` out of an
@@ -100,8 +100,12 @@ pub fn fields_with_read_owners<K: Object>() -> &'static [&'static str] {
 /// The tolerant types are `Stage`, `Landscape`, `VectorTemplate`, `VectorPromotion` and `VectorPromotionConfig`. They
 /// require the fields that promotions and landscapes are decided on.
 pub fn narrowed<K: Object>(raw: &Value) -> Option<K> {
-    let mut narrow = (tolerance::<K>()?.extract)(raw)?;
-    let mut read = K::deserialize(&narrow).ok()?;
+    K::deserialize(&parsing_part(TypeId::of::<K>(), raw, |part| K::deserialize(part).is_ok())?).ok()
+}
+
+/// Returns the fields that a type requires, and all others with which it still `parses`.
+fn parsing_part(of: TypeId, raw: &Value, parses: fn(&Value) -> bool) -> Option<Value> {
+    let mut narrow = (tolerance(of)?.extract)(raw).filter(parses)?;
     for section in ["spec", "status"] {
         for (field, value) in raw.get(section).and_then(Value::as_object).into_iter().flatten() {
             if narrow.get(section).and_then(|section| section.get(field)) == Some(value) {
@@ -111,12 +115,12 @@ pub fn narrowed<K: Object>(raw: &Value) -> Option<K> {
             if let Some(section) = object_in(&mut wider, section) {
                 section.insert(field.clone(), value.clone());
             }
-            if let Ok(more) = K::deserialize(&wider) {
-                (narrow, read) = (wider, more);
+            if parses(&wider) {
+                narrow = wider;
             }
         }
     }
-    Some(read)
+    Some(narrow)
 }
 
 fn object_in<'a>(object: &'a mut Value, section: &str) -> Option<&'a mut Map<String, Value>> {

@@ -83,7 +83,7 @@ fn patched<K: Object>(object: &K, decided: &Plan<Upgrades>) -> K {
             json_patch::merge(&mut json, patch);
         }
     }
-    serde_json::from_value(json).unwrap_or_else(|_| object.clone())
+    K::deserialize(&json).unwrap_or_else(|_| object.clone())
 }
 
 fn reported(topic: &'static str, state: FactState, condition: &Condition) -> Fact {
