@@ -8,7 +8,7 @@ use konfidence_kube::store::KubeStore;
 use konfidence_sdk::store::{
     Key, Listed, Object, ObjectRef, ObjectStore, Patch, Precondition, Query, StoreError, Version,
 };
-use konfidence_sdk::{async_trait, json};
+use konfidence_sdk::{BoxFuture, async_trait, json};
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
@@ -99,16 +99,32 @@ impl Acting {
 
     /// Waits until the cache has `written`, so that the user's next read shows what they did.
     async fn cached<K: Object>(&self, written: Arc<K>) -> Arc<K> {
-        let version = |object: &K| Version::of(object).resource_version.parse::<u64>().ok();
         let key = Key::of(&*written);
-        let caught_up = async {
-            while self.0.cache.get(&key).await.is_ok_and(|it| it.is_none_or(|it| version(&it) < version(&written))) {
-                sleep(LOOKING).await;
-            }
-        };
-        let _ = timeout(CATCHING_UP, caught_up).await;
+        let cached =
+            || -> BoxFuture<'_, _> { Box::pin(async { Ok(self.0.cache.get(&key).await?.map(|it| number(&*it))) }) };
+        catch_up(&cached, number(&*written)).await;
         written
     }
+}
+
+/// The resourceVersion of an object, if that is a number.
+type Number = Option<u64>;
+
+fn number<K: Object>(object: &K) -> Number {
+    Version::of(object).resource_version.parse().ok()
+}
+
+/// Waits a short time until `cached` returns an object that is as new as `written`, or fails.
+async fn catch_up<'a>(
+    cached: &(dyn Fn() -> BoxFuture<'a, Result<Option<Number>, StoreError>> + Sync),
+    written: Number,
+) {
+    let caught_up = async {
+        while cached().await.is_ok_and(|it| it.is_none_or(|it| it < written)) {
+            sleep(LOOKING).await;
+        }
+    };
+    let _ = timeout(CATCHING_UP, caught_up).await;
 }
 
 #[async_trait]

@@ -1,11 +1,10 @@
 //! The watches, and what each change tells the streams and the boards.
 
 use std::any::Any;
-use std::pin::pin;
 use std::sync::Arc;
 
+use futures::stream::{self, BoxStream, StreamExt};
 use konfidence_kube::store::Change;
-use konfidence_sdk::ResourceExt;
 use konfidence_sdk::kernel::{Domain, KindUse, KindVisitor, keys};
 use konfidence_sdk::policy::Policies;
 use konfidence_sdk::promotion::Promotions;
@@ -14,6 +13,7 @@ use konfidence_sdk::types::history::StageHistory;
 use konfidence_sdk::types::pipeline::{Approval, Environment, Order, Preparation, Product, Serving};
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorTemplate, label};
 use konfidence_sdk::upgrade::Upgrades;
+use konfidence_sdk::{BoxFuture, ResourceExt};
 
 use super::histories;
 use super::service::{Area, Service};
@@ -82,15 +82,27 @@ fn follow<K: Object>(service: &Arc<Service>, area: Area) {
         return;
     }
     let Some(mut changes) = service.store.changes::<K>() else { return };
-    let filled = service.health.latch(format!("cache/{}", K::kind(&())), "not filled yet");
+    let touches = stream::poll_fn(move |context| changes.poll_recv(context).map(|it| it.as_ref().map(Touch::of)));
+    let store = service.store.clone();
+    record_all(service, area, &K::kind(&()), touches.boxed(), Box::pin(async move { store.filled::<K>().await }));
+}
+
+/// Starts the task that records the changes of one kind. It is not generic, because a task is costly to compile.
+fn record_all(
+    service: &Arc<Service>,
+    area: Area,
+    kind: &str,
+    mut touches: BoxStream<'static, Touch>,
+    mut filling: BoxFuture<'static, ()>,
+) {
+    let mut filled = Some(service.health.latch(format!("cache/{kind}"), "not filled yet"));
     let (service, stop) = (service.clone(), service.stop.clone());
     tokio::spawn(stop.run_until_cancelled_owned(async move {
-        let (mut filling, mut filled) = (pin!(service.store.filled::<K>()), Some(filled));
         loop {
             tokio::select! {
                 // The objects of the first list are counted before the kind is ready.
                 biased;
-                Some(change) = changes.recv() => record(&service, area, Touch::of(&change)).await,
+                Some(touch) = touches.next() => record(&service, area, touch).await,
                 () = &mut filling, if filled.is_some() => filled.take().into_iter().for_each(|latch| latch.set(None)),
                 else => break,
             }
