@@ -57,7 +57,7 @@ pub use konfidence_sdk_notification as notification;
 #[cfg(feature = "pipeline")]
 #[doc(inline)]
 pub use konfidence_sdk_pipeline as pipeline;
-#[cfg(feature = "sim")]
+#[cfg(feature = "stand-ins")]
 #[doc(inline)]
 pub use konfidence_sdk_sim as sim;
 

@@ -19,6 +19,7 @@
 //! seeds, [`replay`] given steps:
 //!
 //! ```
+//! # #[cfg(feature = "worlds")] {
 //! # mod konfidence_sdk { pub(crate) use {konfidence_sdk_core::*, konfidence_sdk_sim as sim}; }
 //! use konfidence_sdk::sim::{Scenario, SimStep, Survey, replay};
 //!
@@ -36,22 +37,32 @@
 //!     SimStep::Settle { healthy: 2 },
 //! ]);
 //! println!("{}", trace.unwrap());
+//! # }
 //! ```
 
 pub mod argocd;
+#[cfg(any(test, feature = "worlds"))]
 mod audit;
+#[cfg(any(test, feature = "worlds"))]
 mod deprecated;
 #[doc(hidden)]
 pub mod internal;
+#[cfg(any(test, feature = "worlds"))]
 mod kernel;
 pub mod kratix;
+#[cfg(any(test, feature = "worlds"))]
 pub mod landscape;
+#[cfg(any(test, feature = "worlds"))]
 pub mod promotion;
 #[cfg(test)]
 mod tests;
+#[cfg(any(test, feature = "worlds"))]
 pub mod upgrade;
 
+#[cfg(any(test, feature = "worlds"))]
 #[doc(hidden)]
 pub use audit::Audit;
+#[cfg(any(test, feature = "worlds"))]
 pub use deprecated::*;
+#[cfg(any(test, feature = "worlds"))]
 pub use kernel::*;
