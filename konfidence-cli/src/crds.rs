@@ -4,7 +4,7 @@ use clap::Args;
 use konfidence_types::crds;
 
 use crate::failure::Failure;
-use crate::format::data;
+use crate::format::{data, yaml};
 
 /// Print the custom resource definitions
 #[derive(Args)]
@@ -18,8 +18,6 @@ impl Crds {
     /// Prints the definitions as YAML documents.
     pub(crate) fn run(self) -> Result<(), Failure> {
         let crds = if self.with_pipeline { crds::including_optional() } else { crds::all() };
-        crds.iter()
-            .map(|crd| serde_saphyr::to_string(crd).map_err(Failure::other))
-            .try_for_each(|document| data(format!("---\n{}", document?.trim_end())))
+        crds.iter().try_for_each(|crd| data(format!("---\n{}", yaml(crd)?.trim_end())))
     }
 }

@@ -5,9 +5,9 @@ use std::io::{ErrorKind, Write};
 
 use clap::ValueEnum;
 use comfy_table::{Table, presets};
+use erased_serde::Serialize;
 use konfidence_sdk::promotion::split_vector;
 use konfidence_sdk::text::OneLine;
-use serde::Serialize;
 
 use crate::failure::Failure;
 use crate::wording;
@@ -23,12 +23,17 @@ pub(crate) enum ObjectFormat {
 
 impl ObjectFormat {
     /// Prints one object.
-    pub(crate) fn print(self, object: &impl Serialize) -> Result<(), Failure> {
+    pub(crate) fn print(self, object: &dyn Serialize) -> Result<(), Failure> {
         match self {
-            Self::Json => data(serde_json::to_string_pretty(object).map_err(Failure::other)?),
-            Self::Yaml => data(serde_saphyr::to_string(object).map_err(Failure::other)?.trim_end()),
+            Self::Json => data(serde_json::to_string_pretty(&object).map_err(Failure::other)?),
+            Self::Yaml => data(yaml(object)?.trim_end()),
         }
     }
+}
+
+/// Returns `object` as YAML. Its type is erased, or the writer would be compiled again for each struct.
+pub(crate) fn yaml(object: &dyn Serialize) -> Result<String, Failure> {
+    serde_saphyr::to_string(&object).map_err(Failure::other)
 }
 
 /// Writes a line for users to stdout.

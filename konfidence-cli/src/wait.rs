@@ -10,7 +10,9 @@ use konfidence_sdk::promotion::{Phase, conditions_of};
 use konfidence_sdk::store::Object;
 use konfidence_types::{GoDuration, VectorPromotion, condition, condition_type};
 use kube::Api;
+use kube::api::{ApiResource, DynamicObject};
 use kube::runtime::watcher::{self, watch_object};
+use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::failure::{Failure, one_line};
@@ -96,6 +98,8 @@ pub(crate) struct Watch {
     error: Option<String>,
 }
 
+type IsDone<'a> = dyn FnMut(Option<&Value>) -> serde_json::Result<Result<bool, Failure>> + 'a;
+
 impl Watch {
     /// Passes each state of an object to `is_done`, `None` while it does not exist, until that returns true.
     pub(crate) async fn until<K: Object>(
@@ -105,15 +109,34 @@ impl Watch {
         name: &str,
         mut is_done: impl FnMut(Option<K>) -> Result<bool, Failure>,
     ) -> Result<(), Failure> {
+        // A watcher of each type would be compiled with a second parser of that type.
+        let (kind, namespace) = (ApiResource::erase::<K>(&()), api.namespace().map(str::to_owned));
+        let api = match namespace {
+            Some(namespace) => Api::namespaced_with(api.into_client(), &namespace, &kind),
+            None => Api::all_with(api.into_client(), &kind),
+        };
+        let mut is_done = |seen: Option<&Value>| seen.map(K::deserialize).transpose().map(&mut is_done);
+        self.until_json(cluster, api, name, &mut is_done).await
+    }
+
+    /// Waits as [`until`](Self::until) does. An object that `is_done` cannot parse counts as an error of the watch.
+    async fn until_json(
+        &mut self,
+        cluster: &Cluster,
+        api: Api<DynamicObject>,
+        name: &str,
+        is_done: &mut IsDone<'_>,
+    ) -> Result<(), Failure> {
         let mut watched = Box::pin(watch_object(api, name));
         let mut errors = 0_u32;
         let mut has_responded = false;
         // After an error the stream resumes where it was, with a list if necessary.
         while let Some(seen) = watched.next().await {
-            match seen {
-                Ok(seen) => {
+            let unparsed = |error| watcher::Error::WatchFailed(kube::Error::SerdeError(error));
+            match seen.and_then(|seen| is_done(seen.map(|object| json!(object)).as_ref()).map_err(unparsed)) {
+                Ok(has_ended) => {
                     (has_responded, self.error, errors) = (true, None, 0);
-                    if is_done(seen)? {
+                    if has_ended? {
                         return Ok(());
                     }
                 }
@@ -155,7 +178,6 @@ mod tests {
     use http::{Request, Response};
     use kube::Client;
     use kube::client::Body;
-    use serde_json::{Value, json};
 
     use super::*;
 

@@ -16,7 +16,7 @@ use konfidence_sdk::application::{Config, RenderedStage, setup, shared_hosts, wa
 use super::config::ConfigFile;
 use super::source;
 use crate::failure::Failure;
-use crate::format::{complain, say};
+use crate::format::{complain, say, yaml};
 use crate::{logins, manifest, name};
 
 const HEADER: &str =
@@ -278,7 +278,7 @@ impl Init {
 
 /// Returns the text of `konfidence.yaml`. What could run side by side is a comment in it, until a person confirms that.
 fn text_of(config: &Config, stages: &[RenderedStage]) -> Result<String, Failure> {
-    let text = format!("{HEADER}{}", serde_saphyr::to_string(config).map_err(Failure::other)?);
+    let text = format!("{HEADER}{}", yaml(config)?);
     let proposed = setup::propose_side_by_side(stages).join(", ");
     if proposed.is_empty() || !config.side_by_side.is_empty() {
         return Ok(text);
