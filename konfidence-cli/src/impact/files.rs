@@ -51,6 +51,17 @@ impl Files {
         Ok(files)
     }
 
+    /// Reads two sides at the same time, because parsing is half the work of their comparison.
+    pub(super) async fn read_both(before: &[PathBuf], after: &[PathBuf]) -> Result<(Self, Self), Fault> {
+        // Two readers of the standard input would each get a part of it.
+        if [before, after].iter().all(|side| side.iter().any(|path| path == Path::new(STDIN))) {
+            return Ok((Self::read(before).await?, Self::read(after).await?));
+        }
+        let paths = after.to_vec();
+        let after = tokio::spawn(async move { Self::read(&paths).await });
+        Ok((Self::read(before).await?, after.await.map_err(Failure::other)??))
+    }
+
     /// Reads all manifests below a folder, since `helm template --output-dir` writes them into folders of their own.
     fn add_folder(&mut self, folder: &Path) -> Result<(), Fault> {
         let mut others = Vec::new();

@@ -160,8 +160,7 @@ impl Impact {
             files.unseen.into_iter().for_each(|unseen| proposal.add_unseen(unseen));
             return Ok(proposal.on_cluster(&server).await?);
         }
-        let before = Files::read(&self.from).await?;
-        let after = Files::read(&self.files).await?;
+        let (before, after) = Files::read_both(&self.from, &self.files).await?;
         let presumed =
             || Applier::presumed_for(if after.objects.is_empty() { &before.objects } else { &after.objects });
         let applier = applier.unwrap_or_else(presumed);
