@@ -132,7 +132,7 @@ pub(crate) fn build(
     ];
 
     let mut cargo = cargo(checkout);
-    cargo.args(["build", "--locked", "--release", "--target", &target, "--target-dir"]).arg(&directory);
+    cargo.args(["build", "--locked", "--profile=dist", "--target", &target, "--target-dir"]).arg(&directory);
     for (package, program) in programs {
         cargo.args(["--package", package, "--bin", program]);
     }
@@ -153,14 +153,15 @@ pub(crate) fn build(
     if !cargo.status()?.success() {
         return Err(format!("the build for {target} failed: see its output above").into());
     }
-    Ok(directory.join(&target).join("release"))
+    Ok(directory.join(&target).join("dist"))
 }
 
 /// Returns what determines the programs besides the commit: compilers, and variables that override the profile.
 pub(crate) fn toolchain(architectures: &[Architecture]) -> Result<BTreeMap<String, String>> {
     let variables = env::vars_os().map(|(name, value)| (name.display().to_string(), value.display().to_string()));
-    let mut toolchain: BTreeMap<_, _> =
-        variables.filter(|(name, _)| name.starts_with("CARGO_PROFILE_RELEASE_")).collect();
+    let mut toolchain: BTreeMap<_, _> = variables
+        .filter(|(name, _)| name.starts_with("CARGO_PROFILE_RELEASE_") || name.starts_with("CARGO_PROFILE_DIST_"))
+        .collect();
     toolchain.insert("rustc".to_owned(), format!("{} on {}", rustc("release")?, rustc("host")?));
     for architecture in architectures {
         toolchain.extend([architecture.c_compiler()?]);

@@ -18,7 +18,7 @@ use crate::{Arguments, Result, Task, VERSION};
 
 const WORKSPACE: &str = r#"
     mkdir deploy; cp -R "$0/deploy/chart" deploy; cp "$0/LICENSE" "$0/install.sh" "$0/.gitignore" .
-    printf '[workspace]\nresolver = "3"\nmembers = ["konfidence-*", "oci-image"]\n' >Cargo.toml
+    printf '[workspace]\nresolver = "3"\nmembers = ["konfidence-*", "oci-image"]\n[profile.dist]\ninherits = "dev"\n' >Cargo.toml
     package() {
         mkdir "$1"; echo "fn main() { println!($3) }" >"$1/main.rs"
         printf '[package]\nname = "%s"\nedition = "2024"\n[[bin]]\nname = "%s"\npath = "main.rs"\n' "$1" "$2" >"$1/Cargo.toml"
