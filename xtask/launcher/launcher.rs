@@ -1,7 +1,7 @@
-//! The program behind `cargo xtask`: it builds xtask with the features of the tests, and runs it.
+//! The program behind `cargo xtask` and `cargo demo`: it builds xtask or the command with the features of the tests, and runs it.
 //!
-//! `cargo run --package xtask` would choose features for that package alone, and about ninety crates, k8s-openapi and the
-//! SDK among them, would be compiled once for xtask and again for the tests. Cargo chooses those of the tests if the
+//! `cargo run --package NAME` would choose features for that package alone, and over a hundred crates, k8s-openapi and the
+//! SDK among them, would be compiled once for it and again for the tests. Cargo chooses those of the tests if the
 //! whole workspace is selected and a target may use dev-dependencies. That is why this program is an example.
 
 use std::env;
@@ -10,27 +10,31 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};
 
 fn main() -> io::Result<ExitCode> {
+    let arguments: Vec<_> = env::args_os().skip(1).collect();
+    let is_demo = arguments.first().is_some_and(|task| task == "demo");
+    let name = if is_demo { "konfidence" } else { "xtask" };
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.args(["build", "--workspace", "--all-features", "--bin=xtask", "--example=launcher"]);
-    let mut xtask = Command::new(env::current_exe()?.with_file_name("../xtask"));
+    cargo.args(["build", "--workspace", "--all-features", "--bin", name, "--example=launcher"]);
+    // The demo prints this path in its hints.
+    let mut program = Command::new(env::current_exe()?.ancestors().nth(2).unwrap_or(".".as_ref()).join(name));
     // `cargo run` set these for this program. Build scripts that read them would run again, and all that follows them.
     for (name, _) in env::vars_os() {
         if name.to_str().is_some_and(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
             cargo.env_remove(&name);
-            xtask.env_remove(&name);
+            program.env_remove(&name);
         }
     }
     // A run of all tests gains little from incremental builds, whose caches would double the size of `target`.
-    let arguments: Vec<_> = env::args_os().skip(1).collect();
+    // The demo is built in the same way, or the tests would compile the workspace again.
     let is_whole = arguments.split_first().is_some_and(|(task, flags)| {
         task == "test" && flags.iter().all(|flag| flag == "--pods" || flag == "--cluster" || flag == "--full")
     });
-    if is_whole && env::var_os("CARGO_INCREMENTAL").is_none() {
+    if (is_whole || is_demo) && env::var_os("CARGO_INCREMENTAL").is_none() {
         cargo.env("CARGO_INCREMENTAL", "0");
-        xtask.env("CARGO_INCREMENTAL", "0");
+        program.env("CARGO_INCREMENTAL", "0");
     }
     if !cargo.status()?.success() {
         return Ok(ExitCode::FAILURE);
     }
-    Err(xtask.args(arguments).exec())
+    Err(program.args(arguments).exec())
 }
