@@ -94,13 +94,17 @@ pub(crate) fn release(root: &Path, name: &str, build: bool) -> TaskResult {
     run(root, build)?;
     let libraries = rust::Libraries::read(root)?.ok_or_else(|| TaskError::new("a release needs Rust 1.95"))?;
     let session = session::Session::play(root, RECORDED_REGISTRY_PORT)?;
+    let owed_output = owed(root, "output")?;
+    let output = session.output(&owed_output)?;
+    // Otherwise a promise that this session has missed would be dropped.
+    judge("output", &owed_output, &output)?;
     let interfaces = [
         ("rust", libraries.promises()?),
         ("features", rust::features(root)?),
         ("kinds", schema::kinds(root)?),
         ("chart", schema::chart(root)?),
         ("commands", help::commands()?),
-        ("output", session.output(&owed(root, "output")?)?),
+        ("output", output),
     ];
     let scratch = files::scratch()?;
     program::succeed(program::command("helm", scratch.path()).arg("package").arg(root.join("deploy/chart")))?;

@@ -76,7 +76,7 @@ pub(super) fn update_in_place(cluster: &Cluster, registry: &str) -> TaskResult {
     let books = Project::copy(cluster, "books", "chart")?;
     books.set_up(registry, "--stages=dev,prod")?;
     books.push("--wait --version=1.0.0")?;
-    books.run("konfidence -n books approve to-prod-1 --as=anna --wait")?;
+    books.run("konfidence -n books approve to-prod-1 --as=anna --wait --timeout=1h")?;
     books.push(&format!("--wait {SECOND_VERSION}"))
 }
 
@@ -112,7 +112,7 @@ impl Clusters {
         hub.work_until(|| flux::report(hub), active, |vector| vector.ends_with(":1.0.0"))?;
 
         apply(hub, POLICY)?;
-        hub.run("kubectl -n pears wait stagepolicy trial --for=condition=Ready --timeout=4m")?;
+        hub.run("kubectl -n pears wait stagepolicy trial --for=condition=Ready --timeout=10m")?;
         pears.push(SECOND_VERSION)?;
         let waits = |status: &str| status.contains("3 verify: now") && status.contains("konfidence continue");
         hub.work_until(|| flux::report(hub), "konfidence -n pears status", waits)

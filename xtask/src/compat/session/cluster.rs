@@ -6,13 +6,14 @@ use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
 use std::time::Duration;
 
+use real_apiserver::PATIENCE;
 use serde_json::Value;
 
 use crate::{TaskError, TaskResult, files, pattern, program};
 
 pub(super) const POLL: Duration = Duration::from_millis(500);
-/// Maximum number of polls for a state, generous for busy machines.
-const POLLS: usize = 480;
+/// Maximum number of polls for a state.
+const POLLS: u128 = PATIENCE.as_millis() / POLL.as_millis();
 
 /// A process that ends with this value.
 struct Running(Child);

@@ -24,6 +24,10 @@ use crate::{TaskError, TaskResult, files, pattern, program};
 /// Maximum number of looks at output that lacks a promised field; the controllers may still be at work.
 const LOOKS: usize = 10;
 
+/// Keeps the previous vector for the whole session, because the end of its drain is among the promised fields. `explain`
+/// needs the flag like the controllers, and would otherwise take the drain for ended after 30 seconds.
+const LONG_DRAIN: &str = "--drain-period=24h";
+
 /// Commands that print an object and change it, in their order.
 const CHANGES: [&str; 10] = [
     "reject dev-to-test-1 --reason=burnt",
@@ -95,7 +99,7 @@ impl Session {
         let path = folder.path().to_owned();
         let mut cluster = Cluster::new(root, path.clone())?;
         let mut dev = cluster.dev("--simulate-kratix --simulate-deployer --simulate-gateway --simulate-argocd")?;
-        dev.arg("--drain-period=1h").arg(format!("--with-registry=127.0.0.1:{registry_port}"));
+        dev.arg(LONG_DRAIN).arg(format!("--with-registry=127.0.0.1:{registry_port}"));
         files::write(&cluster.file("gateway.yaml"), GATEWAY)?;
         dev.args(["--apply=examples/three-stages", "--apply=examples/fleet-upgrade", "--apply"]);
         dev.arg(cluster.file("gateway.yaml"));
@@ -128,8 +132,8 @@ impl Session {
 
         self.await_signatures()?;
         self.roll_out()?;
-        let mut controllers = self.cluster.command("konfidence-controllers --listen=127.0.0.1:0 --drain-period=1h")?;
-        controllers.arg(
+        let mut controllers = self.cluster.command("konfidence-controllers --listen=127.0.0.1:0")?;
+        controllers.arg(LONG_DRAIN).arg(
             "--domains=promotion,landscape,upgrade,assembly,delivery,deployer,pipeline,policy,history,notification",
         );
         self.metrics_address = self.cluster.start(&mut controllers, r#""address":"([^"]+)""#)?;
@@ -140,7 +144,10 @@ impl Session {
         ))?;
         self.await_approval("dev-to-test-1")?;
         for command in CHANGES {
-            let printed = self.json(command)?;
+            // A vector is drained only if it has been active.
+            self.await_active("bakery-lab", "dev")?;
+            let timeout = if command.ends_with("--wait") { " --timeout=1h" } else { "" };
+            let printed = self.json(&format!("{command}{timeout}"))?;
             fields(&printed, &format!("{command} "), 1, &mut self.of_changes);
         }
         self.await_approval("test-to-prod-1")?;
@@ -165,7 +172,7 @@ impl Session {
             }
             for subject in &explained {
                 let command = format!("explain {subject}");
-                explanation(&self.json(&command)?, &command, &mut promises);
+                explanation(&self.json(&format!("{command} {LONG_DRAIN}"))?, &command, &mut promises);
             }
             promises.extend(metrics(&self.cluster.run(&self.scrape("/metrics"))?));
             if promises.is_superset(owed) {
@@ -199,6 +206,13 @@ impl Session {
 
     fn scrape(&self, path: &str) -> String {
         format!("kubectl --server=http://{} get --raw {path}", self.metrics_address)
+    }
+
+    /// Waits until the vector that a Stage asks for is active.
+    fn await_active(&self, namespace: &str, stage: &str) -> TaskResult {
+        let get =
+            format!("kubectl -n {namespace} get stage {stage} -o jsonpath={{.spec.vector}},{{.status.active.vector}}");
+        self.cluster.until(&get, |shown| shown.split_once(',').is_some_and(|(wanted, active)| wanted == active))
     }
 
     fn await_approval(&self, promotion: &str) -> TaskResult {

@@ -22,7 +22,7 @@ spec:
   gates: [{name: vote, approvals: {required: 1}}, {name: stop, freeze: {reason: stocktaking}}]
   rollout:
     keepPrevious: 1h
-    steps: [{traffic: 0, approval: true}, {traffic: 10, approval: true, timeout: 800000h}]
+    steps: [{traffic: 0, approval: true, timeout: 24h}, {traffic: 10, approval: true, timeout: 800000h}]
 ---
 apiVersion: konfidence.cloud/v1alpha1
 kind: Notifier
@@ -48,7 +48,7 @@ impl Session {
         self.cluster.until("konfidence -n cafe history stage/dev", |shown| shown.contains("Served"))?;
         self.cluster.run("kubectl -n cafe create secret generic chat --from-literal=url=https://chat.example/")?;
         apply(POLICY)?;
-        self.cluster.run("kubectl -n cafe wait stagepolicy canary --for=condition=Ready --timeout=4m")?;
+        self.cluster.run("kubectl -n cafe wait stagepolicy canary --for=condition=Ready --timeout=10m")?;
         for command in [
             "promote menu-to-dev 1.1.0 --reason=winter --as=anna",
             "approve menu-to-dev-2 --as=ben",

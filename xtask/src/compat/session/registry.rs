@@ -47,7 +47,7 @@ impl Session {
             let text = files::read(&self.cluster.root.join("examples").join(example))?;
             let text = text.replace("localhost:5050", registry).replace("127.0.0.1:5050", registry);
             // The soak has to outlast the session, because its end is among the promised fields.
-            files::write(&self.cluster.file("example.yaml"), &text.replace("soakSeconds: 60", "soakSeconds: 3600"))?;
+            files::write(&self.cluster.file("example.yaml"), &text.replace("soakSeconds: 60", "soakSeconds: 86400"))?;
             // It fails until the Landscape has its namespace.
             self.cluster.until(&format!("kubectl apply -f {folder}/example.yaml"), |_| true)?;
         }
