@@ -27,7 +27,7 @@ pub(crate) enum Task {
 
 pub(crate) fn run(task: &Task) -> TaskResult {
     let message = match task {
-        Task::Build => real_apiserver::build().map(|binaries| {
+        Task::Build => real_apiserver::build_pinned().map(|binaries| {
             let kubectl = binaries.kubectl();
             let directory = kubectl.parent().map_or_else(String::new, |directory| directory.display().to_string());
             format!("Kubernetes {} and etcd are in {directory}", binaries.version())

@@ -32,7 +32,7 @@
 //! | `cargo xtask release --repository R --registry R` | builds the files of a release into `target/release-files`; `--publish` pushes its image and chart |
 //! | `cargo xtask packages [--check] [--install]` | writes the copies that packages hold and checks their files; with `--install` builds from them |
 //! | `cargo xtask tools` | fetches the pinned tools, and prints a `PATH` that has them |
-//! | `cargo xtask test [--pods] [--full]` | runs all checks, format, lints, docs and the ordinary tests; with `--pods` also four releases on real pods, and with `--full` all further parts |
+//! | `cargo xtask test [--pods] [--full]` | runs all checks, format, lints, docs and the ordinary tests; with `--pods` also four releases on real pods and the lints of other features, and with `--full` all further parts |
 //! | `cargo xtask test --changed REV [--list]` | also runs the parts that guard what has changed since `REV`; with `--list` only prints them |
 //! | `cargo xtask test --only PART,...` | runs only these further parts |
 
@@ -242,18 +242,19 @@ fn main() -> ExitCode {
     }
 }
 
-/// Builds the benchmarks and the programs that they measure, and runs them.
+/// Builds the benchmarks and the programs that they measure as those are published, and runs them.
 fn bench(root: &Path, arguments: &[OsString]) -> TaskResult {
-    let build = ["build", "--release", "--package=bench", "--package=konfidence-controllers"];
+    test::fetch_with_pinned_server()?;
+    let build = ["build", "--profile=dist", "--package=bench", "--package=konfidence-controllers"];
     program::succeed(program::cargo(root, &build).args([
         "--bin=bench",
         "--bin=decide",
         "--bin=konfidence-controllers",
     ]))?;
     if arguments.first().is_some_and(|name| name == "forecast") {
-        program::succeed(&mut program::cargo(root, &["build", "--release", "--package=konfidence-cli"]))?;
+        program::succeed(&mut program::cargo(root, &["build", "--profile=dist", "--package=konfidence-cli"]))?;
     }
-    program::succeed(Command::new(program::target_directory()?.join("release/bench")).current_dir(root).args(arguments))
+    program::succeed(Command::new(program::target_directory()?.join("dist/bench")).current_dir(root).args(arguments))
 }
 
 #[expect(clippy::expect_used, reason = "patterns are literals, and the test command compiles all of them")]

@@ -53,7 +53,10 @@ impl Installation {
             return None;
         }
         if !real_apiserver::has_pinned() {
-            tools::skip("constrained impersonation needs kube-apiserver 1.36: install Go 1.26, which builds it");
+            tools::skip(&format!(
+                "constrained impersonation needs kube-apiserver 1.36: {}",
+                real_apiserver::TO_GET_PINNED
+            ));
             return None;
         }
         let (server, folder) = (Server::start(Disk::Unsynced).unwrap(), TempDir::new().unwrap());

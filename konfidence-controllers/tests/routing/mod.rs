@@ -44,7 +44,7 @@ fn the_whole_chain_keeps_its_gates_through_faults() {
     if real_apiserver::has_pinned() {
         in_a_network_namespace(chain::run);
     } else {
-        tools::skip("constrained impersonation needs kube-apiserver 1.36: install Go 1.26, which builds it");
+        tools::skip(&format!("constrained impersonation needs kube-apiserver 1.36: {}", real_apiserver::TO_GET_PINNED));
     }
 }
 

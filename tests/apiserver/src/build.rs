@@ -59,14 +59,17 @@ const READY_MADE: [&str; 3] = ["kubernetes-server=1.34.3", "kubernetes-client=1.
 /// Commands of the module `kubernetes/`.
 const COMMANDS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kubectl"];
 
+/// The remedy for a test that needs the pinned release.
+pub const TO_GET_PINNED: &str = "run `cargo xtask apiserver build`, which needs Go 1.26";
+
 /// Returns whether a Go toolchain is installed.
-fn has_go() -> bool {
+pub fn has_go() -> bool {
     Command::new("go").arg("version").output().is_ok_and(|output| output.status.success())
 }
 
 /// Returns whether [`build`] returns the release that the Go modules pin, which the embedded API is compared with.
 pub fn has_pinned() -> bool {
-    pinned().is_ok_and(|binaries| binaries.is_complete()) || has_go()
+    pinned().is_ok_and(|binaries| binaries.is_complete()) || (tools::is_ci() && has_go())
 }
 
 /// Returns whether [`build`] has the means to return any server.
@@ -74,17 +77,34 @@ pub(crate) fn has_any() -> bool {
     has_pinned() || READY_MADE.iter().all(|package| tools::installed(package).is_some()) || tools::has_micromamba()
 }
 
+/// Returns the pinned release if it is in the cache, and otherwise fetches the older one that conda-forge has. Only with
+/// `CI=true` does it build, because that takes longer than all tests.
+///
+/// # Errors
+/// As [`build_pinned`].
+pub fn build() -> Result<Binaries, Error> {
+    if has_pinned() { build_from_source() } else { ready_made() }
+}
+
 /// Builds what is not yet in the cache: `$XDG_CACHE_HOME/konfidence/apiserver/<hash>`, or the same under `~/.cache`.
-/// Without Go it fetches the older release that conda-forge has.
+/// Without Go it does what [`build`] does.
 ///
 /// # Errors
 /// [`Error::Build`] with the output of Go or micromamba, [`Error::File`] when the cache cannot be written.
-pub fn build() -> Result<Binaries, Error> {
-    if has_any() && !has_pinned() {
-        let [servers, client, etcd] = READY_MADE.map(tools::install);
-        let version = format!("v{}", READY_MADE[0].rsplit('=').next().unwrap_or_default());
-        return Ok(Binaries { servers: servers?, client: client?, etcd: etcd?, version });
+pub fn build_pinned() -> Result<Binaries, Error> {
+    if has_go() { build_from_source() } else { build() }
+}
+
+fn ready_made() -> Result<Binaries, Error> {
+    if !has_any() {
+        return Err(Error::Build(format!("there is no kube-apiserver: install micromamba, or {TO_GET_PINNED}")));
     }
+    let [servers, client, etcd] = READY_MADE.map(tools::install);
+    let version = format!("v{}", READY_MADE[0].rsplit('=').next().unwrap_or_default());
+    Ok(Binaries { servers: servers?, client: client?, etcd: etcd?, version })
+}
+
+fn build_from_source() -> Result<Binaries, Error> {
     let (modules, binaries) = (Path::new(MODULES), pinned()?);
     let _lock = tools::lock(&tools::cache("apiserver")?)?;
     fs::create_dir_all(&binaries.servers).map_err(Error::file(format!("create {}", binaries.servers.display())))?;

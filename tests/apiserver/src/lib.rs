@@ -1,7 +1,7 @@
 //! A real kube-apiserver with etcd, for end-to-end tests and side-by-side measurements.
 //!
 //! ```text
-//!   kubernetes/go.mod  etcd/go.mod --build()--> etcd, kube-apiserver, kube-controller-manager, kubectl
+//!   kubernetes/go.mod  etcd/go.mod --> etcd, kube-apiserver, kube-controller-manager, kubectl
 //!                                                    |           (cached outside the work tree)
 //!        Server::start() -- supervised: dies with the process that started it
 //!        up() / down()   -- detached: runs until it is stopped
@@ -10,8 +10,8 @@
 //! ```
 //!
 //! Nothing of Kubernetes is in this repository: exact versions in `go.mod`, checksums in `go.sum`, and a file of
-//! imports. The ordinary `go` client fetches and builds them; the first build takes several minutes, later ones none.
-//! Without Go, an older release comes ready-made from conda-forge. [`tools`] has the other programs that tests need,
+//! imports. The ordinary `go` client fetches and builds them, in CI or on request, because that takes many minutes.
+//! Until then, an older release comes ready-made from conda-forge. [`tools`] has the other programs that tests need,
 //! and [`definitions`] the kinds of other projects.
 
 pub mod argocd;
@@ -30,11 +30,14 @@ pub mod tools;
 pub mod traefik;
 mod wanted;
 
-pub use build::{Binaries, build, has_pinned};
+pub use build::{Binaries, TO_GET_PINNED, build, build_pinned, has_go, has_pinned};
 pub use link::Link;
 pub use role::Role;
 pub use server::{Disk, Server, down, up};
 pub use wanted::{Real, is_available, real, real_pinned, users_cluster};
+
+/// Timeout of a test's wait. It only ends a test that hangs, so it is far above what a busy machine needs.
+pub const PATIENCE: std::time::Duration = std::time::Duration::from_mins(10);
 
 /// A failure to build, start or stop a real API server.
 #[derive(Debug, thiserror::Error)]

@@ -10,10 +10,7 @@ use serde_json::{Value, json};
 
 use crate::build::Binaries;
 use crate::process::{Supervised, detached, kill};
-use crate::{Error, Role, build, network};
-
-/// Timeout for the start; a cold one on a busy machine has taken 20 seconds.
-const READY_WITHIN: Duration = Duration::from_mins(2);
+use crate::{Error, PATIENCE, Role, build, network};
 
 /// Time after which a missing process counts as exited.
 const STARTED_WITHIN: Duration = Duration::from_secs(30);
@@ -256,14 +253,14 @@ impl Layout {
             let asked = Command::new(binaries.kubectl())
                 .arg("--kubeconfig")
                 .arg(kubeconfig(&self.directory, Role::Admin))
-                .args(["get", "--raw", "/readyz", "--request-timeout=5s"])
+                .args(["get", "--raw", "/readyz", "--request-timeout=1m"])
                 .output();
             if asked.is_ok_and(|output| output.status.success()) {
                 return Ok(());
             }
             let gone = since.elapsed() > STARTED_WITHIN
                 && ["etcd", "kube-apiserver"].iter().any(|name| process_id(&self.directory, name).is_none());
-            if gone || since.elapsed() > READY_WITHIN {
+            if gone || since.elapsed() > PATIENCE {
                 let ends = ["etcd", "kube-apiserver"].map(|name| end_of(&self.log(name))).join("\n");
                 let waited = since.elapsed().as_secs();
                 return Err(Error::Start(format!("the API server is not ready after {waited} s:\n{ends}")));

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
 use crate::build::has_any;
-use crate::{Disk, Role, Server, has_pinned, tools};
+use crate::{Disk, Role, Server, TO_GET_PINNED, has_pinned, tools};
 
 /// The real API server of a test process.
 #[derive(Clone, Debug)]
@@ -46,7 +46,7 @@ pub fn real() -> Option<Real> {
 /// As [`real`].
 pub fn real_pinned() -> Option<Real> {
     if users_cluster().is_none() && !has_pinned() {
-        tools::skip("the comparisons with kube-apiserver 1.36: install Go 1.26, which builds it");
+        tools::skip(&format!("the comparisons with kube-apiserver 1.36: {TO_GET_PINNED}"));
         return None;
     }
     real()
@@ -59,7 +59,7 @@ pub fn real_pinned() -> Option<Real> {
 pub fn is_available() -> bool {
     let is_available = has_any();
     if !is_available {
-        tools::skip("the tests on a real API server: install Go 1.26 or micromamba");
+        tools::skip(&format!("the tests on a real API server: install micromamba, or {TO_GET_PINNED}"));
     }
     is_available
 }

@@ -6,8 +6,8 @@
 //!                                                +-> lints, rustdoc                        -+
 //! ```
 //!
-//! Most tests wait for servers and leases, so they run side by side. The compiler and the SDK's tests have no timeouts,
-//! and use the processors at a low priority meanwhile. A failure ends the command after its stage.
+//! Most tests wait for servers and leases, so they run side by side. The compiler and the SDK's tests use the
+//! processors meanwhile, at a low priority if pods run beside them. A failure ends the command after its stage.
 //!
 //! Every run has the *ordinary* tests, and the others are in [parts]. [`places`] says which test is where, and [`guards`]
 //! which parts a change of a folder needs.
@@ -52,7 +52,7 @@ pub(crate) struct Arguments {
     /// Run nothing, and print the parts that --changed selects
     #[arg(long, requires = "changed")]
     list: bool,
-    /// Also run the part `pods`, which needs root; this is what CI runs
+    /// Also run the parts `pods`, which needs root, and `features`; this is what CI runs
     #[arg(long)]
     pods: bool,
     /// Also run the part `cluster`, which needs root
@@ -73,7 +73,9 @@ impl Arguments {
     /// Returns the parts that the flags name.
     fn parts(&self) -> BTreeSet<Part> {
         let mut parts: BTreeSet<_> = self.only.iter().copied().collect();
-        parts.extend(self.pods.then_some(Part::Pods));
+        if self.pods {
+            parts.extend([Part::Pods, Part::Features]);
+        }
         parts.extend(self.cluster.then_some(Part::Cluster));
         if self.full {
             parts.extend(Part::value_variants());
@@ -154,7 +156,7 @@ fn quick(root: &Path, report: &Report) -> TaskResult {
 
 /// Runs `parts`, and with `has_ordinary` first the checks and the ordinary tests.
 fn stages(root: &Path, report: &Report, has_ordinary: bool, parts: &BTreeSet<Part>) -> TaskResult {
-    report.step("tools", fetch);
+    report.step("tools", if parts.iter().copied().any(places::has_tests) { fetch_with_pinned_server } else { fetch });
     let mut places: Vec<_> = parts.iter().copied().filter(|part| places::has_tests(*part)).map(Place::In).collect();
     if has_ordinary {
         check_files(root, report)?;
@@ -169,6 +171,8 @@ fn stages(root: &Path, report: &Report, has_ordinary: bool, parts: &BTreeSet<Par
     let (mut alone, tests): (Vec<_>, Vec<_>) = tests.into_iter().partition(|test| test.timing == Timing::Alone);
     let (untimed, timed): (Vec<_>, Vec<_>) = tests.into_iter().partition(|test| test.timing == Timing::Untimed);
     let (beside_lints, last): (Vec<Part>, Vec<Part>) = parts.iter().partition(|part| part.runs_beside_lints());
+    // Beside other programs, a low priority would leave these steps no time at all. So they yield only to pods.
+    let niceness = if beside_lints.is_empty() { 0 } else { 19 };
     let mut run_parts = |parts: &[Part]| {
         // Parts take long, so they do not begin once an ordinary test has failed.
         if has_ordinary && report.verdict().is_err() {
@@ -184,13 +188,13 @@ fn stages(root: &Path, report: &Report, has_ordinary: bool, parts: &BTreeSet<Par
     thread::scope(|scope| {
         scope.spawn(|| {
             for test in &untimed {
-                report.command(&test.name, &mut at_low_priority(&test.command));
+                report.command(&test.name, &mut nice(niceness, &test.command));
             }
             // Once they are built they need no cargo, so they run beside the last lints, which keep one processor busy.
             if has_ordinary {
                 let doctests =
                     program::cargo(root, &["test", "--workspace", "--all-features", "--doc", "--no-fail-fast"]);
-                report.command("doctests", &mut at_low_priority(&doctests));
+                report.command("doctests", &mut nice(niceness, &doctests));
             }
         });
         scope.spawn(|| {
@@ -201,7 +205,7 @@ fn stages(root: &Path, report: &Report, has_ordinary: bool, parts: &BTreeSet<Par
             });
             run_parts(&beside_lints);
         });
-        if has_ordinary { compile(root, report) } else { Ok(()) }
+        if has_ordinary { compile(root, report, niceness) } else { Ok(()) }
     })?;
     run_parts(&last);
     report.verdict()
@@ -229,9 +233,9 @@ fn side_by_side(report: &Report, tests: Vec<Test>, beside: impl FnOnce()) {
     });
 }
 
-/// Runs the steps that need the compiler. They yield the processors to the tests, which have timeouts.
-fn compile(root: &Path, report: &Report) -> TaskResult {
-    let cargo = |line: &str| at_low_priority(&program::cargo(root, &line.split(' ').collect::<Vec<_>>()));
+/// Runs the steps that need the compiler.
+fn compile(root: &Path, report: &Report, niceness: u8) -> TaskResult {
+    let cargo = |line: &str| nice(niceness, &program::cargo(root, &line.split(' ').collect::<Vec<_>>()));
     let mut rustdoc = api::document(root)?;
     if has_component(root, "clippy", "clippy")? {
         report.command("clippy", &mut cargo(CLIPPY));
@@ -239,7 +243,7 @@ fn compile(root: &Path, report: &Report) -> TaskResult {
         // The SDK as a third party builds it: without the features that all other steps enable.
         report.command("clippy with default features", &mut cargo("clippy --package embedded-tool -- --deny warnings"));
     }
-    if report.command("rustdoc", &mut at_low_priority(&rustdoc)) {
+    if report.command("rustdoc", &mut nice(niceness, &rustdoc)) {
         report.step("listing of the public API", || api::list(root, true));
         report.step("compatibility of libraries", || compat::check_rust(root));
     }
@@ -257,9 +261,9 @@ fn reuse_clippys_work(cargo: &mut Command) {
     }
 }
 
-fn at_low_priority(command: &Command) -> Command {
+fn nice(niceness: u8, command: &Command) -> Command {
     let mut nice = Command::new("nice");
-    nice.args(["-n", "19"]).arg(command.get_program()).args(command.get_args());
+    nice.args(["-n", &niceness.to_string()]).arg(command.get_program()).args(command.get_args());
     nice.current_dir(command.get_current_dir().unwrap_or(Path::new(".")));
     for (name, value) in command.get_envs() {
         match value {
@@ -278,7 +282,7 @@ fn has_component(root: &Path, subcommand: &str, component: &str) -> TaskResult<b
     program::skip(&format!("cargo {subcommand}: run `rustup component add {component}`")).map(|()| false)
 }
 
-/// Fetches the pinned tools and the real API server before the tests, so that no test waits minutes for them.
+/// Fetches the pinned tools and a real API server before the tests, so that no test waits minutes for them.
 pub(crate) fn fetch() -> TaskResult {
     // The tests that need a tool which could not be fetched report their skip.
     for failure in tools::fetch() {
@@ -288,4 +292,12 @@ pub(crate) fn fetch() -> TaskResult {
         real_apiserver::build().map_err(|error| TaskError::new(error.to_string()))?;
     }
     Ok(())
+}
+
+/// Fetches the same, but first builds the pinned API server if there is Go. Some of the further parts need that release.
+pub(crate) fn fetch_with_pinned_server() -> TaskResult {
+    if real_apiserver::has_go() {
+        real_apiserver::build_pinned().map_err(|error| TaskError::new(error.to_string()))?;
+    }
+    fetch()
 }

@@ -10,7 +10,7 @@ use clap::ValueEnum;
 use real_apiserver::tools;
 
 use super::binaries::Test;
-use super::{fetch, has_component};
+use super::{fetch_with_pinned_server, has_component};
 use crate::program::{self, succeed};
 use crate::{TaskError, TaskResult, files, packages};
 
@@ -157,8 +157,8 @@ fn lint_features(root: &Path) -> TaskResult {
     if !has_component(root, "clippy", "clippy")? {
         return Ok(());
     }
-    // `cargo install` builds the SDK for the command with the simulator, but without the features for tests.
-    let installed = ["--package=embedded-tool", "--features=konfidence-sdk/sim"].as_slice();
+    // `cargo install` builds the SDK for the command with the stand-ins, but without the features for tests.
+    let installed = ["--package=embedded-tool", "--features=konfidence-sdk/stand-ins"].as_slice();
     let bare = ["--package=konfidence-sdk", "--no-default-features", "--features=k8s-openapi/v1_36"].as_slice();
     for selection in [installed, bare] {
         succeed(program::cargo(root, &["clippy"]).args(selection).args(["--", "--deny", "warnings"]))?;
@@ -179,7 +179,7 @@ fn search(root: &Path) -> TaskResult {
 
 /// Runs the fault tests at their full sizes.
 pub(crate) fn faults(root: &Path) -> TaskResult {
-    fetch()?;
+    fetch_with_pinned_server()?;
     let mut test = program::cargo(root, &["test", "--workspace", "--all-features", "--test=faults"]);
     succeed(test.env("KONFIDENCE_FAULTS", "full"))?;
     let mut chain =
