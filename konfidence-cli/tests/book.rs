@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 use std::{env, fs, thread};
 
-use crate::support::{DEADLINE, Dev, eventually, folder, konfidence, run, three_stages};
+use crate::support::{DEADLINE, Dev, PATIENT, eventually, folder, konfidence, run, three_stages};
 use tokio::time::Instant;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
@@ -63,7 +63,10 @@ fn without_ages(output: &str) -> Vec<&str> {
 fn assert_prints(dev: &Dev, line: &str, shown: &str) {
     let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder").display();
     let mut shell = Command::new("sh");
-    shell.args(["-c", line]).current_dir(ROOT).env("PATH", format!("{programs}:{}", env::var("PATH").expect("a path")));
+    shell
+        .args(["-c", &format!("{PATIENT}{line}")])
+        .current_dir(ROOT)
+        .env("PATH", format!("{programs}:{}", env::var("PATH").expect("a path")));
     shell.env("KUBECONFIG", dev.folder.join("kubeconfig")).env("KUBECACHEDIR", dev.folder.join("cache"));
     let (reads, began) = (line.split(' ').take(3).any(|word| READS.contains(&word)), Instant::now());
     loop {
@@ -156,7 +159,7 @@ fn the_guide_of_assembly_shows_what_its_commands_print() {
         let shown = blocks.get(number + 1).and_then(|block| block.strip_prefix("text\n"));
         let mut shell = Command::new("sh");
         shell
-            .args(["-ec", script])
+            .args(["-ec", &format!("{PATIENT}{script}")])
             .current_dir(&work)
             .env("HOME", &work)
             .env("KUBECONFIG", dev.folder.join("kubeconfig"));

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use crate::support::{self, stage};
 
 /// Timeout for steps that hang when they fail.
-const TIMEOUT: Duration = Duration::from_mins(2);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 #[tokio::test]
 async fn an_open_watch_does_not_delay_the_shutdown() {

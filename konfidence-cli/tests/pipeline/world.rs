@@ -13,7 +13,7 @@ use serde_json::Value;
 use tokio::runtime::Runtime;
 use tokio::time::{Duration, Instant};
 
-use crate::support::{DEADLINE, Dev, konfidence, run};
+use crate::support::{DEADLINE, Dev, PATIENT, konfidence, run};
 
 pub(crate) const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
@@ -33,7 +33,7 @@ pub(crate) fn shell(clients: &Clients, kubeconfig: &Path, script: &str) -> Comma
     let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().unwrap().to_owned();
     let mut bash = clients.command("bash");
     bash.env("PATH", env::join_paths([programs].into_iter().chain(env::split_paths(&tools::path()))).unwrap());
-    bash.env("KUBECONFIG", kubeconfig).env("ROOT", ROOT).args(["-eo", "pipefail", "-c", script]);
+    bash.env("KUBECONFIG", kubeconfig).env("ROOT", ROOT).args(["-eo", "pipefail", "-c", &format!("{PATIENT}{script}")]);
     bash
 }
 

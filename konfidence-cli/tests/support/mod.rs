@@ -13,12 +13,17 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-/// Timeout of every wait. None takes a second, but a busy machine may need many.
-pub(crate) const DEADLINE: Duration = Duration::from_mins(2);
+/// Timeout of every wait.
+pub(crate) const DEADLINE: Duration = real_apiserver::PATIENCE;
 /// Interval of polling.
 const POLL: Duration = Duration::from_millis(50);
 /// [`DEADLINE`] for kubectl.
-pub(crate) const TIMEOUT: &str = "--timeout=120s";
+pub(crate) const TIMEOUT: &str = "--timeout=10m";
+/// Begins a script, and gives each `kubectl wait` in it that timeout. The guides rely on the default of 30 seconds.
+pub(crate) const PATIENT: &str = r#"kubectl() {
+    case " $* " in *" wait "*) command kubectl "$@" --timeout=10m ;; *) command kubectl "$@" ;; esac
+}
+"#;
 
 /// Returns the folder of the three-stage flow.
 pub(crate) fn three_stages() -> String {

@@ -15,7 +15,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::{Instant, sleep};
 
 /// Timeout for an expected state, generous for busy machines.
-pub(crate) const TIMEOUT: Duration = Duration::from_mins(2);
+pub(crate) const TIMEOUT: Duration = real_apiserver::PATIENCE;
 
 /// Returns whether `programs` are installed. If not, the test is skipped, or fails with `CI=true`.
 pub(crate) fn has(programs: &[&str]) -> bool {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use konfidence_registry::HttpOutgoing;
-use konfidence_sdk::outgoing::{Destination, NoResponse, Outgoing, Request, TIMEOUT};
+use konfidence_sdk::outgoing::{Destination, NoResponse, Outgoing, Request};
+use real_apiserver::PATIENCE;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
@@ -27,9 +28,9 @@ async fn failure(answer: Option<&'static str>, timeout: Duration) -> NoResponse 
 #[tokio::test]
 async fn g62_a_late_or_cut_response_is_unfinished_and_a_closed_connection_is_not() {
     let cut = "HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\nhalf";
-    assert!(matches!(failure(Some(cut), TIMEOUT).await, NoResponse::Unfinished(_)));
+    assert!(matches!(failure(Some(cut), PATIENCE).await, NoResponse::Unfinished(_)));
     assert!(matches!(failure(None, Duration::from_secs(1)).await, NoResponse::Unfinished(_)));
-    assert!(matches!(failure(Some(""), TIMEOUT).await, NoResponse::Unreached(_)));
+    assert!(matches!(failure(Some(""), PATIENCE).await, NoResponse::Unreached(_)));
 }
 
 #[tokio::test]

@@ -10,7 +10,7 @@ use axum::response::Response;
 use konfidence_registry::{HttpRegistry, RustCrypto, server};
 use konfidence_sdk::json;
 use konfidence_sdk::registry::{
-    Artifact, Cryptography, Location, MemoryRegistry, Registry, RegistryError, RegistryExt, cosign, referrers,
+    Artifact, Cryptography, Location, MemoryRegistry, Outage, Registry, RegistryError, RegistryExt, cosign, referrers,
 };
 use real_apiserver::registry::Clients;
 use real_apiserver::tools;
@@ -87,7 +87,12 @@ async fn a45_a_repository_that_hangs_backs_off_alone() {
     while client.pause(&silent).is_zero() {
         assert!(client.tags(&silent).await.unwrap_err().is_transient());
     }
-    assert!(client.pause(&web).is_zero() && client.tags(&web).await.is_ok());
+    assert!(client.pause(&web).is_zero());
+    // On a busy machine this short timeout also ends requests that are answered.
+    while let Err(error) = client.tags(&web).await {
+        assert_eq!(error, RegistryError::unavailable(Outage::Timeout));
+        tokio::time::sleep(client.pause(&web)).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -74,7 +74,10 @@ impl Wire {
     pub async fn rest(&self) {
         let mut seen = self.calls().len();
         loop {
-            tokio::time::sleep(QUIET).await;
+            // Each short sleep needs a turn on a processor, so the quiet lasts longer on a busy machine.
+            for _ in 0..40 {
+                tokio::time::sleep(QUIET / 40).await;
+            }
             let now = self.calls().len();
             if now == seen {
                 return;

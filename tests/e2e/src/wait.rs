@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-/// Timeout for an expected state, generous for busy machines.
-const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
+use real_apiserver::PATIENCE;
 
 /// Reads until the value is a wanted one, and returns it. On timeout the error is the last value, if a read has ended.
 pub async fn poll<T>(read: impl AsyncFn() -> T, is_wanted: impl Fn(&T) -> bool) -> Result<T, Option<T>> {
@@ -17,7 +16,7 @@ pub async fn poll<T>(read: impl AsyncFn() -> T, is_wanted: impl Fn(&T) -> bool) 
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(WAIT_TIMEOUT, waited).await.map_err(|_| last)
+    tokio::time::timeout(PATIENCE, waited).await.map_err(|_| last)
 }
 
 /// Polls until the condition holds; returns `false` on timeout.

@@ -24,7 +24,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::support::{Dev, Ended, folder, run};
+use crate::support::{Dev, Ended, PATIENT, folder, run};
 
 const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/own-application");
 const CHART: (&str, &str) = ("app/Chart.yaml", "{apiVersion: v2, name: app, version: 1.0.0}");
@@ -64,7 +64,10 @@ impl Work {
         let programs = PathBuf::from(env!("CARGO_BIN_EXE_konfidence")).parent().unwrap().display().to_string();
         let host = self.dev.as_ref().map_or("localhost:1", |dev| &dev.registry);
         let mut shell = Command::new("sh");
-        shell.args(["-ec", &format!("init() {{ konfidence init app --registry http://$R \"$@\"; }}\n{script}")]);
+        shell.args([
+            "-ec",
+            &format!("{PATIENT}init() {{ konfidence init app --registry http://$R \"$@\"; }}\n{script}"),
+        ]);
         shell.env_clear().env("HOME", &self.folder).env("SAMPLE", SAMPLE).env("R", format!("{host}/shop"));
         shell.env("GIT_CEILING_DIRECTORIES", env!("CARGO_TARGET_TMPDIR"));
         shell.envs(self.dev.as_ref().map(|dev| ("KUBECONFIG", dev.folder.join("kubeconfig"))));

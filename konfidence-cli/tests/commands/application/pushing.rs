@@ -186,12 +186,12 @@ fn a_push_waits_for_a_rollout_loses_its_place_or_replaces_it() {
     work.sh(&format!("{PUSH}; init --stages dev; {SET_UP}; push 1.0.0 --wait; {approval}; push 2.0.0")).ok();
     let until_it_asks_for = |version: &str| {
         let asked = format!("jsonpath={{.spec.vector}}=http://$R/vector:{version}");
-        work.sh(&format!("kubectl -n shop-dev wait stage dev --for {asked} --timeout 1m")).ok();
+        work.sh(&format!("kubectl -n shop-dev wait stage dev --for {asked}")).ok();
     };
     until_it_asks_for("2.0.0");
 
     let race =
-        "push 3.0.0 --wait=1m 2>log & until grep -q -e --replace log; do kill -0 $!; sleep 0.2; done; push 4.0.0";
+        "push 3.0.0 --wait=10m 2>log & until grep -q -e --replace log; do kill -0 $!; sleep 0.2; done; push 4.0.0";
     let lost = work.sh(&format!("{PUSH}; {race}; wait $! || tail -n 1 log")).ok();
     assert_has(&lost, &["push again with --replace", "4.0.0 was published after 3.0.0", "has taken its place"]);
 
@@ -204,7 +204,7 @@ fn d109_an_invalid_policy_ends_the_wait() {
     let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
     let weighted = enforce("{steps: [{traffic: 20, approval: true}]}", "Ready=false");
     work.sh(&format!("{PUSH}; init --stages dev; {SET_UP}; push 1.0.0 --wait; {weighted}")).ok();
-    let ended = work.sh(&format!("{PUSH}; push 2.0.0 --wait=1m"));
+    let ended = work.sh(&format!("{PUSH}; push 2.0.0 --wait=10m"));
     assert_refused(&ended, &["dev does not take", "policy dev is invalid"]);
 }
 

@@ -133,18 +133,21 @@ pub(crate) async fn compaction(world: &World) {
     .await;
 }
 
-/// Cuts all watches every second. After `seconds`, both domains have to make progress while that goes on.
+/// Cuts all watches every second, or on a slow machine after each further write. After `seconds`, both domains have to make progress while that goes on.
 pub(crate) async fn cuts(world: &World, seconds: u64) {
     disturb(world, &format!("watches cut every second for {seconds} s"), async |proxy| {
         let before = world.history.state().promoted;
         let cutting = async {
             loop {
                 proxy.cut.notify_waiters();
+                let writes = proxy.writes();
                 sleep(Duration::from_secs(1)).await;
+                until("it writes between two cuts", async || proxy.writes() > writes).await;
             }
         };
         let working = async {
             sleep(Duration::from_secs(seconds)).await;
+            until("connections are broken", async || proxy.broken.load(SeqCst) >= 10).await;
             world.progress().await;
         };
         tokio::select! {
@@ -152,7 +155,6 @@ pub(crate) async fn cuts(world: &World, seconds: u64) {
             () = working => {}
         }
         let (broken, promoted) = (proxy.broken.load(SeqCst), world.history.state().promoted - before);
-        assert!(broken >= 10, "{broken}");
         format!("{broken} connections broken, {promoted} promotions meanwhile")
     })
     .await;

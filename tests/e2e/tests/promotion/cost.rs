@@ -1,7 +1,5 @@
 //! Section 12: the number of requests per promotion.
 
-use std::time::Duration;
-
 use e2e::Fault;
 use konfidence_types::SourceRef;
 
@@ -50,13 +48,17 @@ async fn c1_an_automatic_promotion_costs_five_writes_and_no_read(fixture: &Fixtu
 async fn c2_a_burst_of_a_hundred_vectors_executes_a_few(fixture: &Fixture) {
     fixture.automatic_with(|spec| spec.keep_last_promotions = 200).await;
     fixture.rest().await;
-    // Without latency each vector would be executed before the next one arrives.
-    fixture.wire.inject(|_| Some(Fault::Slow(Duration::from_millis(40))));
     fixture.wire.clear();
-    for n in 1..=100 {
-        fixture.assemble(&format!("menu:{n}")).await;
+    for burst in 0..10 {
+        // Otherwise each vector would be executed before the next one arrives.
+        fixture.wire.inject(|call| (call.writes() && call.resource == "stages").then_some(Fault::Held));
+        for n in 1..=10 {
+            fixture.assemble(&format!("menu:{}", 10 * burst + n)).await;
+        }
+        fixture.rest().await;
+        fixture.wire.clear_faults();
+        fixture.await_vector("dev", &format!("menu:{}", 10 * burst + 10)).await;
     }
-    fixture.await_vector("dev", "menu:100").await;
     fixture.rest().await;
     let writes = fixture.writes();
     let count = |what: &str| writes.iter().filter(|write| write.starts_with(what)).count();

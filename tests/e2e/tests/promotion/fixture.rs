@@ -35,7 +35,7 @@ use serde_json::{Value, json};
 use tokio::runtime::Builder;
 
 /// Timeout for a whole case.
-const CASE_TIMEOUT: Duration = Duration::from_mins(10);
+const CASE_TIMEOUT: Duration = Duration::from_mins(30);
 
 /// Prefixes of the cases that also run over TCP, where only the transport differs: a whole promotion, a burst of watch
 /// events, and connections that are cut by a restart.

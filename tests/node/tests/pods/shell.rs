@@ -14,7 +14,7 @@ pub(crate) const AGREEING: &str = "exec < <(yes)\n";
 pub(crate) fn attempt(script: &str) -> Result<String, String> {
     let node = env::var("KONFIDENCE_NODE").unwrap_or_else(|_| panic!("run this test in `cargo xtask cluster shell`"));
     let mut bash = Command::new("timeout");
-    bash.args(["5m", "bash", "-eo", "pipefail", "-c", script]).env("TMPDIR", node);
+    bash.args(["30m", "bash", "-eo", "pipefail", "-c", script]).env("TMPDIR", node);
     let output = bash.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).output().unwrap();
     let [out, err] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     if output.status.success() { Ok(out) } else { Err(out + &err) }

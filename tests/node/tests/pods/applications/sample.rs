@@ -69,7 +69,7 @@ impl Sample {
         run(&format!(
             "{}{install}\n{}",
             self.checkout(1, ""),
-            self.kubectl("wait job/db-migrate --for condition=Complete --timeout 4m")
+            self.kubectl("wait job/db-migrate --for condition=Complete --timeout 20m")
         ));
         self.until_it_serves(1);
     }

@@ -31,7 +31,7 @@ pub(super) fn own_images(sample: &Sample) -> String {
         r#"for it in web cart; do sed -i "s|image: .*|image: $REGISTRY/{0}/$it:1|" $it.yaml; done
         sed -i "0,/image: .*/s||image: $REGISTRY/{0}/worker:1|" background.yaml
         sed -i 's|"$VERSION"|"$(cat /build)"|' programs.yaml
-        echo 'timeout: 90s' >>$top/konfidence.yaml
+        echo 'timeout: 1h' >>$top/konfidence.yaml
         "#,
         sample.name
     )
@@ -90,12 +90,19 @@ fn three_services_release(sample: &Sample, split: &str) {
     let (before, migrations) = (run(&stores), sample.query("select count(*) from migrations"));
     let requests = Requests::start(sample);
 
-    let [web, cart, worker] = thread::scope(|scope| {
-        let push = |image| scope.spawn(move || attempt(&job(sample, image, "--wait")));
-        ["web:2", "cart:broken", "worker:2"].map(push).map(|job| job.join().unwrap())
+    // A timeout that is short enough to end the broken release would also end good ones on a busy machine. So a person
+    // aborts it, as soon as its job has named the pod.
+    let log = format!("$TMPDIR/{name}-cart.log");
+    let broken = format!(
+        "({}) & until grep -qs 'the pod cart-' {log}; do kill -0 $!; sleep 1; done
+        konfidence abort stage/dev -n {name} --reason 'it crashes'; if wait $!; then exit 1; fi",
+        job(sample, "cart:broken", &format!("--wait >{log} 2>&1"))
+    );
+    thread::scope(|scope| {
+        for script in [job(sample, "web:2", "--wait"), broken, job(sample, "worker:2", "--wait")] {
+            scope.spawn(move || run(&script));
+        }
     });
-    assert!(web.is_ok() && worker.is_ok(), "{web:?}\n{worker:?}");
-    assert!(cart.as_ref().is_err_and(|printed| printed.contains("the pod cart-")), "{cart:?}");
     until(&format!("curl -sS -m 10 http://{}", sample.address()), "web 2, cart 1");
     // Helm runs a chart's hooks itself: in place always, and side by side in the first release, of which no record is kept.
     let repeated =

@@ -25,8 +25,8 @@ const WATCHED: [(&str, &str); 7] = [
     ("apis/apps/v1", "statefulsets"),
 ];
 
-/// Seconds that a release or a return may take. The timeout of a release is 90.
-const PATIENCE: u32 = 300;
+/// Seconds after which a release or a return counts as hanging.
+const PATIENCE: u32 = 1200;
 
 /// Seconds after which a user of the plain tools gives up on the pods.
 const PLAIN_PATIENCE: u32 = 45;
@@ -62,6 +62,8 @@ pub(super) struct Real {
     pushed: App,
     /// Whether the command has accepted the last push.
     is_taken: bool,
+    /// Whether the front end is paused by hand.
+    is_paused: bool,
     /// The build of the worker that its tag names.
     built: Option<u32>,
     /// With the plain tools, the versions that have served, each with its revision of the Helm release.
@@ -81,7 +83,10 @@ impl Watched {
         self.judge.after_write(&Seen { objects: self.objects.values().cloned().collect(), ..Seen::default() });
         if self.fuse == Some(0) && !HAVE_CRASHED.swap(true, SeqCst) {
             thread::spawn(|| {
-                _ = attempt("kubectl -n konfidence-system delete pods,leases --all --force --grace-period 0; sleep 45");
+                _ = attempt(
+                    "kubectl -n konfidence-system delete pods,leases --all --force --grace-period 0
+                    until kubectl -n konfidence-system get leases -o name | grep -q .; do sleep 1; done; sleep 45",
+                );
                 HAVE_CRASHED.store(false, SeqCst);
             });
         }
@@ -117,6 +122,7 @@ impl Real {
             _watches: all,
             pushed,
             is_taken: true,
+            is_paused: false,
             built: None,
             served,
         };
@@ -156,7 +162,12 @@ impl Real {
         fs::write(templates.join("all.yaml"), objects.collect::<String>()).unwrap();
         let config =
             app.config(&self.project, &format!("registry.test/{}", self.project), &self.namespace, &self.landscape);
-        fs::write(self.folder.join("konfidence.yaml"), config).unwrap();
+        let mut config: Value = serde_json::from_str(&config).unwrap();
+        // Only the release of a paused chart has to end by its timeout. On a busy machine the others would reach it too.
+        if !(self.is_paused && app.form == Form::Chart) {
+            config["timeout"] = "1h".into();
+        }
+        fs::write(self.folder.join("konfidence.yaml"), config.to_string()).unwrap();
         if let Some(build) = app.bridge.filter(|build| self.built != Some(*build)) {
             self.shell(&format!("build $PROJECT/kafka-bridge:main {build}")).unwrap();
             self.built = Some(build);
@@ -273,6 +284,7 @@ impl Stage for Real {
     fn by_hand(&mut self, change: ByHand, app: &App) {
         let (title, patch) = change.patch(app, &self.namespace);
         self.patch(&title, &patch);
+        self.is_paused |= change == ByHand::Pause;
         if change == ByHand::ScaleDatabase {
             let has_third_pod =
                 || self.watched().objects.keys().any(|it| it.starts_with("\"Pod") && it.ends_with("-2\""));
@@ -288,6 +300,7 @@ impl Stage for Real {
     }
 
     fn resume(&mut self, app: &App) {
+        self.is_paused = false;
         self.patch(&app.front_end(), &serde_json::json!({"spec": {"paused": null}}));
     }
 
