@@ -28,6 +28,9 @@ const LOOKS: usize = 10;
 /// needs the flag like the controllers, and would otherwise take the drain for ended after 30 seconds.
 const LONG_DRAIN: &str = "--drain-period=24h";
 
+/// Has `explain` show the steps that follow a drain, whose fields are promised too.
+const NO_DRAIN: &str = "--drain-period=0s";
+
 /// Commands that print an object and change it, in their order.
 const CHANGES: [&str; 10] = [
     "reject dev-to-test-1 --reason=burnt",
@@ -172,7 +175,9 @@ impl Session {
             }
             for subject in &explained {
                 let command = format!("explain {subject}");
-                explanation(&self.json(&format!("{command} {LONG_DRAIN}"))?, &command, &mut promises);
+                for drain in [LONG_DRAIN].into_iter().chain(subject.starts_with("stage/").then_some(NO_DRAIN)) {
+                    explanation(&self.json(&format!("{command} {drain}"))?, &command, &mut promises);
+                }
             }
             promises.extend(metrics(&self.cluster.run(&self.scrape("/metrics"))?));
             if promises.is_superset(owed) {
