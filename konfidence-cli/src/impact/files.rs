@@ -53,8 +53,9 @@ impl Files {
 
     /// Reads two sides at the same time, because parsing is half the work of their comparison.
     pub(super) async fn read_both(before: &[PathBuf], after: &[PathBuf]) -> Result<(Self, Self), Fault> {
-        // Two readers of the standard input would each get a part of it.
-        if [before, after].iter().all(|side| side.iter().any(|path| path == Path::new(STDIN))) {
+        // A stream may be named on both sides, or never end after the other side has failed.
+        let is_stored = |path: &PathBuf| path != Path::new(STDIN) && (path.is_file() || path.is_dir());
+        if !before.iter().chain(after).all(is_stored) {
             return Ok((Self::read(before).await?, Self::read(after).await?));
         }
         let paths = after.to_vec();

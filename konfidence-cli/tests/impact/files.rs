@@ -75,6 +75,7 @@ fn f14_a_mistake_gets_its_cause_and_its_remedy() {
     team.write("broken.yaml", "a: 1\nb: *PLANTED\n");
     for (arguments, code, parts) in [
         ("", 2, &["name your command after `--`"][..]),
+        ("--from - /dev/stdin < <(sleep 1; cat main.yaml)", 1, &["/dev/stdin has no object"]),
         ("--from main.yaml - </dev/null", 1, &["the standard input has no object", "the command that renders it"]),
         ("--from main.yaml chart", 1, &["chart is a chart", "helm template chart"]),
         ("--from main.yaml chart/templates/all.yaml", 1, &["render it first"]),
