@@ -74,6 +74,7 @@ pub(crate) fn next(
 }
 
 /// Returns the merge patch with which a reconcile of the request, which has `labels`, resets those of its binding (S9).
+#[cfg_attr(not(any(test, feature = "worlds")), expect(dead_code, reason = "only the simulator plays such a reconcile"))]
 pub(crate) fn reset_labels(binding: &ResourceBinding, mut labels: Value) -> Value {
     labels[PROMISE_NAME] = json!(binding.spec.promise_ref.name);
     labels[RESOURCE_NAME] = json!(binding.spec.resource_ref.name);
