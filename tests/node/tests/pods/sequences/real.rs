@@ -163,8 +163,9 @@ impl Real {
         let config =
             app.config(&self.project, &format!("registry.test/{}", self.project), &self.namespace, &self.landscape);
         let mut config: Value = serde_json::from_str(&config).unwrap();
-        // Only the release of a paused chart has to end by its timeout. On a busy machine the others would reach it too.
-        if !(self.is_paused && app.form == Form::Chart) {
+        // A release that has to fail may end by its timeout. On a busy machine the good ones would reach it too.
+        let has_to_fail = app.fault.is_some() || (self.is_paused && app.form == Form::Chart);
+        if !has_to_fail {
             config["timeout"] = "1h".into();
         }
         fs::write(self.folder.join("konfidence.yaml"), config.to_string()).unwrap();
