@@ -24,7 +24,7 @@ cases!(
 async fn p6_drift_is_a_source_vector_that_differs_from_the_targets(fixture: &Fixture) {
     fixture.automatic().await;
     fixture.change::<Stage>(&fixture.managed(), "dev", json!({"spec": {"vector": "menu:1"}})).await;
-    fixture.rest().await;
+    fixture.refresh_caches().await;
     fixture.assemble("menu:1").await;
     fixture.rest().await;
     assert!(fixture.promotions("menu-to-dev").await.is_empty(), "the same vector is no drift");

@@ -88,7 +88,7 @@ async fn p34_writes_are_start_stage_result_and_nothing_else(fixture: &Fixture) {
         },
     });
     let before = fixture.change::<Stage>(&fixture.managed(), "dev", own).await;
-    fixture.rest().await;
+    fixture.refresh_caches().await;
     fixture.wire.clear();
     fixture.assemble("menu:1").await;
     fixture.await_states("menu-to-dev", &["Succeeded"]).await;
@@ -118,6 +118,7 @@ async fn p34_writes_are_start_stage_result_and_nothing_else(fixture: &Fixture) {
 async fn p35_a_stage_that_has_the_vector_gets_the_record_only(fixture: &Fixture) {
     fixture.stage("dev").await;
     fixture.change::<Stage>(&fixture.managed(), "dev", json!({"spec": {"vector": "menu:1"}})).await;
+    fixture.refresh_caches().await;
     fixture.wire.clear();
     fixture.by_hand("missing", 1, "menu:1").await;
     fixture.await_states("missing", &["Succeeded"]).await;

@@ -191,6 +191,15 @@ impl Fixture {
         }
     }
 
+    /// Restarts the controllers, so that their caches have all earlier writes.
+    ///
+    /// Watches of two kinds have no common order. A write that was decided on an older Stage is refused and sent again,
+    /// which is correct, but fails a test that counts requests.
+    pub(crate) async fn refresh_caches(&self) {
+        self.stop().await;
+        self.start().await;
+    }
+
     /// Takes the process that was started last.
     pub(crate) fn last(&self) -> Controllers {
         self.controllers.borrow_mut().pop().expect("a process was started")
