@@ -36,7 +36,7 @@ pub fn build() -> Result<Programs, Error> {
         fs::create_dir_all(&directory).map_err(Error::file(format!("create {}", directory.display())))?;
         if !directory.join("argocd").exists() {
             // Without optimizations the build takes much less time, and the tests do not depend on Argo CD's speed.
-            go_build(&module, ".", &["-gcflags=all=-N -l", "-ldflags=-s -w"], &directory.join("argocd"))?;
+            go_build(&module, ".", &["-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"], &directory.join("argocd"))?;
         }
         let mut list = Command::new("go");
         list.current_dir(&module).args(["list", "-m", "-f={{.Dir}}", "github.com/argoproj/argo-cd/v3"]);

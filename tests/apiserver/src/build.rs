@@ -150,12 +150,15 @@ pub(crate) fn go_build(module: &Path, package: &str, flags: &[&str], binary: &Pa
     let unfinished = binary.with_extension("unfinished");
     let output = Command::new("go")
         .current_dir(module)
-        .args(["build", "-trimpath"])
+        // The linker would drop the debug information.
+        .args(["build", "-trimpath", "-gcflags=all=-dwarf=false"])
         .args(flags)
         .arg("-o")
         .arg(&unfinished)
         .arg(package)
         .env("CGO_ENABLED", "0")
+        // The compiler collects garbage less often, until it has this much memory.
+        .envs([("GOGC", "400"), ("GOMEMLIMIT", "3GiB")])
         .output()
         .map_err(|error| {
             Error::Build(format!("`go` does not run: {error}; install a Go toolchain of 1.26 or newer"))

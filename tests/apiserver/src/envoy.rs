@@ -88,7 +88,12 @@ pub fn build() -> Result<PathBuf, Error> {
     let _lock = tools::lock(&cache)?;
     if !programs.join("crds.yaml").exists() {
         fs::create_dir_all(&programs).map_err(Error::file(format!("create {}", programs.display())))?;
-        go_build(&module, ".", &["-gcflags=all=-N -l", "-ldflags=-s -w"], &programs.join("envoy-gateway"))?;
+        go_build(
+            &module,
+            ".",
+            &["-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"],
+            &programs.join("envoy-gateway"),
+        )?;
         succeed(script(UNPACK, &module).env("ENVOY", ENVOY).env("TO", &programs))?;
     }
     Ok(programs)

@@ -20,7 +20,8 @@ pub fn build() -> Result<[PathBuf; 3], Error> {
     fs::create_dir_all(&directory).map_err(Error::file(format!("create {}", directory.display())))?;
     for controller in CONTROLLERS.into_iter().filter(|controller| !directory.join(controller).exists()) {
         // Without optimizations the build takes much less time, and the tests do not depend on Flux's speed.
-        let (package, flags) = (format!("github.com/fluxcd/{controller}"), ["-gcflags=all=-N -l", "-ldflags=-s -w"]);
+        let (package, flags) =
+            (format!("github.com/fluxcd/{controller}"), ["-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"]);
         go_build(&module, &package, &flags, &directory.join(controller))?;
     }
     Ok(CONTROLLERS.map(|controller| directory.join(controller)))
