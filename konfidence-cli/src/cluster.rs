@@ -13,6 +13,7 @@ use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::kernel::Reconciler;
 use konfidence_sdk::policy::Policies;
+use konfidence_sdk::project::operations::Operations;
 use konfidence_sdk::project::pushes::Pushes;
 use konfidence_sdk::promotion::{Promotions, Refusal};
 use konfidence_sdk::store::StoreError;
@@ -280,18 +281,35 @@ impl Cluster {
         &self,
         operation: impl AsyncFnOnce(&Author, &Reconciler<Promotions>, &Reconciler<Policies>) -> Result<T, Failure>,
     ) -> Result<(T, String), Failure> {
+        let author = self.author().await?;
+        let (promotions, policies, posting) = self.with_events();
+        let done = Box::pin(operation(&author, &promotions, &policies)).await;
+        drop((promotions, policies));
+        posting.await;
+        Ok((done?, author.name))
+    }
+
+    pub(crate) async fn author(&self) -> Result<Author, Failure> {
         let (caller, groups) = self.caller_with_groups().await?;
+        Ok(Author::new(&caller, groups))
+    }
+
+    /// Calls one of the SDK's entries for the command's project, and waits until its events are posted.
+    pub(crate) async fn with_operations<T>(&self, call: impl AsyncFnOnce(&Operations<'_>) -> T) -> T {
+        let (promotions, policies, posting) = self.with_events();
+        let done = Box::pin(call(&Operations::new(&self.store, promotions, policies, &self.namespace))).await;
+        posting.await;
+        done
+    }
+
+    /// Returns the operations with events, and the posting of those, which ends when both are dropped.
+    fn with_events(&self) -> (Reconciler<Promotions>, Reconciler<Policies>, impl Future<Output = ()>) {
         let controller = "konfidence.cloud/cli";
         let (events, posting) = PostedEvents::start(self.client.clone(), self.clock.clone(), controller, "konfidence");
         let events = Arc::new(events);
-        let (promotions, policies) =
-            (self.promotions().with_events(events.clone()), self.policies().with_events(events));
-        let done = Box::pin(operation(&Author::new(&caller, groups), &promotions, &policies)).await;
-        // Posting ends when the sink is dropped.
-        drop((promotions, policies));
         // The operation is complete, also if its events are not posted in time.
-        let _ = tokio::time::timeout(LAST_EVENTS, posting).await;
-        Ok((done?, caller))
+        let posting = async { _ = tokio::time::timeout(LAST_EVENTS, posting).await };
+        (self.promotions().with_events(events.clone()), self.policies().with_events(events), posting)
     }
 }
 

@@ -9,6 +9,7 @@ use crate::failure::Failure;
 use crate::kind::Kind;
 use crate::name;
 use crate::outcome::ResultArgs;
+use crate::policy::Subject;
 use crate::vector::request;
 
 /// Arguments of the operations on a config.
@@ -25,31 +26,58 @@ pub(crate) struct ConfigArgs {
 /// Arguments of `suspend` and `resume`.
 #[derive(Args)]
 pub(crate) struct SuspensionArgs {
-    /// The config, or template/NAME
-    #[arg(value_name = "CONFIG", value_parser = config_or_template)]
-    config: (Kind, String),
+    /// The config, template/NAME, or stage/NAME
+    #[arg(value_name = "CONFIG", value_parser = suspendable)]
+    config: Subject,
 
     #[command(flatten)]
     result: ResultArgs,
 }
 
-fn config_or_template(text: &str) -> Result<(Kind, String), String> {
+fn suspendable(text: &str) -> Result<Subject, String> {
+    let subject = |kind, name| Subject { kind, name, landscape: None };
     match text.split_once('/').map_or(Ok(Kind::Configs), |(kind, _)| Kind::parse(kind)) {
-        Ok(Kind::Configs) => Ok((Kind::Configs, name::config(text)?)),
-        Ok(Kind::Templates) => Ok((Kind::Templates, name::template(text)?)),
-        _ => Err("NAME or config/NAME is expected, or template/NAME, plan/NAME or run/NAME".into()),
+        Ok(Kind::Configs) => Ok(subject(Kind::Configs, name::config(text)?)),
+        Ok(Kind::Templates) => Ok(subject(Kind::Templates, name::template(text)?)),
+        Ok(Kind::Stages) => Subject::of(&[Kind::Stages])(text),
+        _ => Err("NAME or config/NAME is expected, or stage/NAME, template/NAME, plan/NAME or run/NAME".into()),
     }
 }
 
 impl SuspensionArgs {
     /// Runs `konfidence suspend` or `konfidence resume`.
     pub(crate) async fn run(self, is_suspended: bool) -> Result<(), Failure> {
-        let Self { config: (kind, config), result } = self;
-        if kind == Kind::Templates {
-            return request::set_suspended(&result, &config, is_suspended).await;
+        match self.config.kind {
+            Kind::Templates => request::set_suspended(&self.result, &self.config.name, is_suspended).await,
+            Kind::Stages => self.run_on_stage(is_suspended).await,
+            _ => {
+                let config = ConfigArgs { config: self.config.name, result: self.result };
+                if is_suspended { config.suspend().await } else { config.resume().await }
+            }
         }
-        let config = ConfigArgs { config, result };
-        if is_suspended { config.suspend().await } else { config.resume().await }
+    }
+
+    async fn run_on_stage(&self, is_suspended: bool) -> Result<(), Failure> {
+        let cluster = self.result.cluster.connect().await?;
+        let stage = self.config.stage(&cluster).await?;
+        if is_suspended {
+            let done = cluster.policies().suspend_drift_correction(&stage).await?;
+            let end = format!("`konfidence resume stage/{} -n {}`", stage.name, stage.project);
+            self.result.report(
+                &*done.object,
+                format!(
+                    "drift correction is suspended in {stage} until {end}; each release still undoes changes by hand"
+                ),
+            )
+        } else {
+            let done = cluster.policies().resume_drift_correction(&stage).await?;
+            self.result.report(
+                &*done.object,
+                format!(
+                    "{stage} is resumed: what it runs is applied again, which restores each field that the files set"
+                ),
+            )
+        }
     }
 }
 
@@ -57,7 +85,7 @@ impl ConfigArgs {
     /// Runs `konfidence suspend`.
     async fn suspend(self) -> Result<(), Failure> {
         let (cluster, key) = self.connect().await?;
-        let done = cluster.promotions().suspend(&key).await?;
+        let done = cluster.promotions().suspend(&key).await.map_err(|refusal| self.hinted(refusal.into()))?;
         let change = if done.changed { "suspended" } else { "was suspended already" };
         self.result.report(&*done.object, format!("config {key} {change}"))
     }
@@ -65,7 +93,7 @@ impl ConfigArgs {
     /// Runs `konfidence resume`.
     async fn resume(self) -> Result<(), Failure> {
         let (cluster, key) = self.connect().await?;
-        let done = cluster.promotions().resume(&key).await?;
+        let done = cluster.promotions().resume(&key).await.map_err(|refusal| self.hinted(refusal.into()))?;
         let change = if done.changed { "resumed" } else { "was not suspended" };
         self.result.report(&*done.object, format!("config {key} {change}"))
     }
@@ -75,6 +103,13 @@ impl ConfigArgs {
         let (cluster, key) = self.connect().await?;
         let released = cluster.promotions().release(&key, &cluster.caller().await?).await?;
         self.result.report(&*released, format!("config {key} is no longer held"))
+    }
+
+    fn hinted(&self, failure: Failure) -> Failure {
+        match failure {
+            Failure::NotFound(why) => Failure::NotFound(format!("{why}; for a stage, write stage/{}", self.config)),
+            other => other,
+        }
     }
 
     async fn connect(&self) -> Result<(Cluster, Key<VectorPromotionConfig>), Failure> {

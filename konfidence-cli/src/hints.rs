@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use k8s_openapi::api::coordination::v1::Lease;
+use konfidence_kube::election::lease_name;
 use konfidence_sdk::store::{Key, Namespace, ObjectStore, Query};
 use konfidence_types::VectorPromotionConfig;
-use kube::ResourceExt;
+use kube::api::ListParams;
+use kube::{Api, ResourceExt};
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;
@@ -62,6 +65,32 @@ pub(crate) async fn no_controller(cluster: &Cluster) -> Option<String> {
         "warning: no controller has written the status of config {}, which is over a minute old: check that the \
          controllers run, are ready, and watch this namespace",
         Key::of(&**config)
+    ))
+}
+
+/// Returns a warning if no controller holds the Lease of promotions, which every installation has (D289).
+pub(crate) async fn absent_controllers(cluster: &Cluster) -> Option<String> {
+    let name = lease_name("promotion");
+    let named = ListParams::default().fields(&format!("metadata.name={name}"));
+    let leases = match Api::<Lease>::all(cluster.client.clone()).list(&named).await {
+        Ok(all) => all.items,
+        // The users of a project may read only that one.
+        Err(_) => vec![Api::<Lease>::namespaced(cluster.client.clone(), "konfidence-system").get(&name).await.ok()?],
+    };
+    let is_held = leases.iter().flat_map(|lease| &lease.spec).any(|lease| {
+        let term = Duration::from_secs(lease.lease_duration_seconds.unwrap_or(0).unsigned_abs().into());
+        let is_fresh =
+            lease.renew_time.as_ref().is_some_and(|renewed| cluster.clock.now() - term - UNATTENDED < renewed.0);
+        is_fresh && lease.holder_identity.as_ref().is_some_and(|holder| !holder.is_empty())
+    });
+    // The embedded server runs its controllers itself, without an election.
+    if is_held || cluster.client.apiserver_version().await.ok()?.git_version.contains("konfidence") {
+        return None;
+    }
+    Some(format!(
+        "warning: no controller of Konfidence holds the Lease {name}, so this status may be out of date: run `konfidence doctor`; \
+         if Konfidence was uninstalled, `konfidence detach stage/NAME -n {}` hands each stage back",
+        cluster.namespace
     ))
 }
 

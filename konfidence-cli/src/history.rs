@@ -201,6 +201,7 @@ fn table(rows: &[Row<'_>], events: &[(Option<Time>, String)]) -> String {
                 .map(|(label, text)| format!("  {label}: {}", OneLine(text))),
         );
         lines.extend(release.overrides.iter().map(|it| format!("  {}", OneLine(it))));
+        lines.extend(release.changed_by_hand.iter().map(|it| format!("  {}", OneLine(it))));
     }
     lines.extend(events.map(line_of));
     lines.join("\n")

@@ -134,9 +134,13 @@ enum Command {
     Release(configs::ConfigArgs),
     /// Stop the promotions of a config, or the assembly of a template; what is in progress finishes
     ///
+    /// With stage/NAME it suspends drift correction, so that changes by hand stay until the next release.
+    ///
     /// With plan/NAME or run/NAME this is `konfidence upgrade suspend`.
     Suspend(configs::SuspensionArgs),
     /// Continue a suspended config or template
+    ///
+    /// With stage/NAME it ends a suspension, and applies the stage's vector again, which undoes changes by hand.
     ///
     /// With plan/NAME or run/NAME this is `konfidence upgrade resume`.
     Resume(configs::SuspensionArgs),

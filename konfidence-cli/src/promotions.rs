@@ -5,9 +5,9 @@ use std::sync::Arc;
 use clap::Args;
 use futures::TryFutureExt;
 use konfidence_sdk::policy::StageName;
-use konfidence_sdk::project::{Endorsed, Releases};
-use konfidence_sdk::promotion::{awaits_clearance, is_version, split_vector};
-use konfidence_sdk::store::{Key, ObjectStore};
+use konfidence_sdk::project::Endorsed;
+use konfidence_sdk::promotion::{awaits_clearance, is_version};
+use konfidence_sdk::store::Key;
 use konfidence_types::condition_type::READY;
 use konfidence_types::{StageReason, VectorPromotion, condition};
 use kube::ResourceExt;
@@ -76,20 +76,11 @@ pub(crate) async fn approve(
     vector: Option<&str>,
     comment: &str,
 ) -> Result<(Endorsed, String), Failure> {
-    let key = Key::<VectorPromotion>::new(&cluster.namespace, name);
-    // A version alone stands for the promotion's vector if that has it. The write still compares the whole.
-    let stored = if vector.is_some_and(is_version) { cluster.store.get(&key).await? } else { None };
-    let whole = stored.as_ref().map(|it| &*it.spec.vector).filter(|it| split_vector(it).map(|it| it.1) == vector);
-    let vector = whole.or(vector);
-    if let Err(error) = Box::pin(cluster.pushes().check_hotfixes(name, comment)).await {
-        // This request has the better message if the server is the wrong one, or cannot be reached.
-        cluster.caller().await?;
-        return Err(error.into());
+    let author = cluster.author().await?;
+    match cluster.with_operations(async |operations| operations.approve(name, vector, &author, comment).await).await {
+        Ok(endorsed) => Ok((endorsed, author.name)),
+        Err(refusal) => Err(hints::config_for_promotion(cluster, name, refusal.into()).await),
     }
-    let approving = cluster.act(async |caller, promotions, policies| {
-        Ok(Releases::new(promotions, policies).approve(&key, vector, caller, comment).await?)
-    });
-    approving.or_else(async |failure| Err(hints::config_for_promotion(cluster, name, failure).await)).await
 }
 
 /// Reject a promotion that has not started, as the user that the server takes you for
@@ -133,7 +124,7 @@ pub(crate) async fn reject(
 /// Create the next promotion of the same vector, after one that failed, was rejected or was superseded
 #[derive(Args)]
 pub(crate) struct Retry {
-    /// The promotion that has ended, or stage/NAME to begin an aborted rollout again
+    /// The promotion that has ended, or stage/NAME to begin an aborted rollout again or to repeat a failed hook
     #[arg(value_parser = Subject::of(&[Kind::Promotions, Kind::Stages]))]
     name: Subject,
 
@@ -157,11 +148,12 @@ impl Retry {
         if self.name.kind == Kind::Stages {
             return policy::retry(&cluster, &self.name, self.accept.as_deref(), &self.outcome).await;
         }
-        let key = Key::new(&cluster.namespace, &self.name.name);
-        let retrying =
-            cluster.operate(async |caller, promotions| promotions.retry_as(&key, caller, Some(""), &|_| true).await);
+        let author = cluster.author().await?;
+        let retrying = cluster
+            .with_operations(async |operations| operations.retry_promotion(&self.name.name, &author, &|_| true).await)
+            .map_err(Failure::from);
         let hinted = async |failure| Err(hints::config_for_retry(&cluster, &self.name.name, failure).await);
-        let (created, _) = retrying.or_else(hinted).await?;
+        let created = retrying.or_else(hinted).await?;
         self.outcome.report(&cluster, &created, creation(&created)).await
     }
 }

@@ -11,7 +11,7 @@ use konfidence_sdk::promotion::{
 use konfidence_sdk::store::{ObjectStore, Query, StoreError};
 use konfidence_types::cluster::{CONNECTED, POD_FAILING};
 use konfidence_types::delivery::ReturnReason;
-use konfidence_types::delivery::condition_type::GATEWAY_PENDING;
+use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, GATEWAY_PENDING};
 use konfidence_types::policy::{PolicyReason, StagePolicy};
 use konfidence_types::pushes::Origin;
 use konfidence_types::{Condition, Conditions, ServingReason, SourceRef, StageReason, condition, condition_type};
@@ -73,6 +73,10 @@ impl Status {
             return self.output.map_or(Ok(()), |format| format.print(&overview));
         }
         hints::no_controller(&cluster).await.into_iter().for_each(complain);
+        let mut serving = overview.chains.iter().flat_map(|chain| &chain.stages).flat_map(|stage| &stage.serving);
+        if serving.any(|serving| serving.has_application) {
+            hints::absent_controllers(&cluster).await.into_iter().for_each(complain);
+        }
         let policies = match cluster.policies().overview(&cluster.namespace).await {
             // Roles from before policies cannot read them.
             Err(StoreError::Forbidden { .. }) => Vec::new(),
@@ -213,6 +217,8 @@ fn rows_of(chain: &Chain) -> Vec<Vec<String>> {
             let answering: Vec<_> = serving.answering.iter().map(|vector| version(vector, usual)).collect();
             let versions =
                 if answering.is_empty() { content(true, serving.vector.as_deref()) } else { answering.join(" or ") };
+            let is_changed = condition(&serving.conditions, CHANGED_BY_HAND).is_some();
+            let versions = if is_changed { format!("{versions}, changed by hand") } else { versions };
             match fault(serving) {
                 Some(reason) if reason != ServingReason::NeverActivated.as_str() => {
                     format!("{versions} ({})", if serving.has_application { in_words(reason) } else { reason.into() })
@@ -235,7 +241,7 @@ fn rows_of(chain: &Chain) -> Vec<Vec<String>> {
 /// Returns a reason as a team reads it.
 fn in_words(reason: &str) -> String {
     match reason.parse() {
-        Ok(ServingReason::BackendNotReady) => "a Service has no ready pod".into(),
+        Ok(ServingReason::BackendNotReady) => "not ready".into(),
         Ok(ServingReason::ReturnFailed) => "the return has failed".into(),
         Ok(ServingReason::CheckFailing) => "a check fails".into(),
         Ok(ServingReason::GatewayAPIMissing) => "the Gateway API is missing".into(),

@@ -136,6 +136,35 @@ pub struct Release {
     /// When that Stage was restored with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored_at: Option<Time>,
+    /// The last changes that people made to its workloads, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changed_by_hand: Vec<ChangeByHand>,
+}
+
+/// How the workloads of a release differed from its vector.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(transform = crate::schema::absent_not_null)]
+#[non_exhaustive]
+pub struct ChangeByHand {
+    /// The workloads and their changes.
+    pub change: String,
+    /// When that was noticed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub noticed_at: Option<Time>,
+    /// When it was found to be undone, or to be followed by another change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ended_at: Option<Time>,
+}
+
+impl std::fmt::Display for ChangeByHand {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("changed by hand")?;
+        for (word, time) in [("from", &self.noticed_at), ("until", &self.ended_at)] {
+            time.iter().try_for_each(|time| write!(f, " {word} {}", time.0))?;
+        }
+        write!(f, ": {}", self.change)
+    }
 }
 
 /// The override of some gates for a release.

@@ -2,6 +2,7 @@
 //! crate, no domain in the SDK's core imports another, and imports inside a crate with a table of layers point down.
 
 mod domains;
+mod entries;
 mod wording;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -64,6 +65,7 @@ pub(crate) fn check(root: &Path) -> TaskResult {
     violations.extend(unbuilt_tests(root)?);
     violations.extend(domains::omissions(root, crate::facts::get(root)?, &domains));
     violations.extend(wording::violations(root)?);
+    violations.extend(entries::violations(root)?);
     for folder in ["konfidence-api/src", "konfidence-apiserver/src", "konfidence-sdk/application/src"] {
         violations.extend(upward_imports(&read_sources(&root.join(folder))?).iter().map(|it| format!("{folder}/{it}")));
     }

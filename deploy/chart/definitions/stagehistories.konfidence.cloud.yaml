@@ -70,6 +70,26 @@ spec:
                       description: When the vector was assembled, or else first promoted in the project.
                       format: date-time
                       type: string
+                    changedByHand:
+                      description: The last changes that people made to its workloads, oldest first.
+                      items:
+                        description: How the workloads of a release differed from its vector.
+                        properties:
+                          change:
+                            description: The workloads and their changes.
+                            type: string
+                          endedAt:
+                            description: When it was found to be undone, or to be followed by another change.
+                            format: date-time
+                            type: string
+                          noticedAt:
+                            description: When that was noticed.
+                            format: date-time
+                            type: string
+                        required:
+                        - change
+                        type: object
+                      type: array
                     deletedAt:
                       description: When the Stage was found deleted after it.
                       format: date-time

@@ -42,3 +42,24 @@ subjects: {{ toJson $subjects }}
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{- /* `konfidence status` reads these Leases to notice absent controllers (D289). */}}
+{{- $users := list }}
+{{- range .Values.projects }}{{ range .roles }}{{ $users = concat $users . }}{{ end }}{{ end }}
+{{- $leases := list }}
+{{- range $release.domains }}{{ $leases = concat $leases (.shownLeases | default list) }}{{ end }}
+{{- if and $users $leases }}
+{{- $name := printf "%s-presence" .Release.Name }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+{{ include "konfidence.metadata" (list $ $name .Release.Namespace) }}
+rules:
+- {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: {{ toJson $leases }}, verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+{{ include "konfidence.metadata" (list $ $name .Release.Namespace) }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects: {{ uniq $users | toJson }}
+{{- end }}

@@ -86,7 +86,7 @@ impl Performer<'_> {
                         .await?
                 }
                 Operation::Retry => {
-                    done(&self.promotions().retry_as(&self.key(), user, Some(""), &is_unchanged).await?)
+                    done(&self.operations().retry_promotion(&self.action.name, &self.author(), &is_unchanged).await?)
                 }
                 Operation::Promote(text, reason) => {
                     let (promotions, key) = (self.promotions(), self.key());

@@ -2,8 +2,7 @@
 
 use konfidence_sdk::kernel::Reconciler;
 use konfidence_sdk::policy::{CheckReport, Policies, StageName};
-use konfidence_sdk::project::Releases;
-use konfidence_sdk::project::pushes::{Pushes, PushesError};
+use konfidence_sdk::project::operations::Operations;
 use konfidence_sdk::promotion::{Refusal, RollbackRequest};
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_sdk::types::policy::{Author, GateRecord, PolicyTarget, StagePolicy};
@@ -80,21 +79,20 @@ impl Performer<'_> {
         Author::new(&self.call.user.name, self.call.user.groups.clone())
     }
 
+    pub(super) fn operations(&self) -> Operations<'_> {
+        Operations::new(&self.store, self.promotions(), self.policies(), &self.action.project)
+    }
+
     pub(super) async fn approve(&self, comment: &str) -> Performed {
-        // A page asks whether the user could approve before there is a comment.
-        if !self.store.is_dry() || !comment.is_empty() {
-            let pushes = Pushes::new(&self.store, self.promotions(), self.policies(), &self.action.project);
-            match Box::pin(pushes.check_hotfixes(&self.action.name, comment)).await {
-                Ok(()) => {}
-                Err(PushesError::Store(error)) => return Err(error.into()),
-                Err(PushesError::Policy(refusal)) => return Err(refusal.into()),
-                Err(refusal) => return Err(Refused { code: "HotfixAtStake", message: refusal.to_string() }.into()),
+        let (operations, author) = (self.operations(), self.author());
+        let approved = match operations.approve(&self.action.name, None, &author, comment).await {
+            // A page asks whether the user could approve before there is a comment. The refusal names what that has to name.
+            Err(refusal) if self.store.is_dry() && comment.is_empty() && refusal.code() == "HotfixAtStake" => {
+                operations.approve(&self.action.name, None, &author, &refusal.to_string()).await
             }
-        }
-        match Releases::new(&self.promotions(), &self.policies())
-            .approve(&self.key(), None, &self.author(), comment)
-            .await
-        {
+            approved => approved,
+        };
+        match approved {
             Ok(endorsed) if !endorsed.changed && self.store.is_dry() => {
                 Err(Refused { code: "AlreadyVoted", message: "you have voted for it already".into() }.into())
             }
@@ -145,7 +143,7 @@ impl Performer<'_> {
                 edited(&policies.abort(&stage, vector.as_deref(), &author.name, reason).await?)
             }
             StageOperation::Retry { vector } => {
-                done(&policies.retry_rollout(&stage, Some(vector), &author.name).await?)
+                done(&self.operations().retry(&stage, Some(vector), None, &author).await?)
             }
             StageOperation::RollBack { from, to, reason } => {
                 self.roll_back(&stage, from, to.as_deref(), reason).await?
@@ -157,9 +155,7 @@ impl Performer<'_> {
         let mut request = RollbackRequest::default();
         request.from = Some(from.into());
         request.to = to.map(str::to_owned);
-        let (promotions, policies) = (self.promotions(), self.policies());
-        let endorsed =
-            Releases::new(&promotions, &policies).roll_back_to(stage, &request, &self.author(), reason).await?;
+        let endorsed = self.operations().roll_back(stage, &request, &self.author(), reason).await?;
         Ok(done(&endorsed.promotion))
     }
 }

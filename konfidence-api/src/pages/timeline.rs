@@ -63,6 +63,7 @@ pub(super) fn show(call: &Call, history: &StageHistory, origins: &Origins, wordi
                     @if let Some(push) = origins.provenance(&release.vector, &release.previous) { p { "It was " (super::origins::pushed(&push)) } }
                     @if !release.reason.is_empty() { p.comment { (quoted(&release.reason)) } }
                     @for it in &release.overrides { p { b { (it.by) " overrode " (it.gates.join(", ")) } ": " (quoted(&it.reason)) } }
+                    @for change in &release.changed_by_hand { p { "It was " (change.to_string()) "." } }
                     @if !release.failure.is_empty() { p { (super::origins::message(wording, &release.failure)) } }
                     @if !release.gap.is_empty() { p { (BLOCKED.line(&html! { "Gap: " (release.gap) "." })) } }
                 }))

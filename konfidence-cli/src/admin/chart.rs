@@ -96,7 +96,9 @@ impl Helm {
         let version = self.run(&["version", "--short"], &[], None).await.map_err(failure)?;
         let going_back = if version.starts_with("v3") { "--atomic" } else { "--rollback-on-failure" };
         let words = ["upgrade", "--install", &self.release, self.chart(), "--reset-values", "--wait", going_back];
-        let options = [format!("--timeout={seconds}s"), format!("--description={}", description())];
+        // The chart's only hook precedes an uninstall. After a failed installation it would wait for the same broken image.
+        let options =
+            [format!("--timeout={seconds}s"), format!("--description={}", description()), "--no-hooks".into()];
         self.run(&words, &options, Some(values)).await.map(drop).map_err(failure)
     }
 

@@ -33,6 +33,7 @@ pub(super) struct Running {
     history: Vec<String>,
     /// Whether a way back has left a store at a later vector than this.
     is_incomplete: bool,
+    stage: Stage,
     pub(super) content: Content,
 }
 
@@ -86,7 +87,7 @@ impl Running {
         let vector = status.active.map(|active| active.vector).unwrap_or_default();
         let content = Content::read(reader, &vector, stage.metadata.name.as_deref().unwrap_or_default()).await?;
         let is_incomplete = condition(&status.conditions, RETURN_INCOMPLETE).is_some();
-        Ok(Self { vector, history: status.vector_history, is_incomplete, content })
+        Ok(Self { vector, history: status.vector_history, is_incomplete, stage: stage.clone(), content })
     }
 
     /// Reads that of the stage `name` of konfidence.yaml.
@@ -111,7 +112,8 @@ impl Change {
         direction: Direction,
     ) -> Self {
         let impact = match wanted.as_stored().filter(|_| running.vector != vector) {
-            Some(wanted) => Impact::between(running.content.as_stored().as_ref(), &wanted, direction),
+            Some(wanted) => Impact::between(running.content.as_stored().as_ref(), &wanted, direction)
+                .with_changes_by_hand(&running.stage),
             None => Impact::default(),
         };
         Self { stage: stage.into(), running, wanted, impact }

@@ -8,7 +8,6 @@ use konfidence_sdk::project::pushes::{Follower, Standing};
 use konfidence_types::GoDuration;
 
 use super::crashes::Crashes;
-use super::queue;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::format::complain;
@@ -59,6 +58,18 @@ pub(super) async fn release(
     })
 }
 
+fn how_to_skip(cluster: &Cluster, stage: &str) -> String {
+    let project = &cluster.namespace;
+    format!("to skip that vector, push again with --replace, or run `konfidence abort stage/{stage} -n {project}`")
+}
+
+/// Returns a line about the rollout that `vector` has to wait for, since `continue` would release that one (D108).
+pub(super) async fn rollout_before(cluster: &Cluster, stage: &RenderedStage, vector: &str) -> Option<String> {
+    let name = stage.name();
+    let (other, is_activating) = cluster.pushes().rollout_before(stage, vector).await.ok()??;
+    is_activating.then(|| format!("{name} first ends its rollout of {other}; {}", how_to_skip(cluster, name)))
+}
+
 fn status_command(cluster: &Cluster) -> String {
     format!("`konfidence status -n {}`", cluster.namespace)
 }
@@ -95,7 +106,7 @@ async fn through_stage(
             }
             Ok(Standing::Failed(why)) => return Err(Failure::Unsuccessful(why)),
             Ok(Standing::Moves(line) | Standing::Rests(line)) => line,
-            Ok(Standing::Queues(line)) => format!("{line}; {}", queue::remedy(cluster, name)),
+            Ok(Standing::Queues(line)) => format!("{line}; {}", how_to_skip(cluster, name)),
             Ok(_) if unseen == PATIENCE => {
                 let lack = format!("no promotion takes {vector} to {name}");
                 return Err(Failure::Unsuccessful(format!("{lack}: {} shows why", status_command(cluster))));

@@ -3,16 +3,13 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use futures::{StreamExt, TryStreamExt, stream};
-use konfidence_sdk::application::{Config, Pinned, RenderedStage, Unpinned, parse_image, resolve_image};
+use konfidence_sdk::application::{Config, Pinned, RenderedStage, Unpinned, parse_image};
+use konfidence_sdk::project::operations::digests_of;
 use konfidence_sdk::registry::Digest;
 
 use super::usage;
 use crate::failure::Failure;
 use crate::vector::Reader;
-
-/// Maximum number of images that are resolved at a time.
-const CONCURRENCY: usize = 8;
 
 // No doc comment: clap would take it for the description of the command.
 #[derive(Args)]
@@ -57,19 +54,5 @@ pub(super) async fn digests(
     reader: Option<&Reader>,
 ) -> Result<BTreeMap<String, Digest>, Failure> {
     let Some(reader) = reader else { return Ok(BTreeMap::new()) };
-    let resolving: Vec<_> = unpinned.images().map(|image| resolve(config, reader, image)).collect();
-    stream::iter(resolving).buffered(CONCURRENCY).try_collect().await
-}
-
-pub(super) async fn resolve(config: &Config, reader: &Reader, image: &str) -> Result<(String, Digest), Failure> {
-    let remedy = "correct it, replace it with --image, or name it in `unpinned`";
-    let reference =
-        parse_image(image).map_err(|why| Failure::Other(format!("cannot pin {image:?}: {why}: {remedy}")))?;
-    match resolve_image(config, &reader.registry, reader, &reference).await.map_err(Failure::from) {
-        Ok(digest) => Ok((image.to_owned(), digest)),
-        Err(Failure::NotFound(_)) => {
-            Err(Failure::NotFound(format!("the image {image} does not exist: push it first, {remedy}")))
-        }
-        Err(failure) => Err(failure.within(|why| format!("cannot pin the image {image}: {why}; or {remedy}"))),
-    }
+    Ok(digests_of(config, unpinned, (&reader.registry, reader)).await?)
 }

@@ -10,7 +10,6 @@
 //! | `images` | the digests of the images, from their registries |
 //! | `preflight` | what a cluster has before a release |
 //! | `change` | what a vector changes, from the stored vectors |
-//! | `queue` | the rollout that a push would wait for |
 //! | `origins` | who pushed each vector |
 //! | `follow` | how far a release is |
 
@@ -27,7 +26,6 @@ pub(crate) mod origins;
 mod preflight;
 mod preview;
 mod push;
-mod queue;
 mod render;
 mod secrets;
 mod source;
@@ -76,8 +74,22 @@ impl From<PushesError> for Failure {
             PushesError::Store(error) => error.into(),
             PushesError::Policy(refusal) => refusal.into(),
             PushesError::Promotion(refusal) => refusal.into(),
+            PushesError::Invalid(why) => Self::Usage(why),
+            PushesError::NotFound(why) => Self::NotFound(why),
+            PushesError::TimedOut(why) => Self::TimedOut(why),
+            PushesError::Registry(error) => error.into(),
+            PushesError::Host(error) => error.downcast().map_or_else(Self::other, |own| *own),
+            PushesError::Within(before, cause, after) => {
+                Self::from(*cause).within(|why| format!("{before}{why}{after}"))
+            }
             other => Self::other(other),
         }
+    }
+}
+
+impl From<Failure> for PushesError {
+    fn from(failure: Failure) -> Self {
+        Self::Host(failure.into())
     }
 }
 

@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk::application::Config;
 use konfidence_sdk::application::config::Stage;
 use konfidence_sdk::application::preflight::SecretContent;
+use konfidence_sdk::policy::StageName;
 use kube::Api;
 use kube::api::{ListParams, PostParams};
 use serde_json::json;
@@ -73,6 +74,11 @@ impl Secrets {
 
         let unchanged = |failure: Failure| failure.within(|why| format!("{why}; nothing was stored"));
         let contents = self.read(cluster, &config, stage).await.map_err(unchanged)?;
+        for key in contents.iter().flat_map(SecretContent::switches) {
+            complain(format!(
+                "warning: {key} reaches the chart as text, which always counts as true: give a switch with `push --set`"
+            ));
+        }
         let mut writes = Vec::new();
         for content in &contents {
             writes.extend(self.try_out(cluster, content).await.map_err(unchanged)?);
@@ -90,6 +96,13 @@ impl Secrets {
                         .failure(error)
                         .within(|why| format!("Secret {title} was not stored ({why}): run this again"))
                 })?;
+            }
+            if !stage.from_ci.values.is_empty() && is_held(&hub, name).await {
+                complain(format!(
+                    "warning: stage {name} keeps changes by hand, so new values wait for its next release or `konfidence resume \
+                     stage/{name} -n {}`",
+                    hub.namespace
+                ));
             }
         }
         self.report(&writes, &keys)
@@ -176,6 +189,10 @@ impl Secrets {
             say(format!("{verb} {} in Secret {} of {}", changed.join(", "), content.name(), content.namespace()))
         })
     }
+}
+
+async fn is_held(hub: &Cluster, name: &str) -> bool {
+    hub.policies().keeps_changes(&StageName::new(&hub.namespace, name, name)).await.unwrap_or_default()
 }
 
 impl Write<'_> {

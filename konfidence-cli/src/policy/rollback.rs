@@ -3,7 +3,6 @@
 use clap::Args;
 use konfidence_sdk::delivery::remote;
 use konfidence_sdk::policy::{StageName, has_rollout};
-use konfidence_sdk::project::Releases;
 use konfidence_sdk::promotion::RollbackRequest;
 use konfidence_sdk::store::Key;
 use konfidence_types::delivery::condition_type::RETURNED;
@@ -58,10 +57,10 @@ impl Rollback {
         warn_of_failed_return(&*cluster.policies().stage(&stage).await?, &to);
         Box::pin(crate::application::warn_of_stores(&cluster, &stage, &to)).await;
 
-        let rolling = cluster.act(async |author, promotions, policies| {
-            Ok(Releases::new(promotions, policies).roll_back_to(&stage, &request, author, &self.reason).await?)
-        });
-        let (endorsed, _) = rolling.await?;
+        let author = cluster.author().await?;
+        let rolling = cluster
+            .with_operations(async |operations| operations.roll_back(&stage, &request, &author, &self.reason).await);
+        let endorsed = rolling.await?;
         let promotion = &*endorsed.promotion;
         let message =
             format!("promotion {} takes {stage} back to vector {}", Key::of(promotion), promotion.spec.vector);

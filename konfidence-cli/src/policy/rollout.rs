@@ -154,13 +154,10 @@ pub(crate) async fn retry(
     outcome: &OutcomeArgs,
 ) -> Result<(), Failure> {
     let stage = stage.stage(cluster).await?;
-    let retrying = cluster.act(async |author, _, policies| {
-        Ok(match hash {
-            Some(hash) => policies.retry_accepting(&stage, None, hash, &author.name).await?,
-            None => policies.retry_rollout(&stage, None, &author.name).await?,
-        })
-    });
-    let (retried, by) = retrying.await?;
+    let author = cluster.author().await?;
+    let retried =
+        cluster.with_operations(async |operations| operations.retry(&stage, None, hash, &author).await).await?;
+    let by = author.name;
     wording::adopt(cluster).await;
     let begins = format!("the rollout of {} in {stage} begins again", retried.spec.vector);
     let message = match hash {

@@ -44,7 +44,9 @@ mod stage;
 mod vector;
 
 pub use config::Config;
-pub use deploy::{ApplicationStore, Applications, LiveError, LiveObjects, LiveRequest, LiveVerb, preview_target};
+pub use deploy::{
+    ApplicationStore, Applications, LiveError, LiveObjects, LiveRequest, LiveVerb, preview_target, suspend_applications,
+};
 pub use error::ApplicationError;
 pub use konfidence_sdk_core::internal::deployers::{Settings, source::VectorSource};
 pub use object::Object;

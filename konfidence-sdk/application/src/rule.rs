@@ -147,6 +147,8 @@ rules! {
     FailedInstallation = "failed-installation",
     /// In a shared namespace, a selector newly fits the pods of another application.
     SharedSelector = "shared-selector",
+    /// A release undoes what a person has changed in the cluster.
+    ChangedByHand = "changed-by-hand",
 }
 
 impl Rule {

@@ -73,6 +73,7 @@ impl RenderedStage {
             route: entry.route.clone(),
             plan: StagePlan {
                 landscape_namespace: entry.landscape_namespace.clone(),
+                keeps_changes: config.drift_correction == Some(false),
                 ..StagePlan::new(config.namespace(name, entry), config.timeout())
             },
             objects: Vec::new(),

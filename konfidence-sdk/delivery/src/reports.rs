@@ -3,11 +3,14 @@
 use konfidence_sdk_core::kernel::Fact;
 use konfidence_sdk_core::kernel::FactState::{Active, Failed, Note};
 use konfidence_types::delivery::ReturnReason::{self, ReturnFailed, Returning};
-use konfidence_types::delivery::condition_type::{ACTIVE_VECTOR_DOWN, IMPACT, REMARKS, RETURN_INCOMPLETE, RETURNED};
+use konfidence_types::delivery::condition_type::{
+    ACTIVE_VECTOR_DOWN, CHANGED_BY_HAND, IMPACT, REMARKS, RETURN_INCOMPLETE, RETURNED,
+};
 use konfidence_types::{Condition, condition};
 
 /// The conditions that are shown as they are, each with its topic and the label before its message.
-const NOTES: [(&str, &str, &str); 3] = [
+const NOTES: [(&str, &str, &str); 4] = [
+    (CHANGED_BY_HAND, "remarks", "changed by hand"),
     (RETURN_INCOMPLETE, "return", "the return is incomplete"),
     (IMPACT, "impact", "impact"),
     (REMARKS, "remarks", "remarks"),

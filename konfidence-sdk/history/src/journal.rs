@@ -79,6 +79,7 @@ pub(super) fn retry_of(aborted: &Release, retries: i64, time: Time) -> Release {
     (again.failed_at, again.failure, again.aborted, again.gap, again.requested_by) = Default::default();
     (again.unknown_since, again.deleted_at, again.restored_at) = Default::default();
     (again.promoted_at, again.reason) = (Some(time), "the aborted rollout was retried".into());
+    again.changed_by_hand.clear();
     again.retries = Some(retries);
     again
 }

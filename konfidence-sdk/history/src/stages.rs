@@ -15,7 +15,8 @@ use konfidence_sdk_core::internal::stages::namespace_of;
 use konfidence_sdk_core::internal::vector_version::Version;
 use konfidence_sdk_core::kernel::Seen;
 use konfidence_sdk_core::store::{Index, Key, Query, StoreError};
-use konfidence_types::history::{Release, StageHistorySpec};
+use konfidence_types::delivery::condition_type::CHANGED_BY_HAND;
+use konfidence_types::history::{ChangeByHand, Release, StageHistorySpec};
 use konfidence_types::{
     ActiveRecord, Condition, Stage, StageReason, Time, VectorPromotion, annotation, condition, condition_type,
 };
@@ -27,6 +28,8 @@ use super::journal::{add_approver, add_lifts, add_override, replay, retry_of};
 
 /// How long a restore may take between a Stage and its history.
 const RESTORE_TIME: SignedDuration = SignedDuration::from_hours(1);
+/// Maximum number of changes by hand that one release keeps.
+const MAX_CHANGES_BY_HAND: usize = 5;
 
 pub(super) const PROMOTIONS_BY_VECTOR: Index<VectorPromotion> = Index::<VectorPromotion>::new("vector", |it| {
     it["spec"]["vector"].as_str().map(str::to_owned).into_iter().collect()
@@ -116,7 +119,29 @@ impl StageFacts {
         if !releases.first().is_some_and(|last| last.stage_uid == uid && last.generation >= generation) {
             self.add(releases, generation, &now);
         }
-        self.note_present(releases, now);
+        self.note_present(releases, now.clone());
+        self.note_change_by_hand(&mut releases[0], now);
+    }
+
+    /// Notes when a change by hand begins and ends, on the release that is the newest then (D282).
+    fn note_change_by_hand(&self, release: &mut Release, now: Time) {
+        let present = self.reported(CHANGED_BY_HAND).map(|condition| foreign(&condition.message));
+        let open = release.changed_by_hand.last_mut().filter(|last| last.ended_at.is_none());
+        // Until a new release has been applied, the condition is still about the one before it.
+        let is_under_way = release.served_at.is_none() && release.failed_at.is_none();
+        if is_under_way || open.as_ref().map(|open| &open.change) == present.as_ref() {
+            return;
+        }
+        if let Some(open) = open {
+            open.ended_at = Some(now.clone());
+        }
+        if let Some(change) = present {
+            let mut entry = ChangeByHand::default();
+            entry.change = change;
+            entry.noticed_at = Some(now);
+            release.changed_by_hand.push(entry);
+            release.changed_by_hand.drain(..release.changed_by_hand.len().saturating_sub(MAX_CHANGES_BY_HAND));
+        }
     }
 
     fn reported(&self, type_: &str) -> Option<&Condition> {

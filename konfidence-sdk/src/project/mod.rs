@@ -32,6 +32,8 @@
 
 mod builder;
 #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
+pub mod operations;
+#[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
 pub mod pushes;
 #[cfg(feature = "policy")]
 mod releases;

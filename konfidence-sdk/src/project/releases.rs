@@ -46,6 +46,8 @@ impl<'a> Releases<'a> {
 
     /// Approves a promotion if it requires that, and votes for it if a gate counts votes (G25).
     ///
+    /// It does not protect a hotfix, as `project::operations::Operations::approve` does.
+    ///
     /// # Errors
     ///
     /// If neither is possible, the refusal of the vote, or else that of the approval.

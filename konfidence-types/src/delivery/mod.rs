@@ -97,6 +97,10 @@ pub mod condition_type {
     pub const RETURN_INCOMPLETE: &str = "ReturnIncomplete";
     /// Stage and VectorDeployment: what else a user should know about the application, such as a missing right.
     pub const REMARKS: &str = "Remarks";
+    /// Stage and VectorDeployment: a person has changed workloads since the last release. The message lists the changes (D282).
+    pub const CHANGED_BY_HAND: &str = "ChangedByHand";
+    /// Stage and VectorDeployment: a hook or a migration has failed, and the same push would try it once more (D286).
+    pub const HOOK_FAILED: &str = "HookFailed";
     /// Stage: its application runs in another namespace. The message is the name of that namespace (D204).
     pub const SHARED_NAMESPACE: &str = "SharedNamespace";
     /// Stage: whether the application has returned to its active vector, after another one had replaced that (D95).

@@ -8,10 +8,11 @@ use crate::{TaskResult, pattern};
 const CRATES: [&str; 7] = ["api", "cli", "controllers", "kube", "registry", "sdk", "types"];
 
 /// The files that may, each with its number of such places.
-const EXCEPTIONS: [(&str, usize); 14] = [
+const EXCEPTIONS: [(&str, usize); 15] = [
     // They read the messages of another program or of a library.
     ("api/src/routes/mod.rs", 1),
     ("cli/src/admin/chart.rs", 1),
+    ("cli/src/application/source/chart.rs", 2),
     ("cli/src/application/source/kustomize.rs", 2),
     ("cli/src/dev.rs", 1),
     ("cli/src/failure.rs", 1),

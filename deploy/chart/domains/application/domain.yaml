@@ -3,6 +3,8 @@ implies: [delivery, history, landscape, policy, promotion]
 namespaceFlag: --application-namespace
 ownNamespace: true
 usesRegistries: true
+removalFlag: --suspend-applications
+shownLeases: [konfidence-promotion]
 flags:
   registry: --registry
 requires:

@@ -24,8 +24,10 @@ policies:
         request.resource.resource != 'helmreleases' ? variables.target
         : variables.new.?spec.?storageNamespace.orValue(request.namespace)
     rules:
+    # Once the Landscape is gone, they can still suspend what they have left there (D288).
     - expression: >-
-        namespaceObject.metadata.?labels[?'konfidence.cloud/type'].orValue('') == 'landscape'
+        (namespaceObject.metadata.?labels[?'konfidence.cloud/type'].orValue('') == 'landscape'
+        || request.operation == 'UPDATE' && object.spec.?suspend.orValue(false))
         && [variables.old, variables.new].all(it, size(it) == 0
         || it.metadata.?labels[?'konfidence.cloud/managed-by'].orValue('') == 'application-controller')
       message: the Konfidence controllers write only their own objects of Flux, and only in the namespace of a Landscape

@@ -128,6 +128,12 @@ impl Init {
             config.migrations = setup::propose_migrations(stages);
         }
         config.databases = Some(setup::propose_databases(stages)).filter(|names| !names.is_empty());
+        // Without the list, each rendering has such a warning.
+        for title in setup::doubtful_databases(stages).iter().filter(|_| config.databases.is_some()) {
+            complain(format!(
+                "warning: {title} may be a database: if it is one, add it to `databases` in konfidence.yaml"
+            ));
+        }
         if let Some(named) = &self.side_by_side {
             config.side_by_side = if named.is_empty() { setup::propose_side_by_side(stages) } else { named.clone() };
             if config.side_by_side.is_empty() {
@@ -145,6 +151,7 @@ impl Init {
         };
         self.check_options(&paths)?;
         let mut config = Config::default();
+        config.drift_correction = Some(false);
         config.registry = self.registry.clone().unwrap_or_default();
         if !config.repository("vector").map_err(usage)?.path().contains('/') {
             let example = format!("{}/shop", config.registry);

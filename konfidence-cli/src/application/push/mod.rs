@@ -1,30 +1,27 @@
 //! `konfidence push` (D11, D12, D107): of the files, or with `--project` of a service's image alone.
 
-mod hotfix;
+mod host;
 mod markdown;
 mod origin;
-mod services;
-mod turn;
 
 use clap::Args;
-use futures::future::join_all;
-use konfidence_sdk::application::services::{Base, Composition, hotfix_version};
-use konfidence_sdk::application::{Artifacts, Config, Pinned, RenderedStage, shared_hosts, warnings};
-use konfidence_sdk::policy::StageName;
-use konfidence_types::pushes::Origin;
+use konfidence_sdk::application::services::Composition;
+use konfidence_sdk::application::{Artifacts, Config, RenderedStage, shared_hosts, warnings};
+use konfidence_sdk::project::operations::{Candidate, PushOutcome, PushRequest, Pushed};
+use konfidence_sdk::promotion::split_vector;
+use kube::ResourceExt;
 use serde_json::{Value, json};
 
+use self::host::Terminal;
 use self::origin::OriginArgs;
-use self::turn::{Place, Project};
-use super::change::{self, Change, Content, Running};
+use super::change::Change;
 use super::config::{ConfigFile, FileArgs};
 use super::images::{self, ImageArgs};
-use super::preflight::Handover;
 use super::values::{self, ValueArgs};
-use super::{follow, preflight, queue, source, usage};
+use super::{follow, source, usage};
 use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
-use crate::format::{ObjectFormat, complain, data, say};
+use crate::format::{ObjectFormat, complain, say};
 use crate::vector::{Reader, RegistryArgs};
 use crate::wait::WaitArgs;
 use crate::{name, wording};
@@ -119,278 +116,153 @@ pub(crate) struct Push {
     cluster: ClusterArgs,
 }
 
-/// One vector that is ready to be stored.
-struct Candidate {
-    pinned: Pinned,
-    artifacts: Artifacts,
-    changes: Vec<Change>,
-    origin: Origin,
-    /// The name of the VectorTemplate to which it belongs.
-    template: String,
-}
-
 impl Push {
-    /// Runs the command. All that can be refused is checked before the first write.
+    /// Runs the command.
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
         let reader = self.registry.reader()?;
-        if let Some(stage) = self.hotfix.clone() {
-            return Box::pin(self.push_hotfix(&stage, &reader)).await;
+        let files = self.files(&reader).await?;
+        if let Some((file, line)) = files.as_ref().filter(|_| self.no_publish) {
+            return self.only_store(line, render(file, line).await?, &reader).await;
         }
-        if let Some(project) = self.project.clone() {
-            self.cluster.namespace = Some(project);
-            return Box::pin(self.push_images(&self.cluster.connect().await?, &reader)).await;
+        let cluster = self.cluster.connect().await?;
+        let terminal = Terminal::new(&self, &cluster, &reader);
+        let mut request = self.request();
+        if let Some((file, line)) = files {
+            let (stages, origin, ()) = tokio::join!(
+                render(&file, &line),
+                self.origin.read(&cluster, &file.folder),
+                terminal.read_ahead(&line)
+            );
+            (request.files, request.origin) = (Some((line, stages?)), origin);
+        } else {
+            request.origin = self.origin.read(&cluster, "".as_ref()).await;
         }
-        if self.file.is_absent() && self.images.is_given() {
+        let pushing = cluster.with_operations(async |operations| match &self.hotfix {
+            Some(stage) => operations.hotfix(stage, &request, &terminal).await,
+            None => operations.push(&request, &terminal).await,
+        });
+        let outcome = match pushing.await {
+            Ok(pushed) => Box::pin(self.conclude(&cluster, pushed)).await,
+            Err(error) => Err(terminal.failure(error)),
+        };
+        // A job needs the vector also if its release has failed.
+        terminal.print_result().and(outcome)
+    }
+
+    /// Checks the options, sets the project, and returns the file with the line that is pushed, unless only images are.
+    async fn files(&mut self, reader: &Reader) -> Result<Option<(ConfigFile, Config)>, Failure> {
+        let has_images = self.images.is_given() || !self.forget_image.is_empty();
+        // The checkout may have unfinished work, so a hotfix has its files only on request.
+        if self.hotfix.is_some() && !self.with_files {
+            if self.values.is_given() || !has_images {
+                return Err(Failure::Usage(
+                    "--hotfix releases the images of --image NAME=REF alone: add --with-files for files and values"
+                        .into(),
+                ));
+            }
+            self.project = self.project.take().or(self.cluster.namespace.take());
+            if self.project.is_none() {
+                let hinted = |why: Failure| why.within(|why| format!("{why}; or name the project with --project"));
+                self.project = Some(self.file.load().map_err(hinted)?.config.project);
+            }
+        }
+        if self.project.is_some() {
+            self.cluster.namespace.clone_from(&self.project);
+            let lack = "--project releases images alone: add --image NAME=REF, or --forget-image NAME";
+            return if has_images { Ok(None) } else { Err(Failure::Usage(lack.into())) };
+        }
+        if self.file.is_absent() && self.images.is_given() && !self.with_files {
             let remedy = "name the project with --project to release an image alone, or the file with --file";
             return Err(Failure::Usage(format!("there is no konfidence.yaml here: {remedy}")));
         }
         let file = self.values.apply(self.file.load()?).await?;
-        let line = file.config.line_from(self.stage.as_deref()).map_err(usage)?;
+        let line = match &self.hotfix {
+            Some(stage) => file.config.line_with(stage).map_err(usage)?,
+            None => file.config.line_from(self.stage.as_deref()).map_err(usage)?,
+        };
         reader.admit(&line.repository("vector")?)?;
-        if self.no_publish {
-            let composition = self.compose(&line, render(&file, &line).await?, None)?;
-            let artifacts = self.pin(&line, composition, &reader).await?.pack(&line, self.version.as_deref())?;
-            self.store(&artifacts, &reader).await?;
-            self.report(format!("a VectorTemplate can follow its application, {}", artifacts.application()))?;
-            return self.print_data(&artifacts, false, &[]);
-        }
         self.cluster.namespace.get_or_insert_with(|| file.config.project.clone());
-        Box::pin(self.push_files(&self.cluster.connect().await?, &reader, &file, &line)).await
+        Ok(Some((file, line)))
     }
 
-    /// Pushes the stages of `config`, which is a line of `file`.
-    async fn push_files(
-        &self,
-        cluster: &Cluster,
-        reader: &Reader,
-        file: &ConfigFile,
-        config: &Config,
-    ) -> Result<(), Failure> {
-        let mut project = Project::of_files(cluster, config).for_version(self.version.as_deref());
-        let (stages, running, place, origin) = tokio::join!(
-            render(file, config),
-            running(cluster, reader, config),
-            project.look(),
-            self.origin.read(cluster, &file.folder)
-        );
-        let stages = stages?;
-        // A push that the cluster cannot take must not wait for its turn first.
-        let (passed, has_passed) = tokio::sync::oneshot::channel();
-        let checking = async {
-            let checked = Box::pin(preflight::require(cluster, config, &stages, self.skip_adoption_check)).await;
-            _ = passed.send(checked.is_ok());
-            checked
-        };
-        let preparing = async {
-            if !self.dry_run && place.as_ref().is_ok_and(|place| place.is_shared()) && has_passed.await != Ok(true) {
-                return Err(Failure::other("the cluster is not ready"));
-            }
-            let place = self.take_turn(&mut project, place?, &stages[0]).await?;
-            let base = place.base_of_files(reader).await?;
-            let composition = self.compose(config, stages.clone(), base.as_ref())?;
-            Ok::<_, Failure>((
-                self.candidate(config, composition, (&place, reader), Some(running), &origin).await?,
-                place,
-            ))
-        };
-        let (checked, prepared) = tokio::join!(checking, Box::pin(preparing));
-        // What the cluster lacks also explains a template or a Stage that cannot be read.
-        let (mut candidate, mut place) = match prepared {
-            Ok(prepared) => prepared,
-            Err(failure) => return Err(checked.err().unwrap_or(failure)),
-        };
-        if self.dry_run {
-            self.show(&candidate, &place)?;
-            return checked.and(self.require_consent_to_rolled_back(&candidate, &place).await);
-        }
-        let mut handovers = checked?;
-        let mut retried = Vec::new();
-        let is_published = loop {
-            self.announce_and_store(&candidate, &place, cluster, reader).await?;
-            let vector = &candidate.origin.vector;
-            retried.extend(self.prepare_adoption(cluster, &stages, std::mem::take(&mut handovers), vector).await);
-            if let Some(is_new) = project.publish(&place, &candidate.origin).await? {
-                break is_new;
-            }
-            let next = project.look().await?;
-            place = self.take_turn(&mut project, next, &stages[0]).await?;
-            let composition = self.compose(config, stages.clone(), place.base_of_files(reader).await?.as_ref())?;
-            candidate = self.candidate(config, composition, (&place, reader), None, &origin).await?;
-        };
-        self.conclude(cluster, &candidate, is_published, retried).await
+    fn request(&self) -> PushRequest {
+        let mut request = PushRequest::default();
+        request.stage.clone_from(&self.stage);
+        request.images = self.images.replacements().to_vec();
+        request.forgotten_images.clone_from(&self.forget_image);
+        request.version.clone_from(&self.version);
+        request.patience = self.wait.limit();
+        request.is_dry_run = self.dry_run;
+        request.leaves_tags = self.no_pin;
+        request.replaces = self.replace;
+        request.allows_rolled_back = self.allow_rolled_back;
+        request.accepts_adoption = self.skip_adoption_check;
+        request
     }
 
-    fn compose(
-        &self,
-        config: &Config,
-        stages: Vec<RenderedStage>,
-        base: Option<&Base>,
-    ) -> Result<Composition, Failure> {
-        Composition::of_files(config, stages, base, self.images.replacements(), &self.forget_image).map_err(usage)
-    }
-
-    /// Waits for the turn of this push, if it is that of a service, or if services push to the project.
-    async fn take_turn<'a>(
-        &self,
-        project: &mut Project<'a>,
-        place: Place<'a>,
-        first: &RenderedStage,
-    ) -> Result<Place<'a>, Failure> {
-        if self.dry_run || self.replace || (self.project.is_none() && !place.is_shared()) {
-            return Ok(place);
-        }
-        Box::pin(project.await_turn(place, first, self.wait.limit())).await
-    }
-
-    async fn pin(&self, config: &Config, composition: Composition, reader: &Reader) -> Result<Pinned, Failure> {
+    /// Runs `--no-publish`, which knows no project.
+    async fn only_store(&self, line: &Config, stages: Vec<RenderedStage>, reader: &Reader) -> Result<(), Failure> {
+        let composition = Composition::of_files(line, stages, None, self.images.replacements(), &[]).map_err(usage)?;
         composition.notes.iter().for_each(complain);
-        for warning in &composition.warnings {
-            complain(format!("warning: {warning}"));
-        }
-        let resolved = images::digests(config, &composition.unpinned, Some(reader).filter(|_| !self.no_pin)).await?;
-        for (image, digest) in &resolved {
+        composition.warnings.iter().map(|warning| format!("warning: {warning}")).for_each(complain);
+        let digests = images::digests(line, &composition.unpinned, Some(reader).filter(|_| !self.no_pin)).await?;
+        for (image, digest) in &digests {
             complain(format!("pinned {image} to {:.19}", digest.to_string()));
         }
-        Ok(composition.unpinned.pin(&resolved))
+        let artifacts = composition.unpinned.pin(&digests).pack(line, self.version.as_deref())?;
+        self.report_stored(&artifacts, artifacts.push(&reader.registry, reader).await?)?;
+        self.report(format!("a VectorTemplate can follow its application, {}", artifacts.application()))?;
+        self.print(&self.data(&artifacts, &[]))
     }
 
-    /// Pins and packs a composition, and compares it with what runs. `read` is that, if it was read before any wait.
-    async fn candidate(
-        &self,
-        config: &Config,
-        composition: Composition,
-        (place, reader): (&Place<'_>, &Reader),
-        read: Option<Vec<Result<Running, Failure>>>,
-        origin: &Origin,
-    ) -> Result<Candidate, Failure> {
-        let is_current =
-            |read: &Vec<Result<Running, Failure>>| read[0].as_ref().is_ok_and(|first| first.vector == place.active);
-        let reading = async {
-            match read.filter(is_current) {
-                Some(read) => read,
-                None => running(place.cluster, reader, config).await,
-            }
+    /// Reports what has become of the vector, and with `--wait` follows it.
+    async fn conclude(&self, cluster: &Cluster, pushed: Pushed) -> Result<(), Failure> {
+        let Candidate { pinned, artifacts, origin, template, .. } = &pushed.candidate;
+        let of_hotfix = pinned.stages().iter().find(|stage| self.hotfix.as_deref() == Some(stage.name()));
+        let stages = of_hotfix.map_or(pinned.stages(), std::slice::from_ref);
+        let (project, name) = (&cluster.namespace, stages[0].name());
+        let follow = async |vector: &str| {
+            let Some(limit) = self.wait.limit() else { return Ok(()) };
+            follow::release(cluster, (vector, pushed.retried.clone()), template, stages, limit, &|line| {
+                self.report(line)
+            })
+            .await
         };
-        let (pinned, running) = tokio::join!(self.pin(config, composition, reader), reading);
-        let pinned = pinned?;
-        let mut artifacts = pinned.pack(config, self.version.as_deref())?;
-        if let Some(stage) = &self.hotfix {
-            let version = hotfix_version(artifacts.vector().version().unwrap_or_default(), stage);
-            artifacts = pinned.pack(config, Some(&version))?;
-        }
-        let mut origin = origin.clone();
-        origin.vector = artifacts.vector().to_string();
-        origin.base.clone_from(&place.active);
-        origin.composed = self.project.is_some();
-        pinned.describe(&mut origin, &place.origins());
-        let mut changes = compare(pinned.stages(), running, &origin.vector);
-        changes.retain(|change| self.hotfix.as_ref().is_none_or(|stage| *stage == change.stage));
-        Ok(Candidate { pinned, artifacts, changes, origin, template: config.template() })
-    }
-
-    async fn announce_and_store(
-        &self,
-        candidate: &Candidate,
-        place: &Place<'_>,
-        cluster: &Cluster,
-        reader: &Reader,
-    ) -> Result<(), Failure> {
-        if self.replace {
-            queue::require_right_to_replace(cluster, &candidate.pinned.stages()[0], &candidate.origin.vector).await?;
-        }
-        if self.project.is_some() || place.is_shared() {
-            place.left_out(&candidate.origin).into_iter().for_each(complain);
-        }
-        self.require_consent_to_rolled_back(candidate, place).await?;
-        announce(&candidate.changes);
-        self.store(&candidate.artifacts, reader).await
-    }
-
-    /// Reports the publication, follows the vector, and prints the data.
-    async fn conclude(
-        &self,
-        cluster: &Cluster,
-        candidate: &Candidate,
-        is_new: bool,
-        retried: Vec<String>,
-    ) -> Result<(), Failure> {
-        let project = &cluster.namespace;
-        self.report(if is_new {
-            format!("published it to project {project}")
-        } else {
-            format!("it is the latest vector of project {project} already")
-        })?;
-        let outcome = Box::pin(self.follow(cluster, candidate, retried)).await;
-        // A job needs the vector also if its release has failed.
-        self.print_data(&candidate.artifacts, is_new, &candidate.changes)?;
-        outcome
-    }
-
-    async fn store(&self, artifacts: &Artifacts, reader: &Reader) -> Result<(), Failure> {
-        let is_new = artifacts.push(&reader.registry, reader).await?;
-        let deed = if is_new { "pushed" } else { "the registry already has" };
-        self.report(format!("{deed} {} ({})", artifacts.vector(), artifacts.digest()))
-    }
-
-    /// Makes the writes that first releases need, and returns the stages in which one has retried `vector`.
-    async fn prepare_adoption(
-        &self,
-        cluster: &Cluster,
-        stages: &[RenderedStage],
-        handovers: Vec<Handover>,
-        vector: &str,
-    ) -> Vec<String> {
-        for handover in handovers {
-            handover.prepare(cluster).await;
-        }
-        let mut retried = Vec::new();
-        // The deployer compares an adoption too, and would stop the vector.
-        for name in stages.iter().map(RenderedStage::name).filter(|_| self.skip_adoption_check) {
-            let stage = StageName::new(&cluster.namespace, name, name);
-            let accepting = cluster
-                .act(async |author, _, policies| Ok(policies.accept_adoption(&stage, vector, &author.name).await?));
-            match Box::pin(accepting).await {
-                Ok((done, _)) if done.changed && done.object.spec.vector == vector => retried.push(name.to_owned()),
-                Ok(_) => {}
-                Err(why) => complain(format!(
-                    "warning: --skip-adoption-check does not reach stage {name} ({why}): if its first release would lose \
-                     anything there, it stops until an approver accepts that"
-                )),
+        match &pushed.outcome {
+            PushOutcome::Published => {
+                wording::adopt(cluster).await;
+                let line = match &pushed.replaced {
+                    Some(other) => Some(format!("aborted the rollout of {other} in {name}")),
+                    None if self.replace || self.wait.limit().is_some() => None,
+                    None => follow::rollout_before(cluster, &stages[0], &origin.vector).await,
+                };
+                line.into_iter().try_for_each(|line| self.report(line))?;
+                follow(&origin.vector).await
             }
+            PushOutcome::AlreadyServed => {
+                self.report(format!("{} has that already, so nothing was pushed", origin.base))?;
+                if self.hotfix.is_none() {
+                    follow(&origin.base).await?;
+                }
+                self.print(&self.data(artifacts, &[]))
+            }
+            PushOutcome::Promoted(promotion) => {
+                let promotion = promotion.name_any();
+                self.report(format!("promotion {project}/{promotion} takes it to {name}, through that stage's gates"))?;
+                follow(&origin.vector).await
+            }
+            PushOutcome::AwaitsPromotion(flow) => {
+                let version = split_vector(&origin.vector).map_or(origin.vector.as_str(), |(_, version)| version);
+                self.report(format!(
+                    "{name}: it waits for a person who may promote: `konfidence promote {flow} {version} -n {project}`"
+                ))
+            }
+            _ => Ok(()),
         }
-        retried
     }
 
-    /// Deals with a rollout that comes first, and with `--wait` waits for the release.
-    async fn follow(&self, cluster: &Cluster, candidate: &Candidate, retried: Vec<String>) -> Result<(), Failure> {
-        let stages = candidate.pinned.stages();
-        let vector = &candidate.origin.vector;
-        wording::adopt(cluster).await;
-        // The vector is published already, so no other that has waited can take the place.
-        let line = match self.wait.limit() {
-            _ if self.replace => queue::replace(cluster, &stages[0], vector).await?,
-            Some(_) => None,
-            None => queue::wait(cluster, &stages[0], vector).await,
-        };
-        line.into_iter().try_for_each(|line| self.report(line))?;
-        let Some(limit) = self.wait.limit() else { return Ok(()) };
-        follow::release(cluster, (vector, retried), &candidate.template, stages, limit, &|line| self.report(line)).await
-    }
-
-    /// Prints the result of `--dry-run`.
-    fn show(&self, Candidate { artifacts, changes, origin, .. }: &Candidate, place: &Place<'_>) -> Result<(), Failure> {
-        if self.markdown {
-            return data(markdown::comment(&place.cluster.namespace, &origin.commit, changes));
-        }
-        if self.output.is_some() {
-            return self.print_data(artifacts, false, changes);
-        }
-        changes.iter().flat_map(Change::in_full).try_for_each(say)?;
-        say(format!("{} was not stored", artifacts.vector()))
-    }
-
-    fn print_data(&self, artifacts: &Artifacts, is_published: bool, changes: &[Change]) -> Result<(), Failure> {
-        let Some(format) = self.output else { return Ok(()) };
+    /// Returns what `--output` prints of a vector that is not published.
+    fn data(&self, artifacts: &Artifacts, changes: &[Change]) -> Value {
         let of_stage = |change: &Change| {
             let mut data = change.as_data();
             if self.dry_run {
@@ -398,13 +270,22 @@ impl Push {
             }
             data
         };
-        format.print(&json!({
+        json!({
             "vector": artifacts.vector().to_string(),
             "digest": artifacts.digest(),
             "application": artifacts.application().to_string(),
-            "published": is_published,
+            "published": false,
             "stages": changes.iter().map(of_stage).collect::<Value>(),
-        }))
+        })
+    }
+
+    fn print(&self, data: &Value) -> Result<(), Failure> {
+        self.output.map_or(Ok(()), |format| format.print(data))
+    }
+
+    fn report_stored(&self, artifacts: &Artifacts, is_new: bool) -> Result<(), Failure> {
+        let deed = if is_new { "pushed" } else { "the registry already has" };
+        self.report(format!("{deed} {} ({})", artifacts.vector(), artifacts.digest()))
     }
 
     /// Prints a line about the result. With `--output`, standard output has only the data.
@@ -433,30 +314,4 @@ async fn render(file: &ConfigFile, line: &Config) -> Result<Vec<RenderedStage>, 
     }
     stages.retain(|stage| line.stages.iter().any(|(name, _)| name == stage.name()));
     Ok(stages)
-}
-
-/// Reads what runs in each stage.
-async fn running(cluster: &Cluster, reader: &Reader, config: &Config) -> Vec<Result<Running, Failure>> {
-    join_all(config.stages.iter().map(|(name, _)| Running::in_stage(cluster, reader, name))).await
-}
-
-/// Compares each stage with what runs there. One whose active vector cannot be read gets a warning, and holds up no release.
-fn compare(stages: &[RenderedStage], running: Vec<Result<Running, Failure>>, vector: &str) -> Vec<Change> {
-    let mut changes = Vec::new();
-    for (stage, running) in stages.iter().zip(running) {
-        match running {
-            Ok(running) => changes.push(Change::new(stage.name(), running, vector, Content::of(stage))),
-            Err(why) => complain(format!("warning: the impact on {} is not known: {why}", stage.name())),
-        }
-    }
-    changes
-}
-
-fn announce(changes: &[Change]) {
-    for change in changes {
-        for remark in change.remarks() {
-            complain(format!("warning: in stage {}, {remark}", change.stage));
-        }
-    }
-    change::in_brief(changes).into_iter().for_each(complain);
 }

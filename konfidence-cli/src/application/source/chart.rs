@@ -138,7 +138,23 @@ pub(in crate::application) async fn evaluate_options(
     options: &[String],
 ) -> Result<Map<String, Value>, String> {
     let probe = values::probe(base, options)?;
-    Ok(values::changed_by(&probe, &helm(&probe, "correct --set").await?)?)
+    let why = match helm(&probe, "correct --set").await {
+        Ok(output) => return Ok(values::changed_by(&probe, &output)?),
+        Err(why) => why,
+    };
+    if !why.contains("failed parsing --set") || why.contains("failed parsing --set-file") {
+        return Err(why);
+    }
+    // Helm's message quotes a part of the value, which may be a secret.
+    let mut culprit = "these options together".to_owned();
+    for option in options.iter().rev() {
+        if helm(&values::probe(probe.values.clone(), std::slice::from_ref(option))?, "").await.is_err() {
+            culprit = option.split('=').take(2).collect::<Vec<_>>().join(" ");
+        }
+    }
+    Err(format!(
+        "Helm cannot read {culprit}: correct --set, which takes PATH=VALUE, with a comma in a value written as `\\,`"
+    ))
 }
 
 pub(in crate::application) fn read_values(file: &ConfigFile, stage: &Stage) -> Result<Value, String> {

@@ -149,6 +149,58 @@ fn d227_an_adoption_copies_the_secrets_of_the_running_release() {
     assert!(!pushed.stderr.contains("would harm"), "{}", pushed.stderr);
 }
 
+#[test]
+fn d224_a_secret_follows_its_entry_and_never_reaches_a_cluster_unfilled() {
+    let env = "env: [{name: db.key, value: '${KEY}'}]";
+    let Some(work) = Work::with(&[CHART, SHOWING, ("app/values-dev.yaml", env)]) else { return };
+    let split = work.sh("init --set password=a,hunter2");
+    assert_refused(&split, &["--set password", "comma"]);
+    assert!(!split.stderr.contains("hunter2"));
+    assert_has(&work.sh("init --set 'pw=$PW'").stderr, &["pw has a $NAME without braces"]);
+
+    work.write("app/values-dev.yaml", &env.replace('[', "[{name: MODE, value: fast}, "));
+    let shown = values(&work, "")["env"].clone();
+    assert!(shown[0]["value"] == "fast" && shown[1]["value"] != "${KEY}", "{shown}");
+    assert_has(&work.sh("konfidence render --set 'new=${NEW}'").stderr, &["nothing fills in the variable of new:"]);
+    let moved = work.sh("sed -i s/name=db.key/0/ konfidence.yaml; konfidence render");
+    assert_refused(&moved, &["now stands at env[1].value", "write env[name=db.key].value"]);
+
+    let issuer = "{apiVersion: cert-manager.io/v1, kind: ClusterIssuer, metadata: {name: acme}, spec: {email: '{{ .Values.email }}'}}";
+    work.write("app/templates/b.yaml", issuer);
+    assert_refused(&work.sh("init --force --set 'email=${EMAIL}'"), &["ClusterIssuer acme", "unfilled"]);
+}
+
+/// D24, D227
+#[test]
+fn an_adoption_takes_a_generated_secret_but_no_switch_and_no_object_of_another_release() {
+    let config = chart_with(
+        "{prod: {namespace: live, release: shop, set: {token: ''}, secrets: {token: {name: own, key: token}, debug: {name: own, key: debug}}}}",
+    );
+    let files = [CHART, SHOWING, ("konfidence.yaml", &config)];
+    let Some(admin) = Work::with(&files).and_then(|work| Admin::start(work, &[])) else { return };
+    admin.equip();
+    admin
+        .sh(&format!(
+            "{FILL}; {SET_UP}; helm install shop app -n live --set token=,debug=false
+        kubectl -n live create secret generic own --from-literal token=rye --from-literal debug=false"
+        ))
+        .ok();
+    assert_refused(&admin.sh("konfidence secrets --stage prod --from-release"), &["debug is a switch"]);
+    assert_has(&admin.sh("konfidence push").stderr, &["other values for debug, so"]);
+    let generated = "helm template shop app >all.yaml; sed -i 's/chart: app/manifests: all.yaml/; s/, release.*/}}}/' konfidence.yaml";
+    assert_has(
+        &admin.sh(&format!("{generated}; konfidence push")).stderr,
+        &["ConfigMap shop belongs to the Helm release shop"],
+    );
+}
+
+#[test]
+fn d125_init_warns_of_a_hook_for_rollbacks() {
+    let job = "{apiVersion: batch/v1, kind: Job, metadata: {name: flush, annotations: {helm.sh/hook: post-rollback}}}";
+    let Some(work) = Work::with(&[CHART, SHOWING, ("app/templates/b.yaml", job)]) else { return };
+    assert_has(&work.sh("init 2>&1").ok(), &["Job flush is a hook for rollbacks"]);
+}
+
 /// D228, D234
 #[test]
 fn a_job_stores_secrets_only_on_request_and_pushes_only_to_its_own_stage() {

@@ -13,7 +13,7 @@ fn deployment(name: &str) -> String {
 }
 
 /// Returns a project whose `prod` serves `cart:2` from a service, and whose `dev` has `cart:3`, which waits as `to-prod-3`.
-fn shop() -> Option<Work> {
+pub(super) fn shop() -> Option<Work> {
     let work = Work::with(&[("app/web.yaml", &deployment("web")), ("app/cart.yaml", &deployment("cart"))])?.serving();
     work.sh("for image in web:1 web:2 web:3 cart:1 cart:2 cart:3 cart:4; do oras push --plain-http --annotation v=$image $R/$image; done
         sed -i \"s|REGISTRY|$R|\" app/*; init; kubectl apply -f setup.yaml; konfidence push --wait
@@ -68,12 +68,6 @@ fn a_hotfix_passes_the_gates_of_prod_and_ends_only_by_name() {
     assert_has(&work.sh("konfidence diff to-prod-5").ok(), &["the end of the hotfix 1.0.1-hotfix.prod"]);
     let dialog = format!("curl -sS 'http://{}/p/shop/flows/to-prod?dialog=approve&of=to-prod-5'", work.console);
     eventually("the console names it", || work.sh(&dialog).ok().contains("Ends a hotfix"));
-    let request = format!(
-        "curl -sS http://{}/konfidence/v1/projects/shop/promotions/to-prod-5/approve -H 'If-Match: *' \
-        -H 'Content-Type: application/json' -d '{{}}'",
-        work.console
-    );
-    assert_has(&work.sh(&request).ok(), &["hotfix-at-stake"]);
 
     work.sh("konfidence push --project shop --image web=$R/web:2 --wait").ok();
     assert!(!work.sh("konfidence diff to-prod-6").ok().contains("hotfix 1.0.1"));

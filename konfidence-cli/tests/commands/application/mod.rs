@@ -4,6 +4,7 @@
 mod admin;
 mod charts;
 mod ci_jobs;
+mod entries;
 mod folders;
 mod generators;
 mod hotfixes;

@@ -78,7 +78,7 @@ fn bad_files_get_their_cause_and_nothing_is_written() {
 fn d1_the_file_has_known_fields_and_stages_and_the_reference_names_them() {
     let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]) else { return };
     assert_refused(&work.sh("init; konfidence render --stage test"), &["no stage test", "dev, prod"]);
-    assert_refused(&work.sh("echo 'migration: [a]' >>konfidence.yaml; konfidence render"), &["`migration`", "line 8"]);
+    assert_refused(&work.sh("echo 'migration: [a]' >>konfidence.yaml; konfidence render"), &["`migration`", "line 9"]);
 
     let (schema, page) =
         (work.objects("konfidence schema").remove(0), include_str!("../../../../docs/application/reference.md"));
@@ -91,12 +91,18 @@ fn d1_the_file_has_known_fields_and_stages_and_the_reference_names_them() {
 }
 
 #[test]
-fn d161_a_guess_is_proposed_or_warned_of_and_only_a_confirmed_one_is_marked() {
+fn d161_a_guess_is_warned_of_and_only_a_confirmed_one_is_marked() {
     let store = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {volumeClaimTemplates: [{metadata: {name: data}}],
         template: {spec: {containers: [{name: it, image: 'shop/postgres-with-gis:1', volumeMounts: [{name: data, mountPath: /data}]}]}}}}";
     let Some(work) = Work::with(&[("app/a.yaml", store)]) else { return };
     let mark = "konfidence.cloud/database";
-    assert_has(&work.sh("init; grep -A1 ^databases: konfidence.yaml; konfidence render").ok(), &["db", mark]);
+    work.write(
+        "app/b.yaml",
+        &store.replace("name: db", "name: known").replace("shop/postgres-with-gis:1", "postgres:16"),
+    );
+    assert_has(&work.sh("init").stderr, &["db may be a database"]);
+    assert_eq!(work.objects("cat konfidence.yaml")[0]["databases"], serde_json::json!(["known"]));
+    assert_has(&work.sh("rm app/b.yaml; sed -i 's/^- known/- db/' konfidence.yaml; konfidence render").ok(), &[mark]);
     let misspelt = work.sh("sed -i 's/^- db/- bd/' konfidence.yaml; konfidence push --no-publish --no-pin");
     assert_refused(&misspelt, &["no stage has a workload bd"]);
     let unsaid = work.sh("sed -i '/^databases:/,$d' konfidence.yaml; konfidence render");

@@ -23,7 +23,8 @@ fn enforce(rollout: &str) -> String {
 fn d97_a_failed_return_is_the_first_line() {
     let Some(work) = Work::with(&[("app/a.yaml", CONFIG)]).map(Work::serving) else { return };
     let approval = enforce(APPROVAL);
-    work.sh(&format!("init --stages dev; {SET_UP}; {PUSH} 1.0.0 --wait; {approval}; {PUSH} 2.0.0")).ok();
+    work.sh("init --stages dev; sed -i /driftCorrection/d konfidence.yaml").ok();
+    work.sh(&format!("{SET_UP}; {PUSH} 1.0.0 --wait; {approval}; {PUSH} 2.0.0")).ok();
     eventually("the rollout waits for an approver", || work.sh(STATUS).ok().contains("konfidence continue"));
     let suspend = r#"kubectl -n shop-dev patch kustomization konfidence --type=merge -p '{"spec":{"suspend":true}}'"#;
     work.sh(&format!("{suspend}; konfidence abort stage/dev -n shop --as anna")).ok();

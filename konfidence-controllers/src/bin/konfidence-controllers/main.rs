@@ -1,6 +1,7 @@
 //! All controllers in one process: `konfidence-controllers --help`.
 
 mod echo;
+mod removal;
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -27,6 +28,10 @@ struct Cli {
     #[arg(long, hide = true)]
     answer_doctor: bool,
 
+    /// Runs no domain, and suspends Flux's object of each application. `helm uninstall` runs this first.
+    #[arg(long)]
+    suspend_applications: bool,
+
     #[command(flatten)]
     arguments: Arguments,
 
@@ -39,6 +44,9 @@ async fn main() -> ExitCode {
     let cli = usage::parse::<Cli>();
     if cli.answer_doctor {
         return echo::serve().await;
+    }
+    if cli.suspend_applications {
+        return removal::suspend(&cli.arguments.namespaces).await;
     }
     cli.arguments.run_domains(cli.domains, cli.flags, Arc::new(SystemClock)).await
 }

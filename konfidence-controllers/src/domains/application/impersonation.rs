@@ -12,6 +12,7 @@ use kube::Client;
 use kube::api::{DeleteParams, DynamicObject, GetParams, ListParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::core::{Request, Resource};
 use serde_json::Value;
+use tokio::sync::OnceCell;
 
 /// Timeout for one request.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -23,6 +24,8 @@ const MANAGER: &str = "konfidence";
 pub(super) struct Impersonation {
     /// It exists only once the domain runs.
     pub(super) client: OnceLock<Client>,
+    /// Whether the server's version names it as that of `konfidence dev`. It is asked before the first request.
+    is_embedded: OnceCell<bool>,
 }
 
 impl fmt::Debug for Impersonation {
@@ -32,12 +35,20 @@ impl fmt::Debug for Impersonation {
 }
 
 impl LiveObjects for Impersonation {
+    fn runs_workloads(&self) -> bool {
+        self.is_embedded.get() != Some(&true)
+    }
+
     fn send<'a>(&'a self, request: &'a LiveRequest) -> BoxFuture<'a, Result<Value, LiveError>> {
         Box::pin(async move {
             let request = encode(request).map_err(|why| LiveError::new(400, why, Vec::new()))?;
             let client =
                 self.client.get().ok_or_else(|| LiveError::new(0, "the process is starting".into(), Vec::new()))?;
-            match tokio::time::timeout(TIMEOUT, client.request(request)).await {
+            let sending = async {
+                self.is_embedded.get_or_try_init(|| is_embedded(client)).await?;
+                client.request(request).await
+            };
+            match tokio::time::timeout(TIMEOUT, sending).await {
                 Ok(Ok(answer)) => Ok(answer),
                 Ok(Err(kube::Error::Api(status))) => {
                     let causes = status.details.iter().flat_map(|details| &details.causes);
@@ -48,6 +59,13 @@ impl LiveObjects for Impersonation {
                 Err(_) => Err(LiveError::new(0, "the API server has not answered in time".into(), Vec::new())),
             }
         })
+    }
+}
+
+async fn is_embedded(client: &Client) -> Result<bool, kube::Error> {
+    match client.apiserver_version().await {
+        Err(kube::Error::Api(status)) if status.is_forbidden() => Ok(false),
+        version => Ok(version?.git_version.contains("+konfidence")),
     }
 }
 

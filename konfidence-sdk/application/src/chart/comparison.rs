@@ -3,11 +3,9 @@
 use serde_json::{Value, json};
 
 use crate::object::GENERATED;
-use crate::object::json::{decoded, visit_texts};
+use crate::object::json::decoded;
+pub(super) use crate::object::placeholder::{PLACEHOLDERS, has_placeholder};
 
-/// What stands for a secret value in the first and in the second render.
-pub(super) const PLACEHOLDERS: [&str; 2] =
-    ["placeholder-for-a-value-from-a-secret", "placeholder-for-a-value-from-b-secret"];
 /// The build metadata of the chart's version in the second render.
 pub(super) const BUILD: &str = "f1c5d16e57ab";
 
@@ -62,15 +60,6 @@ pub(crate) fn without_generated(first: &Value, second: &Value) -> Value {
     let mut masked = first.clone();
     Comparison::of(&mut masked, second, None);
     masked
-}
-
-/// Returns whether an object of the first render has a secret value, also in Base64.
-pub(super) fn has_placeholder(object: &Value) -> bool {
-    let mut is_found = false;
-    visit_texts(object, "", &mut |_, text| {
-        is_found |= text.contains(PLACEHOLDERS[0]) || decoded(text).is_some_and(|text| text.contains(PLACEHOLDERS[0]));
-    });
-    is_found
 }
 
 fn differs_by_placeholder(own: &str, other: &str) -> bool {

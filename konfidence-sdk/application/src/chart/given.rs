@@ -1,14 +1,15 @@
 //! The values of a command line, and those that a CI job has filled in so far (D220, D221, D225).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk_core::internal::first_of;
 use serde_json::{Map, Value, json};
 
 use super::values::{of_stage, set};
-use crate::config::{Config, Stage, pieces};
+use crate::config::{Config, FromCi, Stage, pieces};
 use crate::error::ApplicationError;
-use crate::object::json::{leaves, path_of, spelling};
+use crate::format::SecretKey;
+use crate::object::json::{leaves, path_of, spelling, with_positions};
 use crate::object::{Kind, guess};
 use crate::stage::RenderedStage;
 
@@ -80,32 +81,50 @@ pub fn with_numbers_as_text(stage: &Stage, rendering: Option<&RenderedStage>) ->
 struct Scalar {
     /// As `--set` takes it.
     path: String,
+    /// As `fromCi` takes it: with the name of each entry of a list that has one, which outlasts an insertion.
+    binding: String,
     /// The name that says what it is: its key, or the name of the variable whose value it is.
     key: String,
     text: String,
 }
 
 fn scalars(values: &Map<String, Value>) -> Vec<Scalar> {
-    fn visit(value: &Value, path: &str, key: &str, all: &mut Vec<Scalar>) {
+    fn visit(value: &Value, path: &str, binding: &str, key: &str, all: &mut Vec<Scalar>) {
         match value {
             Value::Object(members) => {
                 for (name, member) in members {
                     let variable = members.get("name").and_then(Value::as_str).filter(|_| name == "value");
-                    visit(member, &format!("{path}.{}", path_of(&[name])), variable.unwrap_or(name), all);
+                    let step = path_of(&[name]);
+                    visit(
+                        member,
+                        &format!("{path}.{step}"),
+                        &format!("{binding}.{step}"),
+                        variable.unwrap_or(name),
+                        all,
+                    );
                 }
             }
             Value::Array(items) => {
-                items.iter().enumerate().for_each(|(index, item)| visit(item, &format!("{path}[{index}]"), key, all));
+                let identifies = |name: &&str| {
+                    !name.contains([']', '$']) && items.iter().filter(|it| it["name"] == *name).count() == 1
+                };
+                for (index, item) in items.iter().enumerate() {
+                    let entry = item["name"]
+                        .as_str()
+                        .filter(identifies)
+                        .map_or(index.to_string(), |name| format!("name={name}"));
+                    visit(item, &format!("{path}[{index}]"), &format!("{binding}[{entry}]"), key, all);
+                }
             }
             Value::String(_) | Value::Number(_) => {
-                all.push(Scalar { path: path.into(), key: key.into(), text: spelling(value) });
+                all.push(Scalar { path: path.into(), binding: binding.into(), key: key.into(), text: spelling(value) });
             }
             Value::Bool(_) | Value::Null => {}
         }
     }
     let mut all = Vec::new();
     for (name, value) in values {
-        visit(value, &path_of(&[name]), name, &mut all);
+        visit(value, &path_of(&[name]), &path_of(&[name]), name, &mut all);
     }
     all
 }
@@ -122,7 +141,7 @@ fn names_secret(stage: &RenderedStage, text: &str) -> bool {
 /// # Errors
 /// If one looks secret, or is one that the stage takes from a Secret. The message does not have the value.
 pub fn refuse_secrets(values: &Map<String, Value>, stage: &RenderedStage) -> Result<(), ApplicationError> {
-    let is_secret = |Scalar { path, key, text }: &Scalar| {
+    let is_secret = |Scalar { path, key, text, .. }: &Scalar| {
         let is_declared = stage.plan.chart.as_ref().is_some_and(|chart| chart.secrets.contains_key(path));
         let is_reference = path.contains("Ref.") || path.contains("secretKeys.") || names_secret(stage, text);
         let is_named = guess::is_key_of_secret(key) && guess::may_be_secret(text) && !is_reference;
@@ -153,9 +172,15 @@ pub fn check(config: &Config, stages: &[RenderedStage]) -> Result<(), Applicatio
 /// A push has to see an image to pin it, and a host to check it. A script or a config file has variables of its own.
 pub fn propose_from_ci(stage: &mut Stage, values: &Value) -> Vec<String> {
     let mut warnings = Vec::new();
-    for Scalar { path, key, text } in values.as_object().map(scalars).unwrap_or_default() {
+    for Scalar { path, binding, key, text } in values.as_object().map(scalars).unwrap_or_default() {
         let is_of_program = text.trim_end().contains('\n') || ["args", "command"].contains(&key.as_str());
-        if pieces(&text).is_none() || is_of_program || stage.secrets.contains_key(&path) {
+        if is_of_program || stage.secrets.contains_key(&path) || stage.secrets.contains_key(&binding) {
+            continue;
+        }
+        if pieces(&text).is_none() {
+            warnings.extend(has_bare_variable(&text).then(|| {
+                format!("the value {path} has a $NAME without braces, and is deployed as that text: write ${{NAME}} to take it from CI")
+            }));
             continue;
         }
         let lower = path.to_lowercase();
@@ -167,9 +192,57 @@ pub fn propose_from_ci(stage: &mut Stage, values: &Value) -> Vec<String> {
             continue;
         }
         stage.set = without(&stage.set, &path);
-        stage.from_ci.values.insert(path, text);
+        stage.from_ci.values.insert(binding, text);
     }
     warnings
+}
+
+/// Returns whether `text` is a `$NAME`, or has one in capitals. Those of nginx and the parts of a password's hash are not.
+fn has_bare_variable(text: &str) -> bool {
+    text.split('$').skip(1).any(|rest| {
+        let name =
+            rest.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_').next().unwrap_or_default();
+        let is_in_capitals = name.len() > 1 && name == name.to_uppercase();
+        name.starts_with(|first: char| first.is_ascii_alphabetic()) && (is_in_capitals || text.len() == name.len() + 1)
+    })
+}
+
+/// Returns the values that `stage` takes from Secrets, by the paths that they have among its `values` now (D224).
+pub(super) fn secrets_among(stage: &Stage, values: &Value) -> Result<BTreeMap<String, SecretKey>, String> {
+    let place = |path: &str| {
+        with_positions(path, values).ok_or_else(|| {
+            format!("{path} needs a list among the values with exactly one entry of that `name`: correct that list, or the stage's `fromCi` or `secrets`")
+        })
+    };
+    let all = values.as_object().map(scalars).unwrap_or_default();
+    let bound = &stage.from_ci.values;
+    for (path, text) in bound {
+        let Some((list, _)) = path.split_once('[') else { continue };
+        let position = place(path)?;
+        let mut places = all.iter().filter(|it| it.text == *text && it.path.starts_with(&format!("{list}[")));
+        let is_unfilled = |it: &&Scalar| [&it.path, &it.binding].iter().all(|path| bound.get(*path) != Some(text));
+        if places.clone().all(|it| it.path != position)
+            && let Some(moved) = places.find(is_unfilled)
+        {
+            return Err(format!(
+                "`fromCi` fills {path}, but its variable now stands at {}, so another entry would get the secret: write {} \
+                 there, and run `konfidence secrets` again",
+                moved.path, moved.binding
+            ));
+        }
+    }
+    stage.secret_values().into_iter().map(|(path, source)| Ok((place(&path)?, source))).collect()
+}
+
+/// Returns a warning if a stage with `fromCi` has gained a `${NAME}` among its `values` that is none of its `secrets`.
+pub(super) fn unfilled(stage: &Stage, values: &Value, secrets: &BTreeMap<String, SecretKey>) -> Option<String> {
+    let mut proposed = Stage::default();
+    propose_from_ci(&mut proposed, Some(values).filter(|_| !stage.from_ci.values.is_empty())?);
+    let is_unfilled = |path: &&String| with_positions(path, values).is_some_and(|path| !secrets.contains_key(&path));
+    let paths: Vec<_> = proposed.from_ci.values.keys().filter(is_unfilled).collect();
+    let remedy = "add that to the stage's `fromCi.values`, unless your program fills it in";
+    (!paths.is_empty())
+        .then(|| format!("nothing fills in the variable of {}: {remedy}", first_of(paths, MAX_NAMED, ", ")))
 }
 
 /// Returns `values` without the one at `path`, and without the maps that this leaves empty.
@@ -185,6 +258,8 @@ fn without(values: &Map<String, Value>, path: &str) -> Map<String, Value> {
 /// Takes the values that change nothing in the rendered `stages` out of `fromCi`, because a push would refuse them.
 pub fn drop_idle_proposals(config: &mut Config, stages: &[RenderedStage]) {
     for ((_, entry), stage) in config.stages.iter_mut().zip(stages) {
-        entry.from_ci.values.retain(|path, _| !stage.idle_secrets.contains(path));
+        let idle: Vec<_> =
+            stage.idle_secrets.iter().filter_map(|path| stage.plan.chart.as_ref()?.secrets.get(path)).collect();
+        entry.from_ci.values.retain(|path, _| !idle.contains(&&FromCi::place_of(path)));
     }
 }

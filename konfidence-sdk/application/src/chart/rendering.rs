@@ -9,6 +9,7 @@ use konfidence_sdk_core::yaml;
 use serde_json::Value;
 
 use super::comparison::{BUILD, PLACEHOLDERS};
+use super::given::{secrets_among, unfilled};
 use super::lookup::Lookups;
 use super::probes::Probes;
 use super::varying::{mark_regenerated, mark_what_varies, narrow_to_what_differs};
@@ -45,9 +46,10 @@ impl Rendering {
     pub fn new(config: &Config, name: &str, package: &Package, given: &Value) -> Result<Self, ApplicationError> {
         let mut stage = RenderedStage::empty(config, name)?;
         let entry = config.stage(name)?;
-        let secrets = &entry.secret_values();
         let release = config.release_of(entry).unwrap_or_default();
         let (mut package, values) = without_nulls(package, &values::with_paths(package, entry, given)?)?;
+        let secrets = &secrets_among(entry, &values)?;
+        stage.warnings.extend(unfilled(entry, &values, secrets));
         package.take_read_files(&values);
         package.restore_version(&values);
         let archive = package.pack()?;

@@ -68,7 +68,7 @@ pub(super) fn with_paths(package: &Package, stage: &Stage, given: &Value) -> Res
     }
     merge(&mut values, stage.given.clone().into());
     // Flux may prefer a value of the release to one from a Secret, and a file has `${NAME}` there.
-    for path in stage.from_ci.values.keys() {
+    for path in stage.secret_values().keys() {
         unset(&mut values, &keys_of(path).iter().map(String::as_str).collect::<Vec<_>>());
     }
     Ok(values)

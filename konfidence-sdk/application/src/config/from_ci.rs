@@ -21,7 +21,7 @@ const MAX_KEY: usize = 253;
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct FromCi {
-    /// For a chart: values by their path, as in `db.password: ${DB_PASSWORD}`.
+    /// For a chart: values by their path, as in `db.password: ${DB_PASSWORD}` or `env[name=TOKEN].value: ${TOKEN}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub values: BTreeMap<String, String>,
     /// The keys of Secrets in the stage's namespace, by the name of the Secret.

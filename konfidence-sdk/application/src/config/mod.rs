@@ -89,6 +89,9 @@ pub struct Config {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub timeout: Option<GoDuration>,
+    /// Whether Flux undoes changes by hand within ten minutes. With `false`, they stay until the next release. Absent: `true`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drift_correction: Option<bool>,
     /// Images that are not pinned by digest, as `--image` names them.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "read_names")]
     pub unpinned: Vec<String>,

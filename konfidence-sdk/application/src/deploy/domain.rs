@@ -35,8 +35,11 @@ impl Domain for Applications {
         memory: &Memory,
     ) -> Result<Snapshot, StoreError> {
         let mut snapshot = load::load(read, &self.settings, key, memory).await?;
-        if let (Subject::Stage(view), None) = (&mut snapshot.0, &self.live) {
-            view.survey.access = Access::NotOffered;
+        if let Subject::Stage(view) = &mut snapshot.0 {
+            match &self.live {
+                Some(live) => view.runs_workloads = live.runs_workloads(),
+                None => view.survey.access = Access::NotOffered,
+            }
         }
         Ok(snapshot)
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::ConfigMap;
 use konfidence_sdk_core::internal::deployers::Settings;
 use konfidence_sdk_core::internal::deployers::workload::{self, WorkloadKind};
+use konfidence_sdk_core::internal::marks::incidents::is_rollback;
 use konfidence_sdk_core::internal::marks::{Abort, Marked};
 use konfidence_sdk_core::internal::retried::{JobAttempt, RetriedJob};
 use konfidence_sdk_core::internal::stages::{application_target, applied_from};
@@ -53,6 +54,7 @@ pub(super) struct Stored {
     pub(super) objects: Vec<(WorkloadKind, Workload)>,
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(super) struct View {
     pub(super) stage: Arc<DeliveredStage>,
     pub(super) project: String,
@@ -81,6 +83,10 @@ pub(super) struct View {
     pub(super) detached: Vec<String>,
     /// Whether the record is that of an earlier namespace with the same name.
     pub(super) is_record_outlived: bool,
+    /// Whether its Landscape is gone, as after the deletion of the project.
+    pub(super) is_orphaned: bool,
+    /// Whether the live objects can be asked for, and include workloads.
+    pub(super) runs_workloads: bool,
 }
 
 impl Stored {
@@ -107,6 +113,12 @@ impl View {
     /// Returns the id of the Stage's active vector.
     pub(super) fn active(&self) -> Option<&str> {
         Some(&self.stage.status.as_ref()?.active.as_ref()?.get().ok()?.vector_deployment)
+    }
+
+    /// Returns whether the Stage asks for its vector by a rollback.
+    pub(super) fn is_rollback(&self) -> bool {
+        let history = self.stage.status.as_ref().map_or(&[][..], |status| &status.vector_history);
+        is_rollback(&*self.stage, &self.stage.spec.vector, history)
     }
 
     /// Returns the abort of the vector that the Stage asks for. An active vector has none.
@@ -184,6 +196,8 @@ async fn subject(
         inspection: inspected.and_then(|it| memory.inspection_of(&record.name_of(it))).map(RetriedJob::attempt),
         survey: memory.survey.clone().unwrap_or_default(),
         is_record_outlived: is_newer && stored.objects.is_empty(),
+        is_orphaned: landscape.present().is_some() && !labels.contains_key(label::LANDSCAPE),
+        runs_workloads: false,
         detached: target.annotations().get(DETACHED).iter().flat_map(|it| it.split(' ')).map(str::to_owned).collect(),
         stage,
         project: labels.get(label::PROJECT).cloned().unwrap_or_default(),

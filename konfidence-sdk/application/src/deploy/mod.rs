@@ -17,7 +17,7 @@
 //!
 //! | modules | say |
 //! |---|---|
-//! | `domain` `explain` | how the kernel drives the domain; what a user is told |
+//! | `domain` `explain` `removal` | how the kernel drives the domain; what a user is told; what precedes an uninstall |
 //! | `decide` `affected` | what one pass does; which Stages a changed object affects |
 //! | `steps` | what the steps of a plan mean |
 //! | `load` | all that a decision reads |
@@ -39,6 +39,7 @@ mod memory;
 mod progress;
 mod read;
 mod record;
+mod removal;
 mod results;
 mod serving;
 mod steps;
@@ -52,6 +53,7 @@ use konfidence_sdk_core::store::Key;
 use konfidence_types::delivery::DeliveredStage;
 
 pub use self::live::{LiveError, LiveObjects, LiveRequest, LiveVerb};
+pub use self::removal::suspend_applications;
 pub use self::results::preview_target;
 pub use self::store::ApplicationStore;
 

@@ -38,6 +38,8 @@ pub(super) struct Expected<'a> {
     pub(super) left_out: &'a BTreeSet<String>,
     /// The workloads whose pods each Service should have, by its name.
     pub(super) backends: &'a BTreeMap<String, BTreeSet<String>>,
+    /// Whether the workloads without a Service have to be ready too.
+    pub(super) awaits_workers: bool,
 }
 
 #[derive(Debug)]
@@ -59,6 +61,9 @@ pub(super) fn vector_of(object: &Object) -> Option<&str> {
 pub(super) fn observe<'a>(live: &Live<'a>, expected: &Expected<'_>) -> Observation<'a> {
     let is_of_vector = |object: &Object| vector_of(object) == Some(expected.id) || (expected.has)(&object.title());
     let awaited = live.own.iter().filter(|object| is_of_vector(object) && !expected.left_out.contains(&object.title()));
+    let is_worker =
+        |object: &Object| object.is_workload() && !expected.backends.values().any(|all| all.contains(&object.title()));
+    let awaited = awaited.filter(|object| expected.awaits_workers || !is_worker(object));
     let readiness = Progress::worst(awaited.map(|object| readiness(object, live.pods)));
 
     let workloads: BTreeMap<_, _> = live.own.iter().map(|object| (object.title(), *object)).collect();
@@ -208,3 +213,6 @@ fn rollout(workload: &Object) -> Option<String> {
         Some(format!("has {new_and_ready} of {wanted} new pods ready"))
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -40,6 +40,7 @@ pub enum Action {
     Look,
     ChangeLiveObject,
     ForgetNamespace,
+    Hold,
 }
 
 /// A step that is no write to the store.
@@ -65,6 +66,7 @@ impl fmt::Display for Action {
             Self::SuspendPreparation => "suspend a Kustomization that has done its work",
             Self::DeleteSource => "delete a source that is no longer used",
             Self::DeleteCopy => "stop the pods of a vector that is no longer needed",
+            Self::Hold => "suspend or resume Flux's object of the application",
             Self::Inspect => "compare the vector with the objects that run",
             Self::Look => "read objects that run",
             Self::ChangeLiveObject => "change an object that runs",

@@ -41,6 +41,9 @@ pub struct StagePlan {
     /// Whether it was made from another vector and an image, so that an unchanged migration need not run again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_composed: bool,
+    /// Whether changes by hand stay until the next release.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_changes: bool,
 }
 
 /// A Helm release.

@@ -5,6 +5,8 @@ use std::fmt;
 
 use konfidence_sdk_core::internal::marks::Acceptance;
 use konfidence_sdk_core::naming::fnv;
+use konfidence_types::delivery::condition_type::CHANGED_BY_HAND;
+use konfidence_types::{Stage, condition};
 use serde::Serialize;
 
 use super::Rule;
@@ -31,6 +33,8 @@ pub enum Effect {
     MayFail,
     /// The change does not reach what runs yet.
     NoEffectYet,
+    /// A change by hand gives way to the files.
+    Undoes,
 }
 
 /// One thing that a release does.
@@ -76,6 +80,13 @@ impl Finding {
         }
     }
 
+    /// Returns the finding that a release undoes these `changes` in `stage`.
+    pub(crate) fn of_changes_by_hand(stage: &str, changes: &str) -> Self {
+        let text = format!("was changed by hand ({changes}), and the release restores each field that the files set");
+        let remedy = "put what should stay into the files";
+        Self::new(Effect::Undoes, &format!("Stage {stage}"), "", &text, remedy).by(Rule::ChangedByHand)
+    }
+
     pub(crate) fn by(self, rule: Rule) -> Self {
         Self { rule, ..self }
     }
@@ -105,6 +116,15 @@ impl Impact {
         findings.sort_by(|one, other| one.is_waived.cmp(&other.is_waived).then_with(|| one.cmp(other)));
         findings.dedup();
         Self { findings }
+    }
+
+    /// Adds that the release undoes the changes by hand which `stage` reports (D285).
+    #[must_use]
+    pub fn with_changes_by_hand(mut self, stage: &Stage) -> Self {
+        let changed = stage.status.as_ref().and_then(|status| condition(&status.conditions, CHANGED_BY_HAND));
+        let name = stage.metadata.name.as_deref().unwrap_or_default();
+        self.findings.extend(changed.map(|changed| Finding::of_changes_by_hand(name, &changed.message)));
+        Self::from_findings(self.findings)
     }
 
     /// Returns whether the release is aborted before its first change.
@@ -170,6 +190,7 @@ impl fmt::Display for Effect {
             Self::Interrupts => "interrupts",
             Self::MayFail => "may fail",
             Self::NoEffectYet => "has no effect yet",
+            Self::Undoes => "undoes",
         })
     }
 }

@@ -127,6 +127,18 @@ pub(crate) fn pointer_of(path: &str) -> String {
     format!("/{}", escaped.replace(['.', '['], "/").replace(']', "").replace('\0', "."))
 }
 
+/// Returns such a path with the position in `values` of each entry that it names, as in `env[name=TOKEN].value`.
+///
+/// `None`: a list has no such entry, or several.
+pub(crate) fn with_positions(path: &str, values: &Value) -> Option<String> {
+    let Some((list, rest)) = path.split_once("[name=") else { return Some(path.into()) };
+    let (name, rest) = rest.split_once(']')?;
+    let mut found =
+        items(values.pointer(&pointer_of(list))?).iter().enumerate().filter(|(_, entry)| entry["name"] == name);
+    let (index, _) = found.next().filter(|_| found.next().is_none())?;
+    with_positions(&format!("{list}[{index}]{rest}"), values)
+}
+
 /// Adds to one set of managed fields those of another.
 pub(crate) fn unite(fields: &mut Value, others: &Value) {
     for (name, other) in others.as_object().into_iter().flatten() {

@@ -22,6 +22,7 @@ mod marks;
 mod network;
 mod owner;
 mod patch;
+pub(crate) mod placeholder;
 mod pods;
 mod privileges;
 mod status;

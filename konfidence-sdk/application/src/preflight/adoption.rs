@@ -47,10 +47,16 @@ impl Adoption {
     /// Compares an object of `stage` with the one of the same name that is `running`.
     pub fn compare_object(&mut self, stage: &RenderedStage, wanted: &Object, running: &Object) {
         let title = wanted.title();
-        if let Owner::Foreign(owner) = running.owner_in(&stage.plan)
-            && stage.is_shared()
-        {
-            return self.losses.push(format!("{title} belongs to {owner}, so give yours another name"));
+        if let Owner::Foreign(owner) = running.owner_in(&stage.plan) {
+            if stage.is_shared() {
+                return self.losses.push(format!("{title} belongs to {owner}, so give yours another name"));
+            }
+            // For a chart, the comparison with that release has the better remedy.
+            if running.helm_release().is_some() && !stage.is_chart() {
+                return self
+                    .losses
+                    .push(format!("{title} belongs to {owner}, so remove that mark if the object is yours now"));
+            }
         }
         self.runs_store |= wanted.is_store();
         if stage.is_autoscaled(wanted) {
@@ -168,17 +174,20 @@ pub(super) fn read_release(secret: &Secret) -> Option<Value> {
 /// Returns the paths of the installed values that `chart` would not have.
 fn lost_values(release: &Value, chart: &Chart, sources: &[Secret]) -> Vec<String> {
     // A list is compared as a whole, with the secret values in it.
-    let mut values = chart.values.clone();
+    let (mut values, config) = (chart.values.clone(), &release["config"]);
     for (path, source) in chart.secrets.iter().filter(|(path, _)| path.contains('[')) {
         if let Some(value) = values.pointer_mut(&pointer_of(path)) {
-            *value = entry_of(sources, &source.name, &source.key).into();
+            let was_generated = config.pointer(&pointer_of(path)).is_some_and(|installed| installed == "");
+            *value = if was_generated { "".into() } else { entry_of(sources, &source.name, &source.key).into() };
         }
     }
     let mut lost = Vec::new();
-    for (keys, installed) in leaves(&release["config"]).into_iter().filter(|(_, value)| !value.is_null()) {
+    for (keys, installed) in leaves(config).into_iter().filter(|(_, value)| !value.is_null()) {
         let path = path_of(&keys);
         let wanted = match chart.secrets.get(&path) {
-            Some(source) => entry_of(sources, &source.name, &source.key),
+            // An empty value has had the chart generate the one that the stage now names.
+            Some(_) if installed == "" => continue,
+            Some(source) => entry_of(sources, &source.name, &source.key).filter(|_| !is_off(installed)),
             None => value_at(&values, &keys).or(value_at(&release["chart"]["values"], &keys)).map(spelling),
         };
         // `--set` makes a number of what a file may have as text.
@@ -187,6 +196,11 @@ fn lost_values(release: &Value, chart: &Chart, sources: &[Secret]) -> Vec<String
         }
     }
     lost
+}
+
+/// Returns whether a template takes `value` for false, but its text for true.
+pub(super) fn is_off(value: &Value) -> bool {
+    *value == false || *value == 0
 }
 
 fn entry_of(secrets: &[Secret], name: &str, key: &str) -> Option<String> {

@@ -8,11 +8,11 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::internal::first_of;
 
-use super::adoption::read_release;
+use super::adoption::{is_off, read_release};
 use crate::config::{CI_VALUES, Config, FromCi, Piece, WATCHED_BY_FLUX, pieces};
 use crate::error::ApplicationError;
 use crate::object::Kind;
-use crate::object::json::{pointer_of, spelling};
+use crate::object::json::{pointer_of, spelling, with_positions};
 use crate::stage::RenderedStage;
 
 /// Maximum number of variables or values that a message names.
@@ -137,8 +137,16 @@ impl SecretContent {
         let mut contents = Contents::default();
         let mut lacking = Vec::new();
         for (path, place) in wanted {
-            let pointer = pointer_of(&path);
-            let value = release["config"].pointer(&pointer).or(release["chart"]["values"].pointer(&pointer));
+            let sources = [&release["config"], &release["chart"]["values"]];
+            let value =
+                sources.into_iter().find_map(|values| values.pointer(&pointer_of(&with_positions(&path, values)?)));
+            if value.is_some_and(is_off) {
+                return Err(format!(
+                    "the value {path} is a switch, and a Secret can only give text, which a chart takes for true: take it out of \
+                     the stage's `fromCi` or `secrets`, and give it in `set` or with `push --set`"
+                )
+                .into());
+            }
             let value = value.filter(|value| !value.is_null() && !value.is_object() && !value.is_array()).map(spelling);
             match value.filter(|value| !value.is_empty()) {
                 Some(value) => {
@@ -155,6 +163,13 @@ impl SecretContent {
             .into());
         }
         Ok((contents.into_list(), lacking))
+    }
+
+    /// Returns the keys of a chart's values that Helm's `--set` would read as booleans. From a Secret they are text.
+    #[doc(hidden)]
+    pub fn switches(&self) -> impl Iterator<Item = &String> {
+        let is_boolean = |value: &[u8]| value.eq_ignore_ascii_case(b"true") || value.eq_ignore_ascii_case(b"false");
+        self.entries.iter().filter(move |(_, value)| self.name == CI_VALUES && is_boolean(value)).map(|(key, _)| key)
     }
 
     /// Returns the namespace of the Secret.

@@ -43,6 +43,17 @@ pub(super) fn check_objects(stage: &RenderedStage) -> Result<(), String> {
     Ok(())
 }
 
+/// Warns of the hooks that Helm would run in a rollback. A way back runs none (D125).
+pub(super) fn warn_of_rollback_hooks(stage: &mut RenderedStage) {
+    let is_of_rollback = |object: &&Object| object.hook().is_some_and(|phases| phases.contains("-rollback"));
+    for hook in stage.objects.iter().filter(is_of_rollback).filter(|hook| hook.is(Kind::Job) || hook.is(Kind::Pod)) {
+        stage.warnings.push(format!(
+            "{} is a hook for rollbacks, and neither `konfidence rollback` nor an abort runs it: do its work by hand after those",
+            hook.title()
+        ));
+    }
+}
+
 /// Checks what only all stages together show. An overlay may rename an object, so one stage need not have every name.
 ///
 /// # Errors

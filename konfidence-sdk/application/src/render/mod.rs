@@ -82,6 +82,8 @@ pub(crate) fn complete(config: &Config, mut stage: RenderedStage) -> Result<Rend
     stage.plan.kept = kept.map(Object::title).collect();
     split::lay_out(&mut stage, &config.side_by_side)?;
     split::check_needed_early(&stage)?;
+    outside::refuse_unfilled(&stage)?;
+    checks::warn_of_rollback_hooks(&mut stage);
     Ok(stage)
 }
 

@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use crate::config::Config;
 use crate::object::json::remove;
+use crate::object::placeholder::has_placeholder;
 use crate::object::{GENERATED, Object};
 use crate::split::{needs_helm, without_marks};
 use crate::stage::RenderedStage;
@@ -45,6 +46,20 @@ pub(super) fn leave_to_admin(config: &Config, stage: &mut RenderedStage) -> Resu
         }
     }
     Ok(())
+}
+
+/// Refuses a value from a Secret in anything that setup.yaml gets, because only Flux fills those in (D224).
+pub(super) fn refuse_unfilled(stage: &RenderedStage) -> Result<(), String> {
+    let object = stage.for_admin.iter().find(|object| has_placeholder(object.json())).map(Object::title);
+    let namespace = stage.own_namespace.as_ref().filter(|own| !stage.is_shared() && has_placeholder(own));
+    let has_host = stage.hosts.iter().any(|host| has_placeholder(&host.as_str().into()));
+    match object.or(namespace.map(|_| "the Namespace".into())).or(has_host.then(|| "the host of the route".into())) {
+        Some(what) => Err(format!(
+            "{what} has a value of `fromCi` or `secrets`, and setup.yaml would apply it unfilled: write that value itself into \
+             the stage's values (`init --set`), or turn the object off and have an admin apply it"
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Returns a hash of what an admin has to apply for a stage, if there is anything. Labels change with each version, and do not count.

@@ -6,6 +6,7 @@
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::internal::marks::Abort;
+use konfidence_sdk_core::internal::marks::incidents::is_rollback_stuck;
 use konfidence_sdk_core::promotion::Phase;
 use konfidence_types::delivery::condition_type::RETURNED;
 use konfidence_types::delivery::{DeliveredStage, ReturnReason};
@@ -26,6 +27,7 @@ pub fn has_ended(latest: &str, stage: &DeliveredStage, newest: Option<&VectorPro
     let active = stage.status.as_ref().and_then(|status| status.active.as_ref()?.get().ok());
     let ready = stage.condition(condition_type::READY).filter(|it| it.observed_generation == stage.metadata.generation);
     let has_failed = Abort::of(stage, asked).is_some()
+        || is_rollback_stuck(stage, stage.conditions())
         || ready.is_some_and(|it| it.reason == StageReason::ActivationFailed.as_str());
     let is_returning = stage.condition(RETURNED).is_some_and(|it| it.reason == ReturnReason::Returning.as_str());
     let is_at_rest =

@@ -19,8 +19,8 @@ pub use self::neighbours::{
 pub use self::outside::left_behind;
 pub use self::pod_security::{fit_pod_security, keep_pod_security};
 pub use self::proposal::{
-    has_cluster_objects, propose_databases, propose_landscapes, propose_migrations, propose_namespaces,
-    propose_side_by_side,
+    doubtful_databases, has_cluster_objects, propose_databases, propose_landscapes, propose_migrations,
+    propose_namespaces, propose_side_by_side,
 };
 pub use self::summary::{other_policies, summary};
 pub use self::survey::survey;

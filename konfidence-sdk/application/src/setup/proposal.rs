@@ -54,10 +54,20 @@ pub fn propose_migrations(stages: &[RenderedStage]) -> Vec<String> {
     names
 }
 
-/// Returns the names of the workloads that seem to be databases, for a person to confirm (D161).
+/// Returns the names of the workloads that have a claim and the very image of a known database (D161).
 pub fn propose_databases(stages: &[RenderedStage]) -> Vec<String> {
-    let databases = stages.iter().flat_map(RenderedStage::installed).filter(|object| looks_like_database(object));
+    let databases = stages
+        .iter()
+        .flat_map(RenderedStage::installed)
+        .filter(|object| object.is_database() && object.pods.have_claim());
     databases.map(|workload| workload.name().to_owned()).collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// Returns the workloads that are not proposed, although the names of their images suggest a database.
+#[doc(hidden)]
+pub fn doubtful_databases(stages: &[RenderedStage]) -> BTreeSet<String> {
+    let all = stages.iter().flat_map(RenderedStage::installed);
+    all.filter(|object| looks_like_database(object) && !object.is_database()).map(Object::title).collect()
 }
 
 /// Returns whether a stage has objects outside of its namespace, or a chart with a folder `crds`.

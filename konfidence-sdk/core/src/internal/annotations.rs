@@ -7,7 +7,7 @@ const PREFIX: &str = "konfidence.cloud/";
 /// The names behind [`PREFIX`].
 const KNOWN: &str = "aborted accepted activated active-checks adoptable-by adopted allow-no-routes allowance \
     allowed-hosts application assemble assembly attempt attended automatic clearance cleared cluster \
-    config-generation corrections delete-when-lifted deployment-result drain-period failures fenced gated guarded \
+    config-generation corrections delete-when-lifted deployment-result drain-period drift-correction rerun failures fenced gated guarded \
     hosts ingress ingress-path ingress-port ingress-rewrite journal keep kept lifted-by mark mode outdated overrules \
     promoted-by promotions provenance reason recalled refresh released remove-from requested-by \
     require-source-active require-source-rollout requires-approval resume resume-with retries returned rollback \

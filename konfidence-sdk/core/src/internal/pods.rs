@@ -29,6 +29,18 @@ pub fn cause(status: &Value) -> Option<String> {
     )
 }
 
+/// Describes a container that has been restarted repeatedly and has last ended after `since`, although it may run now.
+pub fn crash_loop(status: &Value, since: jiff::Timestamp) -> Option<String> {
+    status["containerStatuses"].as_array()?.iter().find_map(|container| {
+        let ended = container["state"].get("terminated").unwrap_or(&container["lastState"]["terminated"]);
+        let ends = container["restartCount"].as_i64()? + i64::from(container["state"]["running"].is_null());
+        let is_recent = ended["finishedAt"].as_str()?.parse().is_ok_and(|time: jiff::Timestamp| since < time);
+        let name = container["name"].as_str().filter(|_| ends >= 2 && is_recent)?;
+        let reason = ended["reason"].as_str().unwrap_or("Error");
+        Some(format!("its container {name} keeps ending with the exit code {} ({reason})", ended["exitCode"]))
+    })
+}
+
 /// Returns what a pod that has no [`cause`] still waits for. That is normal for a while, so it only explains a timeout.
 pub fn delay(status: &Value) -> Option<String> {
     let unready = |field: &str| status[field].as_array().into_iter().flatten().filter(|it| it["ready"] != true);
@@ -59,6 +71,18 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn d287_a_container_that_runs_between_its_crashes_is_named() {
+        let says = |restarts: i32, ended: &str| {
+            let last = json!({"terminated": {"exitCode": 137, "reason": "OOMKilled", "finishedAt": ended}});
+            let container =
+                json!({"name": "it", "restartCount": restarts, "state": {"running": {}}, "lastState": last});
+            crash_loop(&json!({"containerStatuses": [container]}), "2026-09-01T06:00:00Z".parse().unwrap())
+        };
+        assert!(says(2, "2026-09-01T06:01:00Z").unwrap().ends_with("exit code 137 (OOMKilled)"));
+        assert_eq!([says(1, "2026-09-01T06:01:00Z"), says(9, "2026-09-01T05:59:00Z")], [None, None]);
+    }
 
     #[test]
     fn a_slow_pod_says_what_it_waits_for() {

@@ -73,12 +73,14 @@ pub enum Action {
     ShowState,
     /// Adds or removes the annotation `gated`, as the target gains or loses its policies (G4).
     Stamp,
+    /// Has the Stage try a failed hook once more, because its push has run again (D286).
+    Rerun,
 }
 
 impl Action {
     /// Returns whether the subject is the config, whose name a promotion may have too.
     pub(super) fn writes_config(self) -> bool {
-        matches!(self, Self::ReportReady | Self::ReserveSequence | Self::WriteConfigStatus)
+        matches!(self, Self::ReportReady | Self::ReserveSequence | Self::WriteConfigStatus | Self::Rerun)
     }
 
     /// Returns whether the step belongs to an execution or a retirement that the step before it began.

@@ -102,7 +102,7 @@ impl Rules<'_> {
         (self.is_copy(last.stage_generation, &last.vector) && self.draft.now() < end).then_some((&last.vector, end))
     }
 
-    fn is_copy(&self, generation: i64, vector: &str) -> bool {
+    pub(super) fn is_copy(&self, generation: i64, vector: &str) -> bool {
         step_of(&self.view.children(generation, vector)).is_some()
     }
 

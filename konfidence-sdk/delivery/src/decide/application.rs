@@ -7,7 +7,8 @@ use konfidence_types::ServingReason::{
     self, BackendNotReady, CheckFailing, InPlace, NeverActivated, ReturnFailed, SideBySide, Updating,
 };
 use konfidence_types::delivery::condition_type::{
-    IMPACT, IN_PLACE, REMARKS, RETURN_INCOMPLETE, SHARED_NAMESPACE, SIDE_BY_SIDE, VECTOR_DEPLOYED,
+    CHANGED_BY_HAND, HOOK_FAILED, IMPACT, IN_PLACE, REMARKS, RETURN_INCOMPLETE, SHARED_NAMESPACE, SIDE_BY_SIDE,
+    VECTOR_DEPLOYED,
 };
 use konfidence_types::delivery::{ActiveVector, ReturnReason};
 use konfidence_types::deployer::DeployerReason;
@@ -68,7 +69,14 @@ impl Rules<'_> {
         let current = self.current.as_ref().and_then(|current| current.deployment.own());
         let active = record.and_then(|it| self.view.children(it.stage_generation, &it.vector).deployment.own());
         // The impact of the active vector is past once another one is on its way.
-        for (type_, of_active) in [(IMPACT, None), (RETURN_INCOMPLETE, active), (REMARKS, active)] {
+        let repeated = [
+            (IMPACT, None),
+            (HOOK_FAILED, None),
+            (RETURN_INCOMPLETE, active),
+            (CHANGED_BY_HAND, active),
+            (REMARKS, active),
+        ];
+        for (type_, of_active) in repeated {
             let deployments = current.into_iter().chain(of_active).filter(|_| self.has_application());
             match deployments.filter_map(|deployment| reported(deployment, type_)).find(|it| it.status == "True") {
                 Some(finding) => _ = notes.set(type_, true, finding.reason.as_str(), &finding.message),

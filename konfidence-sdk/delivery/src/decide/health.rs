@@ -88,7 +88,8 @@ impl Rules<'_> {
             .map(|it| format!("the active vector {} is not ready: {}", self.name_of(&active.id), foreign(&it.message)));
         let downtime = self.outage.as_ref().map(|outage| outage.message.clone()).or(reported);
         if !self.has_application() {
-            return downtime;
+            let skipping = self.skipping_steps().map(|command| format!("; to skip the steps, run {command}"));
+            return downtime.map(|cause| cause + &skipping.unwrap_or_default());
         }
         downtime.or_else(|| self.failing_check(record)).map(|cause| format!("{cause}; {}", self.ways_out()))
     }
@@ -112,17 +113,23 @@ impl Rules<'_> {
         Some(format!("the active vector {} has begun to fail the check {check}: {cause}", record.vector))
     }
 
+    /// Returns the command that gives the candidate all traffic at once, if it has steps before it.
+    fn skipping_steps(&self) -> Option<String> {
+        (self.has_rollout() && self.abort().is_none())
+            .then(|| format!("`konfidence override stage/{} --gate steps -m REASON`", self.view.name()))
+    }
+
     /// Names what a user can do about an active vector that fails beside a candidate. Neither is safe for every cause, so
     /// nothing happens by itself.
     fn ways_out(&self) -> String {
         let stage = self.view.name();
         let awaits_approval = self.view.stage.value(&ALLOWANCE).is_some_and(|it| it.approval_since.is_some());
-        let go_on = if awaits_approval {
-            format!("go on with `konfidence continue stage/{stage}`")
-        } else if self.has_rollout() {
-            format!("go on at once with `konfidence override stage/{stage} --gate steps -m REASON`")
-        } else {
-            "let the rollout go on".into()
+        let go_on = match self.skipping_steps() {
+            Some(command) if awaits_approval => {
+                format!("go on with `konfidence continue stage/{stage}`, or skip all steps with {command}")
+            }
+            Some(command) => format!("go on at once with {command}"),
+            None => "let the rollout go on".into(),
         };
         format!(
             "if the new vector has changed their database, {go_on}; `konfidence abort stage/{stage}` stops the new vector \

@@ -2,7 +2,7 @@
 
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::internal::marks::{CLEARED, MARK, Marked};
-use konfidence_types::delivery::{ActiveVector, KeptVector};
+use konfidence_types::delivery::{ActiveVector, KeptVector, StageVersion};
 
 use super::{Checked, Rules};
 use crate::steps::{self, Action, Write, stamp};
@@ -25,6 +25,14 @@ impl<'a> Rules<'a> {
             |kept: &&ActiveVector| self.view.children(kept.stage_generation, &kept.vector).ready_deployment().is_some();
         let Some(kept) = self.wanted_back().filter(is_deployed) else { return Ok(None) };
         Ok((!self.view.settings.require_endpoints || self.exposed_outage(&kept.rules)?.is_none()).then_some(kept))
+    }
+
+    /// Returns whether `record` keeps `version` running. A copy needs no route for that, because its deployer moves the Services.
+    pub(super) fn is_kept(&self, record: &ActiveVector, version: &StageVersion) -> bool {
+        let spec = &version.spec;
+        let is_named = |kept: &KeptVector| kept.vector == spec.vector && kept.stage_generation == spec.stage_generation;
+        record.kept.as_ref().is_some_and(is_named)
+            && (self.view.kept.is_some() || self.is_copy(spec.stage_generation, &spec.vector))
     }
 
     /// Returns the vector that stays when the next one is committed.

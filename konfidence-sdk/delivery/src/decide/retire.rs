@@ -87,7 +87,7 @@ impl<'a> Rules<'a> {
                 Some(record) if generation <= view.counted(record.stage_generation) => {
                     let was_active = version.is(VECTOR_ACTIVATED);
                     let kept = match successors.last() {
-                        _ if view.kept.as_ref().is_some_and(|kept| kept.vector_deployment == id) => Kept::Previous,
+                        _ if self.is_kept(record, version) => Kept::Previous,
                         _ if is_down && was_active && successors.len() < KEPT_AS_FALLBACK => Kept::Fallback,
                         Some(successor) if generation > 0 => self.drain_since(successor),
                         _ => self.drain(record),

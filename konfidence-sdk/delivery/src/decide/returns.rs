@@ -13,7 +13,8 @@ use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::active_checks::{ACTIVE_CHECKS, ActiveChecks, CheckRequest};
-use konfidence_sdk_core::internal::marks::{CLEARED, MARK, Marked, ROLLED_BACK};
+use konfidence_sdk_core::internal::marks::incidents::is_rollback;
+use konfidence_sdk_core::internal::marks::{MARK, Marked};
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::cluster::CONNECTED;
 use konfidence_types::delivery::ReturnReason::{self, ReturnFailed, Returning, Verified};
@@ -52,13 +53,8 @@ impl Rules<'_> {
         let Some(current) = self.current.as_ref().filter(|current| !self.is_recorded(&current.id)) else {
             return false;
         };
-        let stage = &*self.view.stage;
-        // Only a Stage with policies records what kind of promotion has written its vector.
-        if let Some(cleared) = stage.value(&CLEARED).filter(|it| it.vector == current.vector && stage.has(&MARK)) {
-            return cleared.rollback;
-        }
-        let mut history = self.view.status().into_iter().flat_map(|status| &status.vector_history);
-        stage.has(&ROLLED_BACK) && history.any(|vector| vector == current.vector)
+        let history = self.view.status().map_or(&[][..], |status| &status.vector_history);
+        is_rollback(&*self.view.stage, current.vector, history)
     }
 
     /// Returns the state of the return, if there is one. During a commit, `record` is the new one.
@@ -75,7 +71,10 @@ impl Rules<'_> {
     fn state_of_rollback(&self, current: &Generation<'_>) -> Option<Return> {
         let vector = self.is_rolling_back().then_some(current.vector)?;
         let Some(abort) = self.abort() else {
-            return Some(Return::new(Returning, format!("the application is rolled back to {vector}")));
+            return Some(match current.verdict() {
+                Some((DeployerReason::ReturnFailed, cause)) => self.failed_return(self.record, vector, &foreign(cause)),
+                _ => Return::new(Returning, format!("the rollback to {vector} is under way")),
+            });
         };
         let remedy = format!(
             "push a corrected vector, or remove the cause and run `konfidence retry stage/{}`",

@@ -7,8 +7,8 @@ use konfidence_types::Conditions;
 use konfidence_types::cluster::{AgentNotes, Anchor, CONNECTED, ClusterReason, HELD, POD_FAILING};
 use konfidence_types::delivery::AnsweringReason::SeveralVectors;
 use konfidence_types::delivery::condition_type::{
-    ACTIVE_VECTOR_DOWN, ANSWERING, CHECKING, DEPLOYMENT_FAILING, GATEWAY_PENDING, IMPACT, REMARKS, RETURN_INCOMPLETE,
-    RETURNED, SIDE_BY_SIDE,
+    ACTIVE_VECTOR_DOWN, ANSWERING, CHANGED_BY_HAND, CHECKING, DEPLOYMENT_FAILING, GATEWAY_PENDING, HOOK_FAILED, IMPACT,
+    REMARKS, RETURN_INCOMPLETE, RETURNED, SIDE_BY_SIDE,
 };
 use konfidence_types::delivery::{DeliveredStage, DeliveredStageStatus};
 use konfidence_types::gateway::HttpRoute;
@@ -19,7 +19,7 @@ use super::{note_unknown, rollback};
 use crate::steps::STYLE;
 
 /// The conditions that describe the cluster, and that nothing brings up to date during a hold.
-const OUTDATED: [&str; 11] = [
+const OUTDATED: [&str; 13] = [
     ACTIVE_VECTOR_DOWN,
     ANSWERING,
     CHECKING,
@@ -28,6 +28,8 @@ const OUTDATED: [&str; 11] = [
     IMPACT,
     POD_FAILING,
     REMARKS,
+    CHANGED_BY_HAND,
+    HOOK_FAILED,
     RETURN_INCOMPLETE,
     RETURNED,
     SIDE_BY_SIDE,

@@ -1,11 +1,14 @@
 //! One vector on its way through the stages, until it fails or needs a person (D13, D109).
 
+use konfidence_sdk_core::internal::marks::Abort;
 use konfidence_types::cluster::ClusterReason::{
     self, ClusterChanged, HubDiffers, NamespaceNotAllowed, Removed, UnknownCluster, VersionSkew,
 };
 use konfidence_types::cluster::{CONNECTED, HELD, POD_FAILING};
 use konfidence_types::condition_type::{READY, STALLED};
-use konfidence_types::delivery::condition_type::{IMPACT, REMARKS, RETURN_INCOMPLETE, RETURNED, SIDE_BY_SIDE};
+use konfidence_types::delivery::condition_type::{
+    CHANGED_BY_HAND, HOOK_FAILED, IMPACT, REMARKS, RETURN_INCOMPLETE, RETURNED, SIDE_BY_SIDE,
+};
 use konfidence_types::delivery::{DeliveredStage, ReleaseStep, ReturnReason};
 use konfidence_types::pushes::PushedTemplate;
 use konfidence_types::{Conditions, StageReason};
@@ -85,7 +88,7 @@ impl<'a> Follower<'a> {
         let stage = self.pushes.store.get(&Key::<DeliveredStage>::new(rendered.landscape_namespace(), name)).await?;
         let Some(stage) = stage else { return Ok(Standing::Failed(format!("Stage {name} was deleted"))) };
         if let Some(failure) = &self.failure {
-            return Ok(way_back(&stage, self.vector, failure));
+            return Ok(way_back(&stage, self.vector, failure, is_first));
         }
         // A held Stage takes no vector, and reports on none that it is asked for.
         if let Some(held) = stage.condition(HELD).filter(|held| held.status == "True") {
@@ -100,6 +103,7 @@ impl<'a> Follower<'a> {
         self.retried.retain(|retried| retried != name || has_failed);
         // The findings that stop a vector are in the reason of its failure.
         let impact = current(IMPACT).filter(|impact| impact.reason != "Stopped");
+        self.notes.extend(current(CHANGED_BY_HAND).map(|changed| format!("changed by hand: {}", changed.message)));
         let notes = impact.into_iter().chain(current(REMARKS));
         self.notes.extend(notes.map(|note| format!("{}: {}", note.type_.to_lowercase(), note.message)));
 
@@ -111,7 +115,7 @@ impl<'a> Follower<'a> {
             _ if self.retried.iter().any(|retried| retried == name) => Standing::Moves(String::new()),
             _ if has_failed => {
                 let failure = format!("{name}: {}{pod}{place}", with_project(&ready.message, self.pushes.project));
-                way_back(&stage, self.vector, self.failure.insert(failure))
+                way_back(&stage, self.vector, self.failure.insert(failure), is_first)
             }
             _ if stage.is(STALLED) => Standing::Failed(format!("{name}: {}{place}", ready.message)),
             _ if ready.reason.parse().is_ok_and(|it| LASTING.contains(&it)) => {
@@ -253,11 +257,14 @@ fn successor<'a>(chain: &'a Chain, stage: &StageOverview, vector: &str, is_first
 }
 
 /// Has `vector` move while the application returns after its `failure`, and then fail with how the return has ended.
-fn way_back(stage: &DeliveredStage, vector: &str, failure: &str) -> Standing {
+fn way_back(stage: &DeliveredStage, vector: &str, failure: &str, is_first: bool) -> Standing {
     if stage.spec.vector != vector {
         return Standing::Failed(format!("{failure}; the stage has gone on to {}", stage.spec.vector));
     }
-    let Some(returned) = stage.condition(RETURNED) else { return Standing::Failed(failure.into()) };
+    let runs_again =
+        is_first && stage.is(HOOK_FAILED) && Abort::of(stage, vector).is_some_and(|abort| abort.by.is_empty());
+    let again = if runs_again { "; running this job again tries it once more, and needs no `retry`" } else { "" };
+    let Some(returned) = stage.condition(RETURNED) else { return Standing::Failed(format!("{failure}{again}")) };
     let end = match (returned.reason.parse(), stage.condition(RETURN_INCOMPLETE)) {
         (Ok(ReturnReason::Returning), _) => {
             return Standing::Moves(format!("the release has failed: {}", returned.message));
@@ -266,5 +273,5 @@ fn way_back(stage: &DeliveredStage, vector: &str, failure: &str) -> Standing {
         (_, Some(incomplete)) => format!("the return is incomplete: {}", incomplete.message),
         (_, None) => returned.message.clone(),
     };
-    Standing::Failed(format!("{failure}; {end}"))
+    Standing::Failed(format!("{failure}; {end}{again}"))
 }

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::{Pushes, PushesError};
 use crate::application::config::is_template_of_pushes;
-use crate::application::services::Origins;
+use crate::application::services::{Origins, hotfix_version};
 use crate::policy::{self, StageName};
 use crate::promotion::{Phase, split_vector};
 use crate::store::{Key, Query, StoreError};
@@ -66,6 +66,8 @@ impl Pushes<'_> {
     }
 
     /// Returns the promotion of the hotfix of `origin` into the stage `name`, which `by` creates unless one is under way.
+    ///
+    /// It does not check that the stage can keep a hotfix, as [`Operations::hotfix`](crate::project::operations::Operations::hotfix) does.
     pub async fn promote_hotfix(
         &self,
         name: &str,
@@ -87,7 +89,7 @@ impl Pushes<'_> {
         Ok(all)
     }
 
-    /// Checks that the promotion `name` may be approved with this `comment`. Call it before the approval.
+    /// Checks that the promotion `name` may be approved with this `comment`. It approves nothing.
     ///
     /// # Errors
     /// [`PushesError::Refused`] if its vector lacks a hotfix that the comment does not name, or is a hotfix of what the stage no
@@ -102,11 +104,15 @@ impl Pushes<'_> {
             return Ok(());
         }
         let target = StageName::target_of(&promotion);
+        let origins = self.all_origins().await?;
+        let has_had_hotfix = origins.iter().any(|origin| origin.vector.ends_with(&hotfix_version("", &target.name)));
         let stage = match self.policies.stage(&target).await {
-            Err(policy::Refusal::Rule { .. } | policy::Refusal::Store(StoreError::Forbidden { .. })) => return Ok(()),
+            Err(policy::Refusal::Rule { .. }) => return Ok(()),
+            // An approver may be bound in the project's namespace alone.
+            Err(policy::Refusal::Store(StoreError::Forbidden { .. })) if !has_had_hotfix => return Ok(()),
             stage => stage?,
         };
-        let origins = Origins::new(self.all_origins().await.unwrap_or_default());
+        let origins = Origins::new(origins);
         let stage_name = &target.name;
         if let Some(base) = origins.outdated_base(&stage, vector) {
             return Err(PushesError::Refused(format!(
@@ -115,7 +121,7 @@ impl Pushes<'_> {
             )));
         }
         let live = match self.live_promotions(&target).await {
-            Err(StoreError::Forbidden { .. }) => Vec::new(),
+            Err(StoreError::Forbidden { .. }) if !has_had_hotfix => Vec::new(),
             live => live?,
         };
         let earlier = live.iter().filter(|other| other.spec.sequence < promotion.spec.sequence);

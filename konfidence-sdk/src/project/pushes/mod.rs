@@ -1,6 +1,7 @@
 //! What a push does in its project: it takes its turn, publishes its vector, and follows that through the stages.
 //!
-//! Each operation makes one look or one conditional write. The caller waits between them, and prints.
+//! Each operation makes one look or one conditional write, and leaves out the guards that belong before it.
+//! [`Operations`](super::operations::Operations) has the whole course of a push and of a hotfix.
 
 mod following;
 mod hotfixes;
@@ -8,6 +9,9 @@ mod publishing;
 mod secrets;
 mod wording;
 
+use std::sync::Arc;
+
+use konfidence_sdk_core::internal::marks::incidents::is_rollback_stuck;
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::DeliveredStage;
 use konfidence_types::policy::StagePolicy;
@@ -19,9 +23,9 @@ pub use self::publishing::{Publication, Snapshot};
 pub use self::secrets::SecretChange;
 #[doc(hidden)]
 pub use self::wording::Wording;
-use crate::application::RenderedStage;
 use crate::application::services::Origins;
 use crate::application::setup::TEMPLATE;
+use crate::application::{ApplicationError, PushError, RenderedStage};
 use crate::kernel::{Reconciler, domain_store};
 use crate::policy::{self, Policies, StageName};
 use crate::promotion::{self, Promotions, requires_approval};
@@ -33,12 +37,13 @@ domain_store! {
 }
 
 /// The pushes to one project.
+#[derive(Clone)]
 pub struct Pushes<'a> {
-    store: &'a dyn PushStore,
-    promotions: Reconciler<Promotions>,
-    policies: Reconciler<Policies>,
-    project: &'a str,
-    template: String,
+    pub(super) store: &'a dyn PushStore,
+    pub(super) promotions: Arc<Reconciler<Promotions>>,
+    pub(super) policies: Arc<Reconciler<Policies>>,
+    pub(super) project: &'a str,
+    pub(super) template: String,
 }
 
 /// Why an operation of a push was not done.
@@ -63,6 +68,33 @@ pub enum PushesError {
     /// An operation of promotions was refused.
     #[error(transparent)]
     Promotion(#[from] promotion::Refusal),
+    /// The request is wrong. The text has the remedy.
+    #[error("{0}")]
+    Invalid(String),
+    /// An image does not exist.
+    #[error("{0}")]
+    NotFound(String),
+    /// The turn of the push has not come in time.
+    #[error("{0}")]
+    TimedOut(String),
+    /// The files make no vector.
+    #[error(transparent)]
+    Application(ApplicationError),
+    /// A vector or an image was not read or stored.
+    #[error(transparent)]
+    Registry(PushError),
+    /// An error of the program that runs the push.
+    #[error(transparent)]
+    Host(Box<dyn std::error::Error + Send + Sync>),
+    /// Another error, between the words that say what it means for the push.
+    #[error("{0}{1}{2}")]
+    Within(String, Box<Self>, String),
+}
+
+impl PushesError {
+    pub(super) fn within(self, before: impl Into<String>, after: impl Into<String>) -> Self {
+        Self::Within(before.into(), self.into(), after.into())
+    }
 }
 
 /// Something that a vector brings to a stage again, although that has rolled back from it (D157).
@@ -87,7 +119,7 @@ impl<'a> Pushes<'a> {
         policies: Reconciler<Policies>,
         project: &'a str,
     ) -> Self {
-        Self { store, promotions, policies, project, template: TEMPLATE.into() }
+        Self { store, promotions: promotions.into(), policies: policies.into(), project, template: TEMPLATE.into() }
     }
 
     /// Returns those that publish to the template `name`, as for a stage that takes its own pushes.
@@ -97,11 +129,11 @@ impl<'a> Pushes<'a> {
     }
 
     /// `konfidence init` names each Landscape as its Stage.
-    fn stage_name(&self, name: &str) -> StageName {
+    pub(super) fn stage_name(&self, name: &str) -> StageName {
         StageName::new(self.project, name, name)
     }
 
-    async fn flows(&self) -> Result<Vec<std::sync::Arc<VectorPromotionConfig>>, StoreError> {
+    async fn flows(&self) -> Result<Vec<Arc<VectorPromotionConfig>>, StoreError> {
         Ok(self.store.list(&Query::<VectorPromotionConfig>::within(self.project)).await?.items)
     }
 
@@ -116,8 +148,10 @@ impl<'a> Pushes<'a> {
         let ready = stored.condition(READY).filter(|it| it.observed_generation == stored.metadata.generation);
         let reason = ready.and_then(|ready| ready.reason.parse().ok());
         let other = &stored.spec.vector;
-        let has_ended =
-            other.is_empty() || active_vector(&stored) == other || reason == Some(StageReason::ActivationFailed);
+        let has_ended = other.is_empty()
+            || active_vector(&stored) == other
+            || reason == Some(StageReason::ActivationFailed)
+            || is_rollback_stuck(&*stored, stored.conditions());
         Ok((!has_ended && other != vector).then(|| (other.clone(), reason == Some(StageReason::Activating))))
     }
 

@@ -11,7 +11,8 @@ use crate::kernel::Fact;
 use crate::promotion::split_vector;
 
 /// The commands that messages name, and that take the project with `-n`.
-const OF_A_PROJECT: [&str; 8] = ["abort", "continue", "detach", "explain", "override", "retry", "rollback", "status"];
+const OF_A_PROJECT: [&str; 10] =
+    ["abort", "continue", "detach", "explain", "override", "resume", "retry", "rollback", "status", "suspend"];
 /// Maximum number of characters that are shown of a commit's subject.
 const MAX_SUBJECT: usize = 50;
 /// Number of hexadecimal digits from which a version is taken for a hash.

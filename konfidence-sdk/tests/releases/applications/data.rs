@@ -280,7 +280,7 @@ fn d94_a_return_that_fails_or_is_suspended_says_so_and_names_what_runs() {
     assert_has(&reported(&landscape), "resume kustomization konfidence");
     landscape.world.roll_back();
     landscape.wait(1);
-    assert_has(&landscape.ready(), "aborted: the update has failed: Kustomization konfidence is suspended");
+    assert_has(&landscape.ready(), "ReturnFailed: Kustomization konfidence is suspended");
     landscape.failing = "";
     landscape.world.write::<Kustomization>("konfidence", yaml("spec: {suspend: false}"));
     landscape.wait(60);

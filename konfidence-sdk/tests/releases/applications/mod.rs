@@ -166,14 +166,13 @@ fn d25_d35_a_chart_keeps_its_release_and_returns_without_hooks() {
 fn d30_d32_a_deleted_stage_leaves_its_application() {
     let mut landscape = Landscape::new();
     landscape.push(1, &chart(1, "shop"));
-    let release = landscape.world.get::<HelmRelease>("konfidence");
+    let mut release = landscape.world.get::<HelmRelease>("konfidence");
     assert!(release["metadata"]["ownerReferences"].is_null());
     landscape.world.delete::<Stage>("prod");
     assert_eq!(landscape.wait(HOUR), NOTHING);
-    assert_eq!(
-        (landscape.world.get::<HelmRelease>("konfidence"), landscape.world.all::<OciRepository>().len()),
-        (release, 1)
-    );
+    release["spec"]["suspend"] = true.into();
+    assert_eq!(landscape.world.get::<HelmRelease>("konfidence")["spec"], release["spec"]);
+    assert_eq!(landscape.world.all::<OciRepository>().len(), 1);
 }
 
 #[test]

@@ -1,15 +1,16 @@
 //! The transitions of an attempt, which `record/attempt.rs` lists (D23 to D35).
 
 use konfidence_sdk_core::clock::after;
+use konfidence_sdk_core::internal::deployers::Verdict;
 use konfidence_sdk_core::internal::deployers::source::RETRIES;
 use konfidence_sdk_core::internal::retried::JobAttempt;
-use konfidence_types::deployer::DeployerReason::{Deploying, InvalidVector, VectorUnreadable};
+use konfidence_types::deployer::DeployerReason::{Deploying, InvalidVector, ReturnFailed, VectorUnreadable};
 
 use super::pass::{GRACE, Pass};
 use super::{copies, gates, impact, install, migrations, namespaces, selectors, waits};
 use crate::deploy::progress::Progress;
 use crate::deploy::read::ReadApplication;
-use crate::deploy::record::{Attempt, Phase, Release, Way};
+use crate::deploy::record::{Ahead, Attempt, Phase, Release, Way};
 use crate::deploy::steps::{Action, Effect, Step};
 
 /// The report both while we read a vector and while Flux does. A restart forgets our read, and must not undo a report.
@@ -23,7 +24,7 @@ pub(super) fn follow_stage(pass: &mut Pass<'_>) {
     }
     let Some(active) = pass.view.active().filter(|id| pass.next.active.as_deref() != Some(id)) else { return };
     let has_run = pass.next.attempt.take_if(|it| it.id == active && it.phase == Phase::Done).is_some();
-    pass.next.active = has_run.then(|| active.to_owned());
+    pass.next.activate(has_run.then(|| active.to_owned()));
 }
 
 /// Returns whether the vector that the Stage asks for is installed, or is about to be.
@@ -40,9 +41,12 @@ fn wanted_vector(pass: &Pass<'_>) -> Option<String> {
     pass.view.current().filter(|id| pass.view.abort().is_none() && pass.next.active.as_ref() != Some(id))
 }
 
-/// Reads the vector, and begins its attempt. Returns whether its update may follow at once.
-fn begin(pass: &mut Pass<'_>, id: String) -> bool {
+/// Returns the release of the vector that the Stage asks for, and has it read unless the record has it for a rollback (D281).
+fn read(pass: &mut Pass<'_>) -> Result<Release, Verdict> {
     let view = pass.view;
+    if let Some(known) = pass.next.whole_release(&view.stage.spec.vector).filter(|_| view.is_rollback()) {
+        return Ok(known.clone());
+    }
     let due = view.reading.as_ref().map_or(Some(pass.now), |reading| reading.retry_at(RETRIES, pass.now));
     if due.is_some_and(|due| pass.has_come(due)) {
         let stage = pass.draft.facts.key.clone();
@@ -50,12 +54,30 @@ fn begin(pass: &mut Pass<'_>, id: String) -> bool {
         let read = ReadApplication { vector: view.stage.spec.vector.clone(), stage, project, namespace };
         pass.draft.plan.push(Step::effect(Action::ReadVector, Effect::Read(read)));
     }
-    let found = match view.reading.as_ref().and_then(JobAttempt::latest) {
+    match view.reading.as_ref().and_then(JobAttempt::latest) {
         None => Err((Deploying, FETCHING.into())),
+        Some(Err(why)) if view.is_rollback() => Err((ReturnFailed, without_registry(pass, why))),
         Some(Err(why)) => Err((VectorUnreadable, why.clone())),
         Some(Ok(found)) => (**found).clone().and_then(|it| fitting(pass, it)).map_err(|why| (InvalidVector, why)),
+    }
+}
+
+/// Says how to go back while a rollback cannot get its vector. The remedy is first, because a long message is cut.
+fn without_registry(pass: &Pass<'_>, why: &str) -> String {
+    let stage = pass.draft.facts.key.name();
+    let way = match pass.next.installed_release().and_then(Release::copy) {
+        Some(_) => "set image deployment/NAME CONTAINER=IMAGE",
+        None => "rollout undo deployment/NAME --to-revision NUMBER",
     };
-    match found.and_then(|release| namespaces::admit(pass, &release).map(|()| release)) {
+    format!(
+        "it goes on when the registry has its vector; until then, run `konfidence suspend stage/{stage}` and `kubectl -n {} {way}`: {why}",
+        pass.namespace()
+    )
+}
+
+/// Begins the attempt of a vector once that is read. Returns whether its update may follow at once.
+fn begin(pass: &mut Pass<'_>, id: String) -> bool {
+    match read(pass).and_then(|release| namespaces::admit(pass, &release).map(|()| release)) {
         Ok(release) => {
             pass.next.stage = pass.draft.facts.key.name().into();
             pass.next.attempts += 1;
@@ -108,8 +130,22 @@ fn follow(pass: &mut Pass<'_>, attempt: &Attempt, is_wanted: bool) -> bool {
     }
     match progress {
         Progress::Ready => leave(pass, attempt, &release),
+        Progress::Failed(why) | Progress::Retrying(why) if pass.view.is_rollback() && !attempt.has_begun() => {
+            pass.holdup = Some((ReturnFailed, without_registry(pass, &why)));
+        }
+        // An abort would install the vector again that a person has just taken back (D280).
+        Progress::Failed(why) if pass.view.is_rollback() && attempt.has_installed() => {
+            // Delivery would take the users from a copy that is reported as failed.
+            if release.copy().is_none() {
+                pass.holdup =
+                    Some((ReturnFailed, format!("{why}; the rollback stays, and ends once that is resolved")));
+            }
+            return true;
+        }
         // An active vector cannot be aborted. Its attempt only rebuilds a record that was lost.
         Progress::Failed(why) if pass.view.active() != Some(&attempt.id) => {
+            let is_job = matches!(attempt.phase, Phase::Migration(_) | Phase::AfterUpdate(_));
+            pass.next.failed_hook = (is_job || waits::failed_hook(pass, attempt).is_some()).then(|| attempt.id.clone());
             pass.failure = Some(waits::describe_failure(pass, attempt, &release, &why));
         }
         Progress::Retrying(_) if !attempt.has_begun() => return false,
@@ -211,29 +247,14 @@ fn hand_over(pass: &mut Pass<'_>, attempt: &Attempt, release: &Release) -> bool 
 /// Returns the phase that follows the present one of `attempt` (D23, D55 to D58).
 fn phase_after(pass: &Pass<'_>, attempt: &Attempt, release: &Release) -> Option<Phase> {
     let is_in_place = attempt.course.is_in_place;
-    let migration = migrations::next(pass, release, is_in_place);
-    let is_new_copy = !is_in_place && pass.view.active() != Some(&attempt.id);
-    // A way back runs no Job after its update (D125).
-    let later_job = |index| {
-        let is_due = index < release.plan.after_update.len() && pass.way_of(release) != Way::Again;
-        if is_due { Phase::AfterUpdate(index) } else { Phase::Done }
-    };
-    Some(match &attempt.phase {
-        Phase::Inspected(early) if migration.is_some() || is_new_copy => Phase::Stores(early.clone()),
-        Phase::Stores(_) | Phase::Migration(_) if let Some(index) = migration => Phase::Migration(index),
-        Phase::Inspected(_) | Phase::Stores(_) | Phase::Migration(_) if is_in_place => Phase::Handover,
-        Phase::Update if release.copy().is_none() => later_job(0),
-        Phase::Inspected(_) | Phase::Stores(_) | Phase::Migration(_) | Phase::Update => Phase::Prepare,
-        Phase::Prepare => Phase::Start,
-        Phase::Start => Phase::Verify,
-        Phase::Verify if selectors::has_pods_in_place_of(&pass.next, release) => Phase::Switch,
-        Phase::Switch => Phase::Drain,
-        Phase::Verify | Phase::Drain if is_in_place => Phase::Settle,
-        Phase::Verify | Phase::Drain => Phase::HandoverToSettle,
-        Phase::Settle => later_job(0),
-        Phase::AfterUpdate(index) => later_job(index + 1),
-        // `admit` and `hand_over` end the first three.
-        Phase::Fetch | Phase::Handover | Phase::HandoverToSettle | Phase::Done => return None,
+    attempt.phase.next(&Ahead {
+        is_in_place,
+        has_copy: release.copy().is_some(),
+        is_new_copy: !is_in_place && pass.view.active() != Some(&attempt.id),
+        leaves_place: selectors::has_pods_in_place_of(&pass.next, release),
+        migration: migrations::next(pass, release, is_in_place),
+        // A way back runs no Job after its update (D125).
+        later_jobs: if pass.way_of(release) == Way::Again { 0 } else { release.plan.after_update.len() },
     })
 }
 
@@ -248,6 +269,7 @@ fn goes_in_place(pass: &Pass<'_>, attempt: &Attempt, release: &Release) -> bool 
 }
 
 fn enter(pass: &mut Pass<'_>, attempt: &Attempt, phase: Phase, release: &Release) -> Attempt {
+    pass.next.failed_hook = None;
     let mut deadline = after(pass.now, release.plan.timeout.as_signed_duration());
     if !attempt.course.is_observed {
         deadline = after(deadline, GRACE);

@@ -8,8 +8,8 @@ use konfidence_types::deployer::DeployerEvent::ObjectsKept;
 
 use super::pass::Pass;
 use super::{observation, secrets, stores};
-use crate::deploy::flux::Slot;
-use crate::deploy::live::{Change, ObjectName, PODS, STATEFUL_SETS};
+use crate::deploy::flux::{AWAITS, Slot};
+use crate::deploy::live::{Change, JOBS, ObjectName, PODS, STATEFUL_SETS};
 use crate::deploy::record::{Attempt, IN_PLACE, Phase, Release, Return, Way};
 use crate::deploy::serving::vector_of;
 use crate::object::{Kind, Object, Owner, Property, STOPPED};
@@ -91,6 +91,7 @@ fn has_work(pass: &mut Pass<'_>, release: &Release) -> bool {
     for name in pass.next.cleanup.spared.clone() {
         is_busy |= unmark(pass, &name, release);
     }
+    is_busy |= remove_cancelled_hooks(pass, release);
     // Nobody is to be told to delete what a neighbour has taken over.
     let present = pass.live_objects(pass.next.cleanup.kept.clone()).into_iter();
     let present: Vec<_> = present.filter(|object| !object.is_foreign_to(&release.plan)).map(ObjectName::of).collect();
@@ -99,6 +100,17 @@ fn has_work(pass: &mut Pass<'_>, release: &Release) -> bool {
         pass.look_again();
     }
     is_busy
+}
+
+/// Deletes the hooks that an abort has made fail without a pod, which could block the team's own Helm later (D165).
+fn remove_cancelled_hooks(pass: &mut Pass<'_>, release: &Release) -> bool {
+    let jobs = if release.plan.chart.is_some() { pass.live(JOBS) } else { &[] };
+    let is_cancelled = |job: &&Object| {
+        job.annotation(AWAITS).is_some() && job.json()["spec"]["parallelism"] == 0 && job.holds("Failed")
+    };
+    let own =
+        jobs.iter().filter(is_cancelled).filter(|job| !job.may_be_neighbours(&release.plan) && !job.is_being_deleted());
+    own.filter(|job| pass.change(Change::delete(job), None).is_ok()).count() > 0
 }
 
 /// Removes what keeps the pods of the installed vector from starting, or undoes what a late apply of another one has done.

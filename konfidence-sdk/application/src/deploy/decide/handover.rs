@@ -2,7 +2,7 @@
 
 use super::pass::{Awaiting, GRANT, Pass};
 use super::{ownership, precautions, secrets, stores};
-use crate::deploy::live::{Change, DEPLOYMENTS, ObjectName, SERVICES};
+use crate::deploy::live::{Change, DEPLOYMENTS, JOBS, ObjectName, SERVICES};
 use crate::deploy::record::{Precautions, Release, Way};
 use crate::object::{Kind, Object, Owner, Property};
 
@@ -31,6 +31,7 @@ pub(super) fn prepare(pass: &mut Pass<'_>, release: &Release, way: Way) -> Resul
     pass.next.cleanup.is_pending = true;
     let steps = [
         secrets::save(pass),
+        if way.is_new() { remove_failed_hooks(pass, release) } else { Ok(()) },
         precautions::await_databases(pass, release, way),
         spare(pass, release, &precautions),
         prepare_apply(pass, release, way, &precautions),
@@ -41,6 +42,17 @@ pub(super) fn prepare(pass: &mut Pass<'_>, release: &Release, way: Way) -> Resul
         pass.look_again();
     }
     result.map(|()| precautions)
+}
+
+/// Deletes the failed Jobs of the hooks that `release` runs. Without `before-hook-creation`, Helm would fail on them again.
+pub(super) fn remove_failed_hooks(pass: &mut Pass<'_>, release: &Release) -> Awaiting {
+    let contents = &release.contents;
+    let hooks =
+        contents.passing.iter().filter(|name| name.type_() == JOBS && contents.other_hooks.contains(name.title()));
+    let mut failed = pass.live_objects(hooks.cloned());
+    failed.retain(|job| job.holds("Failed") && !job.is_being_deleted() && job.owner_in(&release.plan) == Owner::Ours);
+    let results: Vec<_> = failed.into_iter().map(|job| pass.try_change(Change::delete(job))).collect();
+    results.into_iter().collect()
 }
 
 /// Marks what `release` lacks or leaves out, and what serving pods or a neighbour still need, so that it is not deleted.

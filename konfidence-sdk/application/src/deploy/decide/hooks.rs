@@ -1,19 +1,24 @@
-//! The hooks of a chart that follow its update. Helm creates them with no pod, and they start when the pods are ready (D165).
+//! The hooks of a chart. Helm creates those that follow its update with no pod, and they start when the pods are ready (D165).
+//! One that has failed can be tried again (D286).
 
 use jiff::Timestamp;
+use konfidence_sdk_core::internal::marks::Marked;
+use konfidence_sdk_core::internal::marks::incidents::RERUN;
 use serde_json::Value;
 
-use super::observation;
 use super::pass::Pass;
+use super::{handover, observation};
 use crate::deploy::flux::{AWAITS, OWN_LIMITS, Role};
 use crate::deploy::live::{Change, JOBS};
 use crate::deploy::progress::Progress;
+use crate::deploy::record::Installed;
 use crate::deploy::serving::vector_of;
 use crate::object::Object;
 use crate::object::json::text;
 
 /// Starts such a hook when it is due, and cancels one whose vector has been given up, so that Helm ends at once.
 pub(super) fn tend(pass: &mut Pass<'_>) {
+    run_again_on_request(pass);
     let Some((installed, release)) = pass.next.installation().map(|(installed, it)| (installed.clone(), it.clone()))
     else {
         return;
@@ -37,6 +42,32 @@ pub(super) fn tend(pass: &mut Pass<'_>) {
             _ = pass.change(start(job, pass.now), None);
         }
     }
+}
+
+/// Returns what tells the attempt from all others in which a hook of the vector `id` has failed, if its last one has.
+pub(super) fn failed_attempt(pass: &Pass<'_>, id: &str) -> Option<String> {
+    let record = &pass.view.stored.record;
+    if record.failed_hook.as_deref() == Some(id) {
+        return Some(record.attempts.to_string());
+    }
+    // Flux has upgraded the active vector by itself, for a new secret value.
+    let installed = record.installed.as_ref().filter(|it| it.id == id && record.active.as_deref() == Some(id))?;
+    pass.view.slot(Role::Application)?.failed_hook()?;
+    Some(format!("{}.{}", installed.attempt, installed.repeats.unwrap_or(0) + 1))
+}
+
+/// Has Flux repeat such an upgrade. An aborted vector needs nothing here, because it gets a new attempt.
+fn run_again_on_request(pass: &mut Pass<'_>) {
+    let request = pass.view.stage.value(&RERUN);
+    let Some(release) = pass.next.installed_release().filter(|_| request != pass.next.rerun).cloned() else { return };
+    let active = pass.next.active.as_ref().filter(|_| pass.view.current() == pass.next.active);
+    if active.is_some_and(|id| failed_attempt(pass, id).is_some()) {
+        if handover::remove_failed_hooks(pass, &release).is_err() {
+            return pass.look_again();
+        }
+        pass.next.installed.iter_mut().for_each(Installed::repeat);
+    }
+    pass.next.rerun = request;
 }
 
 /// One that is cancelled has a deadline.

@@ -22,6 +22,8 @@ use crate::impact::{Direction, Effect, Finding, Impact};
 
 /// How long an inspection counts. A gate may hold a vector for days.
 const FRESH_FOR: SignedDuration = SignedDuration::from_mins(1);
+/// How long a rollback waits for a registry that does not answer.
+const PATIENCE_OF_ROLLBACK: SignedDuration = SignedDuration::from_secs(10);
 /// Maximum number of findings in the reason of an abort, and in the condition `Impact`.
 const MAX_IN_REASON: usize = 3;
 const MAX_IN_CONDITION: usize = 20;
@@ -36,6 +38,10 @@ pub(super) fn inspect(
     is_needed: bool,
 ) -> Option<Arc<Inspection>> {
     let now = pass.now;
+    if is_needed && goes_without_registry(pass, attempt, release) {
+        let access = if pass.has_access() { Access::Granted } else { pass.view.survey.access };
+        return Some(Arc::new(Inspection::of_record(access, pass.next.installed_release(), release)));
+    }
     let due = match &pass.view.inspection {
         None => Some(now),
         Some(job) => match &job.result {
@@ -54,6 +60,14 @@ pub(super) fn inspect(
         pass.draft.plan.push(Step::effect(Action::Inspect, Work::Inspect(Box::new(request(pass, attempt, release)))));
     }
     None
+}
+
+/// Returns whether a rollback that the record knows has waited long enough for an inspection, which reads the registry (D281).
+fn goes_without_registry(pass: &mut Pass<'_>, attempt: &Attempt, release: &Release) -> bool {
+    let result = pass.view.inspection.as_ref().and_then(|job| job.latest());
+    pass.view.is_rollback()
+        && release.contents.is_complete
+        && result.map_or_else(|| pass.has_come(after(attempt.since, PATIENCE_OF_ROLLBACK)), Result::is_err)
 }
 
 fn request(pass: &Pass<'_>, attempt: &Attempt, release: &Release) -> Inspect {
@@ -91,6 +105,7 @@ pub(super) fn lets_pass(pass: &mut Pass<'_>, attempt: &Attempt, release: &Releas
         findings.extend(ownership::findings(pass, release, &inspection.contents));
     }
     findings.extend(undoing_of_detach(pass, release, inspection));
+    findings.extend(pass.next.drift.describe().map(|changes| Finding::of_changes_by_hand(&pass.next.stage, &changes)));
     // The stored vectors cannot show that a user has followed a remedy, so only the live objects refuse for good.
     let mut is_refused = inspection.access == Access::Granted && findings.iter().any(|it| it.effect == Effect::Refused);
     if matches!(inspection.access, Access::Denied | Access::NotOffered) {
@@ -171,7 +186,7 @@ pub(super) fn take_over(pass: &mut Pass<'_>, attempt: &Attempt, release: &Releas
     let course = Course {
         is_in_place: false,
         is_from_nothing: inspection.is_empty,
-        is_observed: inspection.access == Access::Granted && !inspection.is_simulated,
+        is_observed: inspection.access == Access::Granted && pass.view.runs_workloads,
         of_helm: inspection.of_helm.clone(),
     };
     pass.next.attempt = Some(Attempt { phase: Phase::Inspected(early), course, ..attempt.clone() });

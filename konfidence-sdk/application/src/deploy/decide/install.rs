@@ -4,7 +4,7 @@ use super::pass::Pass;
 use super::selectors::Change;
 use super::{cleanup, handover, observation, secrets};
 use crate::deploy::live::ObjectName;
-use crate::deploy::record::{Adjustments, Installed, Release, Supervision, Way};
+use crate::deploy::record::{Adjustments, Drift, Installed, Release, Supervision, Way};
 
 /// Has Flux give the part that exists once the vector `id`. With `is_split`, the objects of its copy are left out.
 ///
@@ -34,7 +34,10 @@ pub(super) fn install(
         backends: observation::backends(pass, release, way),
         adjustments: Change { view: pass.view, record: &pass.next, release, is_split, is_same: false }.next(),
         precautions,
+        is_rollback: way == Way::Again && pass.view.is_rollback(),
+        repeats: None,
     });
+    pass.next.drift = Drift::begin(pass.now);
     Ok(())
 }
 
@@ -55,10 +58,25 @@ pub(super) fn split(pass: &mut Pass<'_>, release: &Release) {
 /// Takes the next step towards the last adjustments. An update that runs is left alone, because it may have hooks.
 pub(super) fn adjust(pass: &mut Pass<'_>) {
     let Some((installed, change)) = Change::of_installed(pass.view, &pass.next) else { return };
+    // Between releases, an adjustment can wait, and would undo what a person has changed.
+    if pass.next.attempt.is_none() && pass.next.drift.is_kept && !pass.next.drift.changes.is_empty() {
+        return;
+    }
     let next = change.next();
     if (installed.is_ready() || matches!(installed.way, Way::Return | Way::Adjust)) && installed.adjustments != next {
         apply_again(pass, next);
     }
+}
+
+/// Applies the installed vector again as it is and without hooks, which undoes changes by hand.
+pub(super) fn restore(pass: &mut Pass<'_>) {
+    let Some(installed) = &mut pass.next.installed else { return };
+    installed.repeat();
+    let adjustments = installed.adjustments.clone();
+    // A field that the files do not set outlasts the apply, and has to be named again.
+    let Drift { since, values, shapes, .. } = std::mem::take(&mut pass.next.drift);
+    apply_again(pass, adjustments);
+    pass.next.drift = Drift { since, values, shapes, ..Drift::default() };
 }
 
 /// The team has asked for no upgrade, so this one generates no value anew.
@@ -68,4 +86,5 @@ fn apply_again(pass: &mut Pass<'_>, adjustments: Adjustments) {
         installed.precautions.left_out.extend(regenerated.into_iter().filter(|_| installed.ready_at.is_some()));
         installed.adjust(adjustments);
     }
+    pass.next.drift = Drift::begin(pass.now);
 }

@@ -14,6 +14,7 @@
 //! | 8 | `hooks::tend` | starts or cancels the hooks of Helm that are held back |
 //! | 9 | `cleanup::tend` | replaces stuck pods, and removes what the installed vector lacks |
 //! | 10 | `returns::judge` | ends the return, or notes its failure, and notes which vector may answer |
+//! | 11 | `drift::tend` | notes what people have changed, and whether Flux is to leave that |
 //!
 //! If the record has changed, the pass writes only that. Otherwise it aborts the vector, or writes the objects of Flux and the
 //! live ones. A report that a vector is not ready comes before the write that takes it away, and one that it is ready comes
@@ -24,7 +25,8 @@
 //! | modules | decide |
 //! |---|---|
 //! | `reports` | the conditions of each VectorDeployment |
-//! | `attempt` `returns` `remarks` | the transitions of a release and of a return; the conditions that only inform |
+//! | `attempt` `returns` `remarks` `leaving` | the transitions of a release and of a return; the conditions that only inform; what follows the end of a Stage |
+//! | `drift` | what becomes of changes by hand |
 //! | `waits` `impact` `install` `hooks` | what a phase waits for; whether findings stop it; what Flux is given; when hooks start |
 //! | `handover` `cleanup` `copies` | the changes of live objects before an installation, and after it; the life of a copy |
 //! | `precautions` `restarts` `migrations` `gates` | what stays as it runs; what restarts a copy; which Jobs run; what policies allow |
@@ -35,11 +37,13 @@
 mod attempt;
 mod cleanup;
 mod copies;
+mod drift;
 mod gates;
 mod handover;
 mod hooks;
 mod impact;
 mod install;
+mod leaving;
 mod migrations;
 mod namespaces;
 mod objects;
@@ -77,7 +81,7 @@ pub(super) fn decide(facts: &Facts<'_, Applications>) -> Plan<Applications> {
     let mut draft = Draft { facts, plan: Plan::default(), refusal: None };
     match &facts.snapshot.0 {
         Subject::Nothing => draft.plan.gone = true,
-        Subject::Left(stored) => objects::leave(&mut draft, stored),
+        Subject::Left(stored) => leaving::after_stage(&mut draft, stored),
         // A pass has failed between a look and this decision. The next one looks again.
         Subject::Stage(view) if view.survey.asked_at.is_some_and(|time| after(time, SURVEY_LASTS) < facts.now) => {
             draft.plan.wake_at(facts.now);
@@ -109,6 +113,7 @@ fn apply_rules(pass: &mut Pass<'_>) {
     hooks::tend(pass);
     cleanup::tend(pass);
     returns::judge(pass);
+    drift::tend(pass);
     remarks::tend(pass);
     pass.next.tidy();
 }
@@ -118,7 +123,9 @@ fn plan(pass: &mut Pass<'_>) {
     if let Some(hindrance) = &view.hindrance {
         pass.holdup = Some((InvalidLandscape, hindrance.clone()));
         let (withdrawals, _) = reports::due(pass);
-        return pass.draft.push([], withdrawals);
+        let suspension = leaving::suspension(&view.stored).filter(|_| view.is_orphaned);
+        let suspension = pass.draft.permitted(suspension);
+        return pass.draft.push([], suspension.into_iter().chain(withdrawals).collect());
     }
     // Its migrations have run on data that went with the namespace (D82).
     if let Some(map) = view.stored.map.as_ref().filter(|_| view.is_record_outlived) {

@@ -1,24 +1,20 @@
-//! The writes that make the objects of Flux what the stored record says (D32), and what follows a Stage's deletion (D30).
+//! The writes that make the objects of Flux what the stored record says (D32).
 
 use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::event::{Event, Severity};
-use konfidence_sdk_core::internal::deployers::STYLE;
 use konfidence_sdk_core::internal::deployers::Verdict;
 use konfidence_sdk_core::internal::deployers::spec;
 use konfidence_sdk_core::internal::deployers::workload::{self, WorkloadKind};
 use konfidence_sdk_core::kernel::Seen;
-use konfidence_sdk_core::store::{Key, ObjectRef, Version};
-use konfidence_types::Stage;
-use konfidence_types::delivery::{APPLICATION_TYPE, DeliveredStage, DeploymentTargetSpec};
-use konfidence_types::deployer::DeployerEvent::ApplicationLeftRunning;
+use konfidence_sdk_core::store::{Key, Version};
 use konfidence_types::deployer::DeployerReason::{FluxMissing, NameOccupied};
-use konfidence_types::deployer::{APPLICATION_OBJECT, Kustomization, OciRepository, Workload};
+use konfidence_types::deployer::{APPLICATION_OBJECT, Kustomization, OciRepository};
 
-use super::pass::{Draft, Pass};
-use crate::deploy::flux::{FluxObjects, Slot, is_ours, name_of};
+use super::pass::Pass;
+use crate::deploy::flux::{Hold, Role, Slot, is_ours, name_of};
 use crate::deploy::load::Stored;
-use crate::deploy::record::{Record, id_of_copy};
+use crate::deploy::progress::Progress;
+use crate::deploy::record::id_of_copy;
 use crate::deploy::steps::{self, Action, Step, Write};
 
 /// Interval at which an object is read again that no watch reports, because it lacks our label.
@@ -32,7 +28,24 @@ pub(super) fn writes(pass: &mut Pass<'_>) -> Vec<Step> {
         pass.holdup = Some(obstacle);
         return Vec::new();
     }
-    view.slots.iter().filter_map(write_slot).chain(put_away(&view.stored, &view.slots, true)).collect()
+    let hold = view.slot(Role::Application).and_then(|slot| write_hold(slot, view.stored.record.drift.is_held));
+    view.slots.iter().filter_map(write_slot).chain(hold).chain(put_away(&view.stored, &view.slots, true)).collect()
+}
+
+/// Returns the write that suspends the application once Flux has applied it, or that ends our suspension (D283).
+fn write_hold(slot: &Slot, is_wanted: bool) -> Option<Step> {
+    let stored = slot.current()?;
+    let kind = slot.wanted.kind;
+    let write = match Hold::of(stored) {
+        None if is_wanted && slot.progress() == Progress::Ready => {
+            workload::edit(kind, stored, |it| Hold::Changes.put_on(it))
+        }
+        // A user has resumed it. With the mark, their next suspension would pass for ours.
+        None if Hold::marked_on(stored).is_some() => workload::edit(kind, stored, Hold::lift),
+        Some(Hold::Changes) if !is_wanted => workload::edit(kind, stored, Hold::lift),
+        _ => return None,
+    };
+    Some(steps::write(Action::Hold, write))
 }
 
 /// Returns the write that makes an object as it is wanted. One that is being deleted is created again once it is gone.
@@ -65,7 +78,7 @@ fn obstacle(slot: &Slot) -> Option<Verdict> {
 
 /// Returns the writes for the objects that are not wanted. A preparation is suspended, because Flux would run a deleted Job
 /// again. The application's own object is never touched, and keeps its source.
-fn put_away(stored: &Stored, wanted: &[Slot], deletes_sources: bool) -> Vec<Step> {
+pub(super) fn put_away(stored: &Stored, wanted: &[Slot], deletes_sources: bool) -> Vec<Step> {
     let mut writes = Vec::new();
     for (kind, object) in &stored.objects {
         let name = name_of(object);
@@ -98,52 +111,4 @@ fn is_source_used(stored: &Stored, name: &str) -> bool {
         let runs_pods = name_of(object) == APPLICATION_OBJECT || id_of_copy(name_of(object)).is_some();
         runs_pods && ["chartRef", "sourceRef"].iter().any(|reference| object.spec[reference]["name"] == name)
     })
-}
-
-/// Plans for a Stage that is gone. Its record stays as long as its application does, for a Stage that takes that over.
-pub(super) fn leave(draft: &mut Draft<'_>, stored: &Stored) {
-    let key = draft.facts.key;
-    let application = stored.applications().next();
-    let mut writes = put_away(stored, &[], application.is_none());
-    match (application, &stored.map) {
-        (None, Some(map)) => {
-            writes.push(steps::write(Action::DeleteRecord, Write::delete(&stored.key, Version::of(&**map))));
-        }
-        (Some((kind, object)), _) if !stored.record.is_left && !stored.is_detaching() => {
-            let mut record = Record { is_left: true, ..stored.record.clone() };
-            writes.extend(restore_own_routes(&mut record, *kind, object, key.namespace()));
-            writes.push(steps::write_record(stored, &record).event(left_running(key)));
-        }
-        _ => {}
-    }
-    let writes = draft.permitted(writes);
-    draft.plan.gone = writes.is_empty() && draft.refusal.is_none();
-    draft.push([steps::confirm_stage(key, None), steps::confirm_record(stored)], writes);
-}
-
-/// Gives the application its own HTTPRoutes back, because the stage's route has gone with the Stage (D65).
-fn restore_own_routes(record: &mut Record, kind: WorkloadKind, object: &Workload, namespace: &str) -> Option<Step> {
-    let installed = record.installed.as_mut().filter(|installed| installed.adjustments.is_routed)?;
-    let mut adjustments = installed.adjustments.clone();
-    adjustments.is_routed = false;
-    installed.adjust(adjustments);
-    // The Stage's DeploymentTarget may be gone too, and Flux has to go on decrypting.
-    let mut target = DeploymentTargetSpec::local(APPLICATION_TYPE);
-    target.sops_secret = object.spec["decryption"]["secretRef"]["name"].as_str().map(str::to_owned);
-    let wanted = FluxObjects { record, namespace, target: &target }.application()?;
-    let slot = Slot { wanted, stored: Seen::Found(object.clone().into()) };
-    if slot.current().is_some() {
-        return None;
-    }
-    Some(steps::write(Action::Write(kind), workload::edit(kind, object, |object| slot.apply_to(object))))
-}
-
-/// Returns the warning that an application has outlived its Stage, with the command that hands it back (D30).
-fn left_running(key: &Key<DeliveredStage>) -> Event {
-    let command = format!("konfidence detach stage/{} -n {}", key.name(), key.namespace());
-    let note = format!(
-        "the Stage is gone, and its application keeps running; `{command}` hands it to plain Helm or kubectl, which can then remove it"
-    );
-    let stage = ObjectRef::named(&Key::<Stage>::new(key.namespace(), key.name()));
-    STYLE.event(stage, Severity::Warning, ApplicationLeftRunning.as_str(), note)
 }

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::internal::deployers::workload::WorkloadKind;
 
-use super::pass::{GRANT, Pass};
+use super::pass::{GRANT, PATIENCE, Pass};
 use crate::deploy::flux::{Role, Slot};
 use crate::deploy::live::{DEPLOYMENTS, JOBS, ObjectName, PODS, SERVICES};
 use crate::deploy::progress::Progress;
@@ -32,9 +33,12 @@ pub(super) fn of_installed<'a>(pass: &Pass<'a>) -> Option<Observation<'a>> {
     let has = |title: &str| release.contents.has(title) && !is_in_copy(title);
     let copy = release.copy().filter(|_| installed.adjustments.is_split).map(|copy| copy.id.as_str());
     let left_out = &installed.precautions.left_out;
+    // A worker may lack a broker for as long as the incident lasts, which must not hold a rollback up (D280).
+    let has_waited = pass.next.drift.since.is_some_and(|since| after(since, PATIENCE) <= pass.now);
+    let awaits_workers = !(installed.is_rollback && has_waited);
     Some(serving::observe(
         &live,
-        &Expected { id: &installed.id, copy, has: &has, left_out, backends: &installed.backends },
+        &Expected { id: &installed.id, copy, has: &has, left_out, backends: &installed.backends, awaits_workers },
     ))
 }
 
@@ -85,7 +89,11 @@ pub(super) fn after_apply(pass: &Pass<'_>) -> Progress {
 pub(super) fn outage(pass: &Pass<'_>) -> Option<String> {
     let installed = pass.next.installed.as_ref()?;
     if let Some(gone) = missing_backend(pass, installed) {
-        return Some(format!("{gone} does not exist; `{}` restores it at once", flux_command(pass, "reconcile")?));
+        let resume = pass.next.drift.is_kept.then(|| format!("konfidence resume stage/{}", pass.next.stage));
+        return Some(format!(
+            "{gone} does not exist; `{}` restores it at once",
+            resume.or(flux_command(pass, "reconcile"))?
+        ));
     }
     let down =
         pass.view.deployments_of(&installed.id).filter(|it| it.spec.replicas > 0 && it.status.ready_replicas == 0);
@@ -109,7 +117,8 @@ pub(super) fn update_at_rest(pass: &Pass<'_>) -> Option<String> {
     let names = mixed.filter_map(|it| Some(ObjectName::new(DEPLOYMENTS, it.metadata.name.as_ref()?)));
     let lag = |live: &Object| serving::readiness(live, pass.live(PODS)).text().map(str::to_owned);
     let lag = pass.live_objects(names).into_iter().find_map(lag)?;
-    Some(format!("old pods still run after a change without a release, such as a new secret: {lag}"))
+    let cause = if installed.is_rollback { "the rollback" } else { "a change without a release, such as a new secret" };
+    Some(format!("old pods still run after {cause}: {lag}"))
 }
 
 /// Returns a Deployment without which a Service that exists has no workload. A copy reports on its own Deployments.

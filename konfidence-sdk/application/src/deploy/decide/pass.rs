@@ -28,6 +28,8 @@ use crate::object::{Object, Owner};
 
 /// Minimum and maximum time between two looks at live objects that something waits for. No watch reports most of them.
 const PACE: (SignedDuration, SignedDuration) = (SignedDuration::from_millis(400), SignedDuration::from_secs(2));
+/// Time between two looks at a return or a rollback that has failed, and may succeed after all.
+pub(super) const PACE_AFTER_FAILURE: SignedDuration = SignedDuration::from_secs(15);
 /// Number of objects of one kind from which one list is cheaper than a request for each.
 const LISTED_FROM: usize = 5;
 /// How long pods that have lost their users go on running, unless the Stage names a time.
@@ -253,7 +255,11 @@ impl<'a> Pass<'a> {
         let of_return = self.next.returning.as_ref().and_then(Return::since);
         let since = of_return.max(self.next.attempt.as_ref().map(|attempt| attempt.since));
         let pause = since.map_or(PACE.1, |since| self.now.duration_since(since) / 10);
-        self.draft.plan.wake_at(after(self.now, pause.clamp(PACE.0, PACE.1)));
+        let is_overdue =
+            self.next.attempt.as_ref().and_then(|attempt| attempt.deadline).is_some_and(|it| it < self.now);
+        self.draft
+            .plan
+            .wake_at(after(self.now, if is_overdue { PACE_AFTER_FAILURE } else { pause.clamp(PACE.0, PACE.1) }));
     }
 
     /// Plans a write, which is made only by a decision that leaves the record as it is.

@@ -1,4 +1,4 @@
-//! The conditions of a VectorDeployment that only inform: `Impact`, `ReturnIncomplete` and `Remarks`.
+//! The conditions of a VectorDeployment that only inform: `Impact`, `ReturnIncomplete`, `ChangedByHand`, `HookFailed` and `Remarks`.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,10 @@ use jiff::SignedDuration;
 use konfidence_sdk_core::clock::after;
 use konfidence_sdk_core::internal::list;
 use konfidence_sdk_core::kernel::Notes;
-use konfidence_types::delivery::condition_type::{IMPACT, REMARKS, RETURN_INCOMPLETE};
+use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, HOOK_FAILED, IMPACT, REMARKS, RETURN_INCOMPLETE};
 
 use super::pass::{GRANT, Pass};
-use super::{migrations, observation};
+use super::{drift, hooks, migrations, observation};
 use crate::deploy::live::SECRETS;
 use crate::object::json::text;
 
@@ -35,7 +35,8 @@ pub(super) fn note(pass: &Pass<'_>, notes: &mut Notes, id: &str) {
     let installed = record.installed.as_ref().filter(|installed| installed.id == id);
     match installed.map(|installed| Vec::from_iter(&installed.precautions.held)).filter(|held| !held.is_empty()) {
         Some(held) => {
-            let remedy = "push files that name what it runs, or a new version with its earlier image";
+            let remedy = "push files that name what it runs, or a new version with its earlier image; if it is no database, \
+                          leave it out of `databases` in konfidence.yaml";
             let message = format!(
                 "{} stays at the later vector, because its image or its size has changed; {remedy}",
                 list(&held, " and ")
@@ -43,6 +44,19 @@ pub(super) fn note(pass: &Pass<'_>, notes: &mut Notes, id: &str) {
             notes.set(RETURN_INCOMPLETE, true, "DatabaseKept", message);
         }
         None => notes.remove(RETURN_INCOMPLETE),
+    }
+    match record.drift.describe().filter(|_| installed.is_some()) {
+        Some(changes) => {
+            _ = notes.set(CHANGED_BY_HAND, true, if record.drift.is_kept { "Kept" } else { "ToBeUndone" }, changes);
+        }
+        None => notes.remove(CHANGED_BY_HAND),
+    }
+    match hooks::failed_attempt(pass, id) {
+        Some(attempt) => {
+            let message = format!("a hook has failed in attempt {attempt}, and the same push tries it once more");
+            notes.set(HOOK_FAILED, true, HOOK_FAILED, message);
+        }
+        None => notes.remove(HOOK_FAILED),
     }
     let is_shown = pass.view.current().as_deref() == Some(id) || pass.view.active() == Some(id);
     match remarks(pass) {
@@ -55,6 +69,7 @@ fn remarks(pass: &Pass<'_>) -> Vec<String> {
     let record = &pass.view.stored.record;
     let mut remarks =
         Vec::from_iter(record.unfinished.as_ref().map(|it| migrations::describe_unfinished(pass, &it.job)));
+    remarks.extend(drift::remarks(pass));
     remarks.extend(observation::update_at_rest(pass));
     if record.lacks_grant {
         remarks.push(format!("the last release was judged by the stored vectors alone, because {GRANT}"));

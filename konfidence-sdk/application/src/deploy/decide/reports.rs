@@ -196,10 +196,20 @@ fn health(pass: &Pass<'_>, installed: &Installed) -> Verdict {
     let was_ready = installed.is_ready() && installed.ready_at == slot.and_then(Slot::stamp);
     match slot.map_or(Progress::Working("it is being installed again".into()), Slot::progress) {
         Progress::Ready | Progress::Working(_) if was_ready || installed.way == Way::Adjust => {
-            match observation::outage(pass).filter(|_| was_ready) {
+            // Delivery has to make a rollback active also while a worker is down.
+            let awaits_commit = installed.is_rollback && pass.view.active() != Some(&installed.id);
+            match observation::outage(pass).filter(|_| was_ready && !awaits_commit) {
                 Some(outage) => (Deploying, outage),
                 None => (VectorDeployed, "the application runs this vector".into()),
             }
+        }
+        Progress::Failed(_) if let Some(job) = slot.and_then(Slot::failed_hook) => {
+            let log = format!("kubectl -n {} logs job/{job}", pass.namespace());
+            let remedy = format!(
+                "see `{log}`, and then run the same push again or `konfidence retry stage/{}`",
+                pass.next.stage
+            );
+            (DeploymentStalled, format!("the hook {job} has failed, so the pods may lack a new secret value; {remedy}"))
         }
         Progress::Failed(why) => (DeploymentStalled, format!("{why}; remove the cause, or push another vector")),
         Progress::Working(why) | Progress::Retrying(why) => (Deploying, why),

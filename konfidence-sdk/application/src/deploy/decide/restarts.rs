@@ -24,8 +24,7 @@ pub(super) fn note_rotation(pass: &Pass<'_>, running: &mut RunningCopy) {
     let checksummed = running.release.contents.checksummed.clone();
     let slot = pass.view.slot(Role::Application).filter(|slot| slot.progress() == Progress::Ready);
     let Some(slot) = slot.filter(|_| running.is_started && !checksummed.is_empty()) else { return };
-    let values = slot.found().and_then(|release| release.status.as_ref()?.last_attempted_config_digest.as_deref());
-    let upgrade = format!("{}/{}", slot.stamp().unwrap_or_default(), values.unwrap_or_default());
+    let upgrade = format!("{}/{}", slot.stamp().unwrap_or_default(), slot.values_digest());
     if running.rotation.upgrade == upgrade {
         return;
     }

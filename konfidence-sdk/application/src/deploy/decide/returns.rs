@@ -1,17 +1,14 @@
 //! The transitions of a return to the active vector, which `record/returning.rs` lists (D35, D94).
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
 
-use super::pass::{GRACE, PATIENCE, Pass};
+use super::pass::{GRACE, PACE_AFTER_FAILURE, PATIENCE, Pass};
 use super::{handover, install, observation, precautions};
 use crate::deploy::flux::Slot;
 use crate::deploy::progress::Progress;
 use crate::deploy::record::{Phase, Release, Return, Way};
 use crate::object::Object;
-
-/// Time between two looks at a return that has failed, and may succeed after all.
-const PACE_AFTER_FAILURE: SignedDuration = SignedDuration::from_secs(15);
 
 /// Installs the active vector again, unless it is installed. Without one, what is installed stays.
 pub(super) fn return_to_active(pass: &mut Pass<'_>) {
@@ -83,28 +80,48 @@ fn next_state(pass: &mut Pass<'_>, state: Return, active: &Release) -> Option<Re
         return Some(Return::Failed(suspension));
     }
     let timeout = active.plan.timeout.as_signed_duration();
+    let kubectl = format!("kubectl -n {}", pass.namespace());
+    let cause = format!(
+        "{why}; `{kubectl} get pods,events` shows more; remove the cause, and Flux tries again, or push a vector that works"
+    );
+    let is_error = !matches!(progress, Progress::Working(_));
+    let (next, due) = transition(state, &Lag { is_applied, is_error, cause }, timeout, pass.now);
+    if let Some(due) = due {
+        pass.draft.plan.wake_at(due);
+    }
+    Some(next)
+}
+
+/// What keeps a return from its end.
+struct Lag {
+    is_applied: bool,
+    is_error: bool,
+    /// With the remedy.
+    cause: String,
+}
+
+/// Returns the state that follows `state`, and the time at which that fails unless the lag ends.
+fn transition(state: Return, lag: &Lag, timeout: SignedDuration, now: Timestamp) -> (Return, Option<Timestamp>) {
     let (since, failing_since, limit) = match state {
-        Return::Applying { .. } if is_applied => (pass.now, None, timeout),
+        Return::Applying { .. } if lag.is_applied => (now, None, timeout),
         // Flux may first finish its wait for the vector that has failed.
         Return::Applying { since, failing_since } => (since, failing_since, timeout * 2 + GRACE),
         Return::Starting { since, failing_since } => (since, failing_since, timeout),
-        Return::Failed(_) => return Some(state),
+        Return::Failed(_) => return (state, None),
     };
-    let is_error = !matches!(progress, Progress::Working(_));
-    let failing_since = failing_since.or(is_error.then_some(pass.now));
-    let kubectl = format!("kubectl -n {}", pass.namespace());
-    let remedy = format!(
-        "`{kubectl} get pods,events` shows more; remove the cause, and Flux tries again, or push a vector that works"
-    );
-    Some(if failing_since.is_some_and(|since| is_error && pass.has_come(after(since, PATIENCE))) {
-        Return::Failed(format!("{why}; {remedy}"))
-    } else if pass.has_come(after(since, limit)) {
-        Return::Failed(format!("it has not ended in time: {why}; {remedy}"))
-    } else if is_applied || matches!(state, Return::Starting { .. }) {
-        Return::Starting { since, failing_since }
+    let failing_since = failing_since.or(lag.is_error.then_some(now));
+    let end_of_patience = failing_since.filter(|_| lag.is_error).map(|since| after(since, PATIENCE));
+    let deadline = after(since, limit);
+    let due = end_of_patience.into_iter().chain([deadline]).min();
+    if end_of_patience.is_some_and(|end| end <= now) {
+        (Return::Failed(lag.cause.clone()), None)
+    } else if deadline <= now {
+        (Return::Failed(format!("it has not ended in time: {}", lag.cause)), None)
+    } else if lag.is_applied || matches!(state, Return::Starting { .. }) {
+        (Return::Starting { since, failing_since }, due)
     } else {
-        Return::Applying { since, failing_since }
-    })
+        (Return::Applying { since, failing_since }, due)
+    }
 }
 
 /// Notes the vector that may answer in place of the active one, from before it is installed until the return has ended.
@@ -118,5 +135,31 @@ fn note_displacement(pass: &mut Pass<'_>) {
         pass.next.displaced_by = Some(other.vector.clone());
     } else if active.is_none() || (record.is_installation_ready() && record.returning.is_none()) {
         pass.next.displaced_by = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn d94_a_return_fails_on_a_lasting_error_or_at_its_deadline() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let applying = |failing: Option<i64>| Return::Applying { since: at(0), failing_since: failing.map(at) };
+        let starting = |since| Return::Starting { since: at(since), failing_since: None };
+        let failed = |text: &str| Return::Failed(text.into());
+        for (state, is_applied, is_error, now, next, due) in [
+            (applying(None), false, false, 229, applying(None), Some(230)),
+            (applying(None), false, false, 230, failed("it has not ended in time: why"), None),
+            (applying(None), false, true, 5, applying(Some(5)), Some(35)),
+            (applying(Some(5)), false, true, 35, failed("why"), None),
+            (applying(Some(5)), true, false, 40, starting(40), Some(140)),
+            (starting(40), false, false, 50, starting(40), Some(140)),
+            (starting(40), true, false, 140, failed("it has not ended in time: why"), None),
+            (failed("first"), true, false, 150, failed("first"), None),
+        ] {
+            let lag = Lag { is_applied, is_error, cause: "why".into() };
+            assert_eq!(transition(state, &lag, SignedDuration::from_secs(100), at(now)), (next, due.map(at)), "{now}");
+        }
     }
 }

@@ -56,7 +56,8 @@ pub(super) fn progress(pass: &mut Pass<'_>, attempt: &Attempt, release: &Release
         pass.awaited_by_attempt = Some(pod);
     }
     if let Progress::Retrying(why) | Progress::Failed(why) = &progress {
-        pass.awaited_by_attempt = Some(why.clone());
+        let of_hook = failed_hook(pass, attempt).map(|job| format!("the hook {job} has failed"));
+        pass.awaited_by_attempt = of_hook.or(Some(why.clone()));
     }
     match progress {
         Progress::Retrying(why) if patience.is_some_and(|time| pass.has_come(after(attempt.since, time))) => {
@@ -80,8 +81,8 @@ fn wait(pass: &mut Pass<'_>, attempt: &Attempt, release: &Release) -> Wait {
     let of_preparation = for_flux(with_role(Role::Preparation));
     match &attempt.phase {
         Phase::Fetch | Phase::Inspected(_) => {
-            for_flux(with_role(Role::Source).filter(|it| release.artifacts().contains(&it.wanted.digest)))
-                .unwrap_or(NOTHING)
+            let sources = with_role(Role::Source).filter(|source| release.artifacts().contains(&source.wanted.digest));
+            for_flux(sources.filter(|source| !(view.is_rollback() && source.has_artifact()))).unwrap_or(NOTHING)
         }
         Phase::Stores(_) | Phase::Migration(_) | Phase::AfterUpdate(_) if !attempt.course.is_observed => {
             of_preparation.unwrap_or(NOTHING)
@@ -215,12 +216,21 @@ fn cause_of_timeout(pass: &Pass<'_>, attempt: &Attempt) -> Option<String> {
     present.find_map(|pod| Some(foreign(&format!("the pod {} {}", pod.name(), delay(pod.status())?))))
 }
 
+/// Returns the name of the chart's hook on which the update of an attempt has failed.
+pub(super) fn failed_hook<'a>(pass: &Pass<'a>, attempt: &Attempt) -> Option<&'a str> {
+    observation::slot(pass).filter(|_| attempt.has_installed())?.failed_hook()
+}
+
 pub(super) fn describe_failure(pass: &Pass<'_>, attempt: &Attempt, release: &Release, why: &str) -> String {
     let kubectl = format!("kubectl -n {}", pass.namespace());
     let job = job_of(pass, attempt, release);
     let has_hook = release.contents.other_hooks.iter().any(|title| title.starts_with("Job "));
     let hook = if has_hook { format!(", and for the chart's hooks `{kubectl} get jobs`") } else { String::new() };
     match attempt.phase {
+        _ if let Some(job) = failed_hook(pass, attempt) => {
+            let cause = failure_among(pass.pods_of(&format!("Job {job}"))).map(|pod| format!(": {pod}"));
+            format!("the hook {job} has failed{}; see `{kubectl} logs job/{job}`", cause.unwrap_or_default())
+        }
         Phase::Fetch | Phase::Inspected(_) => {
             format!(
                 "Flux cannot fetch the vector, and nothing has changed: {why}; `konfidence doctor` checks its login"

@@ -4,6 +4,7 @@
 //! can do only what the landscape's account can (D36).
 
 mod copy;
+mod hold;
 mod patches;
 mod status;
 
@@ -17,6 +18,7 @@ use konfidence_types::delivery::{DeploymentTargetSpec, LoginIdentity};
 use konfidence_types::deployer::{APPLICATION_ACCOUNT, APPLICATION_OBJECT, Workload};
 use serde_json::{Value, json};
 
+pub(super) use self::hold::Hold;
 pub(super) use self::patches::{AWAITS, OWN_LIMITS};
 use self::patches::{merging, removal};
 pub(super) use self::status::{Slot, is_ours, name_of};
@@ -42,6 +44,8 @@ pub(super) struct Wanted {
     pub(super) kind: WorkloadKind,
     pub(super) role: Role,
     pub(super) object: Workload,
+    /// That of its spec, which a pass compares many times.
+    hash: String,
     /// The digest of the artifact that it fetches or applies.
     pub(super) digest: Digest,
 }
@@ -74,7 +78,8 @@ impl FluxObjects<'_> {
     pub(super) fn all(&self) -> Vec<Wanted> {
         let record = self.record;
         let mut all = Vec::<Wanted>::new();
-        for release in record.releases.values().chain(record.copies.values().map(|running| &running.release)) {
+        let of_copies = record.copies.values().map(|running| &running.release);
+        for release in record.releases.values().chain(of_copies).chain(&record.previous) {
             for digest in release.artifacts() {
                 if all.iter().all(|source| source.digest != digest) {
                     all.push(self.source(release, digest));
@@ -104,7 +109,14 @@ impl FluxObjects<'_> {
         spec["wait"] = Value::Null;
         spec["prune"] = false.into();
         spec["deletionPolicy"] = "Delete".into();
-        spec["patches"] = running.patches(&running.release.plan.namespace).into();
+        let mut patches = running.patches(&running.release.plan.namespace);
+        let installed = self.record.installation().filter(|(_, release)| release.copy() == Some(running.copy()));
+        // A new patch is an apply, which would undo a change that follows the release at once. So only `resume` takes these away.
+        let keeps_always = running.release.plan.keeps_changes && installed.is_none_or(|(it, _)| it.repeats.is_none());
+        if keeps_always || (installed.is_some() && self.record.drift.is_kept) {
+            patches.extend(patches::keeping_changes(&self.record.drift, running.copy()));
+        }
+        spec["patches"] = patches.into();
         self.wanted(Kustomization, Role::Copy, name_of_copy(&running.copy().id), running.release.digest, spec)
     }
 
@@ -126,7 +138,7 @@ impl FluxObjects<'_> {
         object.metadata.name = Some(name);
         object.metadata.labels = Some(self.record.labels());
         object.spec = spec;
-        Wanted { kind, role, object, digest }
+        Wanted { kind, role, hash: fnv(&object.spec.to_string(), 13), object, digest }
     }
 
     /// An artifact has a source of its own, so one write of the application changes source, values and patches together.
@@ -253,7 +265,7 @@ impl FluxObjects<'_> {
             "healthCheckExprs": release.contents.has_idle_claim.then(claims_are_ready),
             "rollback": {"disableHooks": true, "disableWait": true},
             // Flux repairs objects as it does for manifests, but runs no Job again, and undoes no scaling and no new password.
-            "driftDetection": {"mode": "enabled", "ignore": [
+            "driftDetection": {"mode": if release.plan.keeps_changes { "disabled" } else { "enabled" }, "ignore": [
                 {"paths": [""], "target": {"kind": "Job|PersistentVolumeClaim|Pod|Secret"}},
                 {"paths": ["/spec/replicas"]},
             ]},
@@ -300,13 +312,11 @@ fn upgrade(chart: &Chart, installed: &Installed, has_hooks: bool) -> Value {
         "disableHooks": !has_hooks,
         "serverSideApply": if chart.applies_on_server || is_delicate { "enabled" } else { "auto" },
     });
-    match installed.way {
-        Way::Return | Way::Adjust => {
-            upgrade["strategy"] = json!({"name": "RetryOnFailure", "retryInterval": "30s"});
-        }
+    if installed.is_rollback || matches!(installed.way, Way::Return | Way::Adjust) {
+        upgrade["strategy"] = json!({"name": "RetryOnFailure", "retryInterval": "30s"});
+    } else if installed.way != Way::First && !is_delicate {
         // Helm's own rollback is quick, but would shrink a claim, and start a store beside its successor (D90).
-        Way::Forward | Way::Again if !is_delicate => upgrade["remediation"] = json!({"remediateLastFailure": true}),
-        Way::First | Way::Forward | Way::Again => {}
+        upgrade["remediation"] = json!({"remediateLastFailure": true});
     }
     upgrade
 }

@@ -8,10 +8,10 @@ use konfidence_types::deployer::COPY_LABEL;
 use serde_json::{Value, json};
 
 use crate::deploy::record::{
-    ACCOUNT_FIELDS, Adjustments, IN_PLACE, Installed, KeptField, Release, Supervision, pointer_of_pods,
+    ACCOUNT_FIELDS, Adjustments, Drift, IN_PLACE, Installed, KeptField, Release, Supervision, pointer_of_pods,
 };
 use crate::format::Patch;
-use crate::format::layout::Layout;
+use crate::format::layout::{CopyLayout, Layout};
 use crate::object::{KEPT_BY_US, Property, kinds_with};
 
 /// The annotation of every hook.
@@ -121,7 +121,8 @@ pub(super) fn marks(release: &Release, installed: &Installed, (keep, value): (&s
     // Flux makes another attempt only if the spec has changed, which the comment sees to.
     let labelled = merging(&json!({"labels": {DEPLOYMENT_NAME: installed.id}}));
     let again = if installed.supervision == (Supervision::Inherited { was_retried: true }) { ", again" } else { "" };
-    let labelled = format!("{labelled}\n# attempt {}{again}", installed.attempt);
+    let repeats = installed.repeats.map(|count| format!(", repeat {count}")).unwrap_or_default();
+    let labelled = format!("{labelled}\n# attempt {}{again}{repeats}", installed.attempt);
     patches.push(json!({"target": {"group": "()", "kind": "Service"}, "patch": labelled}));
     if !installed.is_inherited() {
         patches.extend(for_observation(release, installed));
@@ -177,6 +178,18 @@ fn deletion() -> Value {
 /// Returns the patch that leaves out the object `KIND NAME`.
 pub(super) fn removal(title: &str) -> Value {
     for_object(title, &deletion())
+}
+
+/// Returns the patches with which Flux leaves the changed Deployments of a copy and its config as they are (D283).
+///
+/// A copy is not suspended for that, because its replica counts still change, and Flux would not delete its objects.
+pub(super) fn keeping_changes(drift: &Drift, copy: &CopyLayout) -> Vec<Value> {
+    let only_creates = merging(&json!({"annotations": {"kustomize.toolkit.fluxcd.io/ssa": "IfNotPresent"}}));
+    let names = copy.deployments.keys().map(|name| copy.name_of(name));
+    let changed = names.filter(|name| drift.changes.contains_key(&format!("Deployment {name}")));
+    let targets =
+        changed.map(|name| json!({"kind": "Deployment", "name": name})).chain([json!({"kind": "ConfigMap|Secret"})]);
+    targets.map(|target| json!({"target": target, "patch": only_creates})).collect()
 }
 
 /// Returns a patch of the metadata of any object.

@@ -37,7 +37,7 @@ pub(super) async fn losses(
             .all()
             .chain(workloads.iter().copied())
             .find(|it| it.title() == title && !it.is_applied_for(&place.landscape))
-            .filter(|it| !(stage.is_shared() && it.is_foreign_to(&wanted.plan)));
+            .filter(|it| !((stage.is_shared() || it.helm_release().is_some()) && it.is_foreign_to(&wanted.plan)));
         let mut adoption = Adoption::default();
         if let Some(running) = running {
             adoption.compare_object(&stage, object, running);

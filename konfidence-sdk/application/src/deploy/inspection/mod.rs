@@ -60,8 +60,14 @@ pub(super) struct Inspection {
     pub(super) adopted: Vec<Pin>,
     /// Whether the namespace is known to have no workload and no claim of the application.
     pub(super) is_empty: bool,
-    /// Whether the server runs no workloads, so that there is nothing to observe.
-    pub(super) is_simulated: bool,
+}
+
+impl Inspection {
+    /// Returns what the record alone says about a rollback from `installed` to `wanted` (D281).
+    pub(super) fn of_record(access: Access, installed: Option<&Release>, wanted: &Release) -> Self {
+        let successors = installed.map(|it| successors(&it.contents.stores, &wanted.contents)).unwrap_or_default();
+        Self { access, contents: wanted.contents.clone(), successors, ..Self::default() }
+    }
 }
 
 impl Inspect {
@@ -132,9 +138,7 @@ impl Inspect {
         let live: Vec<_> = all.iter().copied().filter(belongs).collect();
         let earlier_plan = self.earlier.first().map(|(_, release)| &release.plan);
         let of_stored = std::mem::take(&mut inspection.impact.findings);
-        let stages: Vec<_> = running.into_iter().chain([wanted]).collect();
-        inspection.is_simulated = trial::is_simulated(port, &stages, &live).await;
-        let findings = if inspection.is_simulated && running.is_some() {
+        let findings = if !port.runs_workloads() && running.is_some() {
             of_stored
         } else {
             findings::merge(of_stored, &live, running, earlier_plan, wanted, self.direction)

@@ -14,8 +14,6 @@ use crate::object::{Kind, Object};
 
 /// Maximum number of requests at once.
 const CONCURRENCY: usize = 8;
-/// The status with which the server of `konfidence dev` refuses a workload.
-const NOT_STORED: u16 = 405;
 /// What the API server says about a right that an account lacks.
 const LACKS_RIGHT: [&str; 3] =
     ["cannot patch resource", "cannot create resource", "attempting to grant RBAC permissions"];
@@ -38,8 +36,10 @@ pub(super) async fn run(
         running.iter().flat_map(|it| it.installed()).map(|it| (it.title(), it.json())).collect();
     let is_changed = |object: &&Object| !object.is(Kind::Job) && before.get(&object.title()) != Some(&object.json());
     let changed: Vec<_> = wanted.installed().filter(is_changed).collect();
-    let (triable, others): (Vec<_>, Vec<_>) =
-        changed.iter().copied().partition(|object| can_be_tried(object, wanted, &changed, direction));
+    let (triable, others): (Vec<_>, Vec<_>) = changed
+        .iter()
+        .copied()
+        .partition(|object| port.runs_workloads() && can_be_tried(object, wanted, &changed, direction));
 
     let is_chart = wanted.plan.chart.is_some();
     let manager = if is_chart { "helm-controller" } else { "kustomize-controller" };
@@ -60,7 +60,7 @@ pub(super) async fn run(
             // A webhook that is down, or a value of the wrong type, is also answered with 500.
             Err(error) if error.is_transient() && error.code != 500 => return Err(error),
             Err(error) => {
-                tried.findings.extend((error.code != NOT_STORED).then(|| judge(object, &error)));
+                tried.findings.push(judge(object, &error));
                 of_helm.push(object);
             }
         }
@@ -68,17 +68,6 @@ pub(super) async fn run(
     tried.of_helm =
         of_helm.into_iter().filter(|object| is_chart && !object.is_cluster_wide()).map(ObjectName::of).collect();
     Ok(tried)
-}
-
-/// Returns whether the server runs no workloads at all, as that of `konfidence dev`, so that the stored vector stands for what
-/// runs (D188). Its lists are empty like those of a namespace that was cleared, but it refuses to store a workload.
-pub(super) async fn is_simulated(port: &dyn LiveObjects, stages: &[&StoredStage], live: &[&Object]) -> bool {
-    let runners = stages.iter().flat_map(|stage| stage.installed().map(move |object| (stage, object)));
-    let probe = runners.filter(|(_, it)| it.is_workload() || it.is(Kind::Job)).min_by_key(|(_, it)| it.is(Kind::Job));
-    let Some((running, workload)) = probe.filter(|_| !live.iter().any(|it| it.is_workload())) else { return false };
-    let verb = LiveVerb::Try(workload.json().clone(), "kustomize-controller");
-    let answer = port.send(&ObjectName::of(workload).request(&Place::of(&running.plan), verb)).await;
-    answer.is_err_and(|error| error.code == NOT_STORED)
 }
 
 fn can_be_tried(object: &Object, wanted: &StoredStage, changed: &[&Object], direction: Direction) -> bool {

@@ -1,6 +1,6 @@
 //! The objects that run in a stage's namespace. The deployer reads and changes them as the account that Flux applies them as (D74).
 //!
-//! No cache has them, so they are read only while a release or a return is under way. A rule asks for a [`Look`], that is
+//! No cache has them, so between releases only the workloads are read. A rule asks for a [`Look`], that is
 //! taken as an effect, and the decision is made again. Every [`Change`] is conditional on the version that was read.
 
 mod change;

@@ -14,6 +14,11 @@ use crate::format::StagePlan;
 pub trait LiveObjects: Debug + Send + Sync {
     /// Sends one request, and returns the body of the answer.
     fn send<'a>(&'a self, request: &'a LiveRequest) -> BoxFuture<'a, Result<Value, LiveError>>;
+
+    /// Returns whether pods run there. If not, as in `konfidence dev`, the stored vector stands for what runs (D188).
+    fn runs_workloads(&self) -> bool {
+        true
+    }
 }
 
 /// Where the objects of a stage are, and where the account is that reads them.

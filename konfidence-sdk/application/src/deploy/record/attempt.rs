@@ -18,7 +18,8 @@
 //! | `AfterUpdate` | its Job has succeeded | the next one, or `Done` |
 //! | `Done` | delivery has made the vector active | no attempt |
 //!
-//! A phase that fails or reaches its deadline has the vector aborted. An abort, or another vector in the Stage, ends any phase.
+//! A phase that fails or reaches its deadline has the vector aborted, unless that would undo a rollback (D280).
+//! An abort, or another vector in the Stage, ends any phase.
 
 use std::collections::BTreeSet;
 
@@ -85,6 +86,45 @@ pub(in crate::deploy) struct Course {
     pub(in crate::deploy) of_helm: BTreeSet<ObjectName>,
 }
 
+/// What an attempt still has to do, which decides its next phase.
+#[derive(Clone, Copy, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub(in crate::deploy) struct Ahead {
+    pub(in crate::deploy) is_in_place: bool,
+    pub(in crate::deploy) has_copy: bool,
+    /// Whether its copy starts before the rest is updated, and does not run yet.
+    pub(in crate::deploy) is_new_copy: bool,
+    /// Whether its copy replaces pods that run in place.
+    pub(in crate::deploy) leaves_place: bool,
+    /// The index of the next migration.
+    pub(in crate::deploy) migration: Option<usize>,
+    /// Number of Jobs that follow the update.
+    pub(in crate::deploy) later_jobs: usize,
+}
+
+impl Phase {
+    /// Returns the phase that follows this one when its wait has ended. The fetch and the handovers have rules of their own.
+    pub(in crate::deploy) fn next(&self, ahead: &Ahead) -> Option<Self> {
+        let later_job = |index| if index < ahead.later_jobs { Self::AfterUpdate(index) } else { Self::Done };
+        Some(match self {
+            Self::Inspected(early) if ahead.migration.is_some() || ahead.is_new_copy => Self::Stores(early.clone()),
+            Self::Stores(_) | Self::Migration(_) if let Some(index) = ahead.migration => Self::Migration(index),
+            Self::Inspected(_) | Self::Stores(_) | Self::Migration(_) if ahead.is_in_place => Self::Handover,
+            Self::Update if !ahead.has_copy => later_job(0),
+            Self::Inspected(_) | Self::Stores(_) | Self::Migration(_) | Self::Update => Self::Prepare,
+            Self::Prepare => Self::Start,
+            Self::Start => Self::Verify,
+            Self::Verify if ahead.leaves_place => Self::Switch,
+            Self::Switch => Self::Drain,
+            Self::Verify | Self::Drain if ahead.is_in_place => Self::Settle,
+            Self::Verify | Self::Drain => Self::HandoverToSettle,
+            Self::Settle => later_job(0),
+            Self::AfterUpdate(index) => later_job(index + 1),
+            Self::Fetch | Self::Handover | Self::HandoverToSettle | Self::Done => return None,
+        })
+    }
+}
+
 impl Attempt {
     /// Returns whether it may have changed anything.
     pub(in crate::deploy) fn has_begun(&self) -> bool {
@@ -98,5 +138,36 @@ impl Attempt {
     /// Returns whether the part that exists once has been given its vector.
     pub(in crate::deploy) fn has_installed(&self) -> bool {
         self.phase >= if self.course.is_in_place { Phase::Update } else { Phase::Settle }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[allow(clippy::enum_glob_use, reason = "the table names all phases")]
+    use super::Phase::*;
+    use super::{Ahead, EarlyObjects};
+
+    #[test]
+    fn d23_d57_d58_each_phase_leads_to_the_next() {
+        let in_place = Ahead { is_in_place: true, ..Ahead::default() };
+        let beside = Ahead { has_copy: true, is_new_copy: true, ..Ahead::default() };
+        let early = EarlyObjects::default;
+        for (ahead, phases) in [
+            (in_place, vec![Inspected(early()), Handover]),
+            (Ahead { migration: Some(1), ..in_place }, vec![Inspected(early()), Stores(early()), Migration(1)]),
+            (in_place, vec![Migration(1), Handover]),
+            (in_place, vec![Update, Done]),
+            (Ahead { later_jobs: 2, ..in_place }, vec![Update, AfterUpdate(0), AfterUpdate(1), Done]),
+            (beside, vec![Inspected(early()), Stores(early()), Prepare, Start, Verify, HandoverToSettle]),
+            (Ahead { is_new_copy: false, ..beside }, vec![Inspected(early()), Prepare]),
+            (Ahead { leaves_place: true, ..beside }, vec![Verify, Switch, Drain, HandoverToSettle]),
+            (
+                Ahead { has_copy: true, leaves_place: true, ..in_place },
+                vec![Update, Prepare, Start, Verify, Switch, Drain, Settle, Done],
+            ),
+        ] {
+            let passed = std::iter::successors(Some(phases[0].clone()), |phase| phase.next(&ahead));
+            assert_eq!(passed.take(phases.len()).collect::<Vec<_>>(), phases);
+        }
     }
 }

@@ -27,6 +27,12 @@ pub(in crate::deploy) struct Installed {
     pub(in crate::deploy) adjustments: Adjustments,
     #[serde(default)]
     pub(in crate::deploy) precautions: Precautions,
+    /// Whether a rollback has asked for it, so that it stays also if it fails (D280).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(in crate::deploy) is_rollback: bool,
+    /// How often a user has had it applied again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(in crate::deploy) repeats: Option<u32>,
 }
 
 /// How a vector comes to be installed.
@@ -123,6 +129,11 @@ impl Installed {
     /// Returns what tells this installation from every other, on the hooks that wait for it.
     pub(in crate::deploy) fn name(&self) -> String {
         format!("{}/{}", self.id, self.attempt)
+    }
+
+    /// Has Flux apply it once more.
+    pub(in crate::deploy) fn repeat(&mut self) {
+        *self.repeats.get_or_insert_default() += 1;
     }
 
     /// Has Flux apply the same vector again, with other adjustments.

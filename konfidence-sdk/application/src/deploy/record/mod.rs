@@ -3,13 +3,14 @@
 //! | modules | hold |
 //! |---|---|
 //! | `upgrade` | the reading of a record that an earlier release has written |
-//! | `attempt` `returning` `installation` `copy` | the state of a release and of a return; what Flux is to apply in place, and side by side |
+//! | `attempt` `returning` `installation` `copy` `drift` | the state of a release and of a return; what Flux is to apply in place, and side by side; what people have changed |
 //! | `release` | one vector |
 //! | `contents` | what is remembered of its objects |
 
 mod attempt;
 mod contents;
 mod copy;
+mod drift;
 mod installation;
 mod release;
 mod returning;
@@ -27,9 +28,10 @@ use konfidence_types::label::MANAGED_BY;
 use kube::core::{ObjectMeta, ResourceExt};
 use serde::{Deserialize, Serialize};
 
-pub(super) use self::attempt::{Attempt, Course, EarlyObjects, Phase};
+pub(super) use self::attempt::{Ahead, Attempt, Course, EarlyObjects, Phase};
 pub(super) use self::contents::{ACCOUNT_FIELDS, Contents, pointer_of_pods};
 pub(super) use self::copy::{APPLIED_REPLICAS, RESTARTED_AT, RunningCopy, id_of_copy, name_of_copy};
+pub(super) use self::drift::{Drift, Shape};
 pub(super) use self::installation::{Adjustments, IN_PLACE, Installed, KeptField, Precautions, Supervision, Way};
 pub(super) use self::release::Release;
 pub(super) use self::returning::Return;
@@ -40,6 +42,8 @@ const DATA_KEY: &str = "record.json";
 const SUFFIX: &str = ".application";
 /// Maximum number of vectors whose migrations are remembered.
 const MAX_REMEMBERED: usize = 100;
+/// Maximum size of the previous release as JSON, in bytes. The ConfigMap has to hold three others too.
+const MAX_PREVIOUS_BYTES: usize = 128 << 10;
 
 /// A field that this release does not know makes the record unreadable, and the Stage then stays as it is.
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -80,6 +84,19 @@ pub(super) struct Record {
     pub(super) impact: Option<NotedImpact>,
     /// Whether the last inspection was not allowed to read the live objects.
     pub(super) lacks_grant: bool,
+    /// The vector that was active before. Flux keeps its sources, so that a rollback to it needs no registry (D281).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) previous: Option<Release>,
+    #[serde(skip_serializing_if = "Drift::is_empty")]
+    pub(super) drift: Drift,
+    /// The id of the vector whose last attempt has failed in a hook or a migration.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) failed_hook: Option<String>,
+    /// The values of the Stage's annotations `drift-correction` and `rerun` that have been acted on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) resumed: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) rerun: Option<String>,
 }
 
 /// The objects that the installed vector lacks.
@@ -182,6 +199,23 @@ impl Record {
         let named = self.named();
         self.releases.retain(|id, _| named.contains(id));
         self.impact.take_if(|impact| Some(&impact.id) == self.active.as_ref());
+    }
+
+    /// Makes the vector with this id the active one, and keeps the one that it replaces.
+    pub(super) fn activate(&mut self, id: Option<String>) {
+        let replaced = self.active_release().cloned();
+        self.active = id;
+        let vector = self.active_release().map(|active| &active.vector);
+        if let Some(replaced) = replaced.filter(|replaced| Some(&replaced.vector) != vector) {
+            let fits = serde_json::to_vec(&replaced).is_ok_and(|json| json.len() <= MAX_PREVIOUS_BYTES);
+            self.previous = fits.then_some(replaced);
+        }
+    }
+
+    /// Returns the release of `vector`, if it has all of that.
+    pub(super) fn whole_release(&self, vector: &str) -> Option<&Release> {
+        let mut known = self.releases.values().chain(&self.previous);
+        known.find(|release| release.vector == vector && release.contents.is_complete)
     }
 
     pub(super) fn installed_release(&self) -> Option<&Release> {

@@ -19,6 +19,7 @@
 //! | `allowance` | Stage | policy | delivery, application, notification |
 //! | `aborted` | Stage | users, policy, application | all |
 //! | `accepted` | Stage | approvers; promotion removes it | application, policy, promotion |
+//! | `drift-correction`, `rerun` | Stage | users; promotion writes `rerun` for a pusher | application |
 //! | `unproven`, `recalled` | Stage | policy | promotion |
 //! | [`journal`] | Stage | policy, promotion, cluster | history, notification |
 //! | `activated` | Stage in another cluster | cluster, promotion | promotion, policy, application |
@@ -29,6 +30,7 @@
 //! their content.
 #![cfg_attr(not(feature = "policy"), allow(dead_code))]
 
+pub mod incidents;
 pub mod journal;
 pub mod remote;
 

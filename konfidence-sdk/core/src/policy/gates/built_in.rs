@@ -5,6 +5,7 @@ use kube::ResourceExt;
 
 use super::served::has_gone_back;
 use super::{GateState, Gates};
+use crate::internal::marks::incidents::is_rollback_stuck;
 use crate::internal::marks::{
     CLEARANCE, CLEARED, GATED, Marked, RECALLED, REQUESTED_BY, ROLLBACK, awaits_source, generation, is_rolled_back,
     vector_history,
@@ -93,7 +94,8 @@ impl Gates<'_> {
         }
         let attempt = view.attempt().map(|progress| progress.rollout);
         let is_running = attempt.is_some() || view.awaits_return() || (view.is_changing() && view.rollout().is_some());
-        if is_running && !view.has_failed() && !self.is_rollback(promotion) {
+        let is_stuck = view.stage.status.as_ref().is_some_and(|it| is_rollback_stuck(&*view.stage, &it.conditions));
+        if is_running && !is_stuck && !view.has_failed() && !self.is_rollback(promotion) {
             let state = GateState::built_in(
                 "rollout",
                 "RolloutRunning",

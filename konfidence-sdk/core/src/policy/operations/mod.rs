@@ -3,6 +3,7 @@
 //! The checks here give early and clear refusals. What protects a Stage is admission, and the count of the controller.
 
 mod acceptance;
+mod drift;
 mod freeze;
 mod overrides;
 mod records;

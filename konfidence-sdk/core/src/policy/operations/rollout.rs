@@ -9,6 +9,7 @@ use kube::ResourceExt;
 use super::records::{spec, with_groups};
 use super::{Refusal, check_reason, refused};
 use crate::event::Severity;
+use crate::internal::marks::incidents::{RERUN, hook_failure};
 use crate::internal::marks::{ABORTED, Abort, Marked, is_active};
 use crate::kernel::{Edited, Reconciler, operate};
 use crate::policy::progress::Progress;
@@ -118,7 +119,7 @@ impl Reconciler<Policies> {
         .await
     }
 
-    /// Removes the abort, so that the rollout begins again at its first step.
+    /// Removes the abort, so that the rollout begins again at its first step. An active vector runs its failed hook again (D286).
     ///
     /// # Errors
     ///
@@ -131,6 +132,11 @@ impl Reconciler<Policies> {
     ) -> Result<Arc<Stage>, Refusal> {
         let retried: Arc<Stage> = operate(|| async {
             let view = self.view(stage).await?;
+            let is_meant = view.abort().is_none() && vector.is_none_or(|vector| vector == view.stage.spec.vector);
+            if let Some(failure) = hook_failure(&view.stage).filter(|_| is_meant) {
+                let patch = Patch::edit(&*view.stage, |stage| stage.put(&RERUN, Some(&failure)));
+                return Ok(self.store().patch(&Key::of(&*view.stage), &patch).await);
+            }
             if view.abort().is_none_or(|abort| vector.is_some_and(|vector| vector != abort.vector)) {
                 return Err(refused(
                     "NotAborted",

@@ -12,6 +12,7 @@
 //!   drift     P6-P8        decide on the next promotion, consulting `hold`, `pacing` and `staleness`
 //!   creation  P7 R10       create it, which ends the plan
 //!   choose    P24-P32      supersede lower promotions and start the next, or block it
+//!   rerun     D286         pass on the request of a push to try a failed hook again
 //!   config    P2 P40-P42   write `Ready`; sequence and mirrors once nothing is left to create or start
 //!   cleanup   P43-P46      delete terminal promotions
 //! ```
@@ -33,6 +34,7 @@ pub(crate) mod member;
 mod pacing;
 pub(crate) mod queue;
 mod recall;
+mod rerun;
 mod restored;
 mod retire;
 mod source_gate;
@@ -143,6 +145,7 @@ impl<'a> Deciding<'a> {
         if !deciding.create() {
             let all_started = deciding.start_next();
             deciding.show_source_waits();
+            deciding.pass_on_rerun();
             let all_created = !matches!(deciding.creation, Creation::Create { .. } | Creation::NameTaken { .. });
             if all_started && all_created {
                 deciding.store_number_and_clean_up();
