@@ -59,6 +59,9 @@ pub struct App {
     pub(crate) has_token: bool,
     pub(crate) has_hook: bool,
     pub(crate) has_migration: bool,
+    /// Whether it has a worker and a hook that need a broker, and does without drift correction.
+    #[serde(default)]
+    pub needs_broker: bool,
 }
 
 /// The label by which the judge knows a neighbour's object that no Helm release has. Konfidence does not know it.
@@ -90,6 +93,13 @@ fn job(name: &str, annotations: &Value) -> Value {
     pod["restartPolicy"] = "Never".into();
     let metadata = json!({"name": name, "annotations": annotations});
     json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": {"template": {"spec": pod}}})
+}
+
+/// Returns a container that exits at once while the ConfigMap `outage` exists.
+fn client_of_broker(script: &str) -> Value {
+    let mut client = container("client", "tool:1", &format!("test -z $DOWN || exit 3; {script}"));
+    client["envFrom"] = json!([{"configMapRef": {"name": "outage", "optional": true}}]);
+    client
 }
 
 /// Returns a Service that a neighbour has made with kubectl.
@@ -131,6 +141,7 @@ impl App {
             has_token: false,
             has_hook: false,
             has_migration: false,
+            needs_broker: false,
         }
     }
 
@@ -192,6 +203,9 @@ impl App {
         }
         config["sideBySide"] = Vec::from_iter(self.is_side_by_side.then(|| self.web.clone())).into();
         config["migrations"] = Vec::from_iter(self.has_migration.then_some("migrate")).into();
+        if self.needs_broker {
+            config["driftCorrection"] = false.into();
+        }
         config.to_string()
     }
 
@@ -209,10 +223,16 @@ impl App {
         objects.extend(self.has_search.then(|| self.namesake()));
         objects.extend(self.has_extra.then(|| service("extra", "web")));
         objects.extend(self.has_migration.then(|| job("migrate", &json!({}))));
-        objects.extend(self.has_hook.then(|| match self.form {
+        let mut hook = match self.form {
             Form::Chart => job("smoke", &json!({"helm.sh/hook": "post-upgrade"})),
             Form::Manifests => job("smoke", &json!({"argocd.argoproj.io/hook": "PostSync"})),
-        }));
+        };
+        if self.needs_broker {
+            hook["spec"]["backoffLimit"] = 0.into();
+            hook["spec"]["template"]["spec"]["containers"][0] = client_of_broker(&format!("echo {}", self.version));
+            objects.push(self.worker());
+        }
+        objects.extend((self.has_hook || self.needs_broker).then_some(hook));
         if self.has_token {
             let data = json!({"token": GENERATED_TOKEN});
             objects
@@ -241,6 +261,16 @@ impl App {
             web["spec"]["strategy"] = json!({"type": "Recreate"});
         }
         web
+    }
+
+    /// It changes with each version, unless that is to test the hook.
+    fn worker(&self) -> Value {
+        let build = if self.has_hook { 0 } else { self.version };
+        let mut main = client_of_broker(&format!("echo {build}; httpd -p 8080; {IDLE}"));
+        main["readinessProbe"] = json!({"tcpSocket": {"port": 8080}, "periodSeconds": 1, "timeoutSeconds": 5});
+        let mut worker = workload("Deployment", "worker", &json!({"app": "worker"}), &[main]);
+        worker["spec"]["replicas"] = 1.into();
+        worker
     }
 
     fn db(&self, name: &str) -> Value {

@@ -18,4 +18,4 @@ pub mod simulated;
 pub use app::{App, Fault, Form, GENERATED_TOKEN};
 pub use judge::{Judge, Seen};
 pub use play::{Outcome, Played, Progress, Stage, StageStatus, play};
-pub use sequence::{ByHand, Edit, Event, Sequence, Step};
+pub use sequence::{ByHand, Edit, Event, Incident, Outage, Sequence, Step};

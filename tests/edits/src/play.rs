@@ -1,5 +1,7 @@
 //! What a team does in a sequence, on any stage.
 
+mod incidents;
+
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -9,7 +11,7 @@ use serde_json::Value;
 
 use crate::app::{App, Fault, Form, unowned_service};
 use crate::judge::{Judge, Seen};
-use crate::sequence::{ByHand, Event, Sequence, Step};
+use crate::sequence::{ByHand, Event, Outage, Sequence, Step};
 
 /// Seconds after which an abort or a fix has waited for the end of a timeout, which is 90 seconds.
 const MAX_RECOVERY: u64 = 70;
@@ -28,6 +30,12 @@ pub trait Stage {
     fn roll_back(&mut self);
     /// Changes the live objects of `app`.
     fn by_hand(&mut self, change: ByHand, app: &App);
+    /// Begins or ends an outage.
+    fn set_outage(&mut self, outage: Outage, is_down: bool);
+    /// Runs the CI job of the last push again.
+    fn push_again(&mut self);
+    /// Gives the controllers the time to undo something, and returns what runs then, with all that `status` says.
+    fn linger(&mut self) -> (Seen, String);
     /// Creates an object by hand.
     fn create(&mut self, object: &Value);
     /// Resumes the front end of `app`, if it is paused.
@@ -203,6 +211,7 @@ impl Team<'_> {
                 self.release(&App { version: app.version + 1, ..app }, true);
                 self.require_quick("a fix", began);
             }
+            Event::Incident(incident) => self.go_through(incident, app),
             Event::Burst => {
                 for version in app.version..app.version + 5 {
                     let next = App { version, ..app.clone() };
@@ -234,6 +243,7 @@ impl Team<'_> {
         match change {
             // Flux's repair of drift does not ask who owns an object.
             ByHand::ScaleDatabase => self.active.db.is_some() && !self.is_extra_given_away(),
+            ByHand::StopWorker => self.active.needs_broker,
             ByHand::Pause => event == Event::Release && self.seen.has_own(&format!("Deployment {}", self.active.web)),
             ByHand::GiveExtraAway => !self.active.is_side_by_side && self.seen.has_own("Service extra"),
         }

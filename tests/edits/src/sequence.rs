@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::app::{App, Fault, Form, neighbour};
 
-/// Number of steps after the first release.
+/// Number of steps after the first release. In half of the sequences an incident follows.
 const STEPS: usize = 3;
 
 /// A change of the files. Most add what is absent, and drop what is there.
@@ -38,6 +38,8 @@ pub enum ByHand {
     Pause,
     /// The neighbour's release takes the Service `extra` over.
     GiveExtraAway,
+    /// The worker is scaled to 0, and Flux then repairs drift.
+    StopWorker,
 }
 
 /// What becomes of a release.
@@ -53,6 +55,41 @@ pub enum Event {
     Fix,
     /// Four further versions follow without a pause, of which one crashes and is aborted.
     Burst,
+    /// It serves, and then this happens.
+    Incident(Incident),
+}
+
+/// What goes wrong around a release, and what a person does about it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Incident {
+    /// The next version is rolled back during this outage.
+    RollbackDuring(Outage),
+    /// The hook of the next version fails, and its job runs again when the cause is gone.
+    HookFailsOnce,
+    /// The worker is stopped by hand, Flux repairs drift, and the last job runs again.
+    ChangeByHand,
+    /// The next version is rolled back, the one after it is aborted, and both jobs run again.
+    JobsRunTwice,
+}
+
+/// What is down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outage {
+    /// No new pod of the worker or of the hook starts.
+    Broker,
+    /// No vector can be read.
+    Registry,
+}
+
+impl Incident {
+    /// Each of them.
+    pub const ALL: [Self; 5] = [
+        Self::RollbackDuring(Outage::Broker),
+        Self::RollbackDuring(Outage::Registry),
+        Self::HookFailsOnce,
+        Self::ChangeByHand,
+        Self::JobsRunTwice,
+    ];
 }
 
 /// One release.
@@ -128,6 +165,7 @@ impl ByHand {
             Self::ScaleDatabase => {
                 (format!("StatefulSet/{}", app.db.as_deref().unwrap()), json!({"spec": {"replicas": 3}}))
             }
+            Self::StopWorker => ("Deployment/worker".into(), json!({"spec": {"replicas": 0}})),
             Self::Pause => (app.front_end(), json!({"spec": {"paused": true}})),
             Self::GiveExtraAway => {
                 let annotations = neighbour(namespace).remove(0)["metadata"]["annotations"].take();
@@ -163,7 +201,11 @@ impl Sequence {
                 edit.apply(&mut first);
             }
         }
-        let steps = (0..STEPS).map(|_| Step::draw(random, first.is_side_by_side)).collect();
+        let mut steps: Vec<_> = (0..STEPS).map(|_| Step::draw(random, first.is_side_by_side)).collect();
+        if random.below(2) == 0 {
+            let event = Event::Incident(pick(random, &Incident::ALL));
+            steps.push(Step { by_hand: None, event, ..Step::draw(random, first.is_side_by_side) });
+        }
         Self { first, steps }
     }
 }

@@ -42,6 +42,17 @@ set_up() {
     kubectl --namespace "$LANDSCAPE" annotate stage dev konfidence.cloud/drain-period=5s
 }
 
+# outage WHAT IS_DOWN: all stages share the registry, so it loses only the vectors of this one.
+outage() {
+    local vectors=/var/lib/registry/docker/registry/v2/repositories/$PROJECT
+    case "$*" in
+    'Broker true') k create configmap outage --from-literal DOWN=1 ;;
+    'Broker false') k delete configmap outage ;;
+    'Registry true') mkdir -p "$vectors" && mv "$vectors" "$vectors-down" ;;
+    'Registry false') mv "$vectors-down" "$vectors" ;;
+    esac
+}
+
 apply_plainly() {
     if [ "$FORM" = Chart ]; then
         helm upgrade --install shop app --namespace "$NAMESPACE" --timeout 45s

@@ -62,6 +62,8 @@ pub(crate) enum Part {
     Services,
     /// Projects that share a namespace with their neighbours, on a real node and behind an agent
     Neighbours,
+    /// Rollbacks during outages, changes by hand, failed hooks and an uninstall, on a real node beside plain Helm
+    Incidents,
     /// `konfidence impact` with Helm 3, Helm 4 and kubectl on a real API server, and its predictions on a real node
     Forecast,
     /// The comparison of the simulated Flux with the real one, on a real node

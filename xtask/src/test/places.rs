@@ -66,6 +66,7 @@ pub(super) const PLACES: &[Row] = {
         // It reads histories that docs/verification.md says how to render.
         row("konfidence-sdk-application", "impact_corpus", "history::", Elsewhere),
         row("edit-sequences", "simulated", "the_invariants_hold_in_many", In(Simulations)),
+        row("edit-sequences", "simulated", "incidents::only_a_new_release", In(Simulations)),
         row("edit-sequences", "simulated", "each_rule_is_needed", In(Simulations)),
         // It writes the data of a release.
         row("edit-sequences", "simulated", "record_each_phase", Elsewhere),
@@ -127,6 +128,7 @@ pub(super) const PLACES: &[Row] = {
         row("real-node", "pods", "five_commands_reach_prod_on_real_pods", In(Install)),
         row("real-node", "pods", "services_push_their_images_on_real_pods", In(Services)),
         row("real-node", "pods", "applications_share_a_namespace_on_real_pods", In(Neighbours)),
+        row("real-node", "pods", "incidents_end_on_real_pods", In(Incidents)),
         row("real-node", "pods", "predictions_come_true_on_real_pods", In(Forecast)),
         row("real-node", "pods", "the_stand_in_behaves_as_flux", In(Flux)),
         row("real-node", "pods", "the_image_runs_on_real_pods", In(Image)),

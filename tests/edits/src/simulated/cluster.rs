@@ -1,6 +1,7 @@
 //! The objects of one namespace, the account's access to them, and Kubernetes' controllers of workloads.
 //!
-//! A pod takes two seconds to start and two to end. One whose script is `exit 3` crashes.
+//! A pod takes two seconds to start and two to end. One whose script is `exit 3` crashes, and so does a client of the broker
+//! that starts during its outage.
 
 use std::collections::BTreeMap;
 
@@ -168,6 +169,10 @@ impl Cluster {
         is_busy
     }
 
+    fn works(&self, container: &Value) -> bool {
+        container["args"][2] != "exit 3" && (container["name"] != "client" || self.get("ConfigMap outage").is_null())
+    }
+
     fn run_pods(&mut self) -> bool {
         let mut is_busy = false;
         for pod in self.all("Pod") {
@@ -181,8 +186,8 @@ impl Cluster {
                 self.delete(&title(&pod));
             } else if age(self.now, &pod["metadata"]["creationTimestamp"]) < START {
                 is_busy = true;
-            } else if pod["status"].is_null() {
-                let works = |container: &Value| container["args"][2] != "exit 3";
+            } else if !is_ready(&pod) {
+                let works = |container: &Value| self.works(container);
                 let status = |it: &Value| {
                     let state = if works(it) { json!({"running": {}}) } else { json!({"terminated": {"exitCode": 3}}) };
                     json!({"name": it["name"], "ready": works(it), "restartCount": u8::from(!works(it)), "state": state})
@@ -210,7 +215,8 @@ impl Cluster {
             if age(self.now, &job["metadata"]["creationTimestamp"]) < START {
                 is_busy = true;
             } else if is_cancelled || self.all("LimitRange").is_empty() {
-                let end = json!({"type": if is_cancelled { "Failed" } else { "Complete" }, "status": "True"});
+                let fails = is_cancelled || !self.works(&job["spec"]["template"]["spec"]["containers"][0]);
+                let end = json!({"type": if fails { "Failed" } else { "Complete" }, "status": "True"});
                 self.merge(&title(job), &json!({"status": {"conditions": [end]}}));
             }
         }

@@ -15,6 +15,8 @@ use crate::app::GENERATED_TOKEN;
 use crate::judge::{name, title};
 
 const OWNER: &str = "kustomize.toolkit.fluxcd.io/name";
+const FAILED_HOOK: &str =
+    "post-upgrade hooks failed: failed early due to stalled resources: [Job/shop/smoke status: 'Failed']";
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Flux {
@@ -190,7 +192,7 @@ impl State {
         } else if !self.is_helm() || self.action()["strategy"]["name"] == "RetryOnFailure" {
             self.retry_at = Some(now + 10);
         }
-        Outcome::Fails("it has not become ready")
+        Outcome::Fails(if has_failed { FAILED_HOOK } else { "it has not become ready" })
     }
 }
 

@@ -29,7 +29,7 @@ use konfidence_sdk::kernel::{Domain, Observer, Reconciler, Report, Runner, Store
 use konfidence_sdk::policy::{Policies, StageName};
 use konfidence_sdk::project::{Project, Releases};
 use konfidence_sdk::promotion::Promotions;
-use konfidence_sdk::registry::MemoryRegistry;
+use konfidence_sdk::registry::{MemoryRegistry, RegistryError};
 use konfidence_sdk::sim::internal::fixture::{NamedObjects, condition_of, text};
 use konfidence_sdk::sim::internal::flux::{self as stand_in, Outcome};
 use konfidence_sdk::store::{Key, MemoryStore, Namespace, Object};
@@ -44,16 +44,19 @@ use self::flux::Flux;
 pub use self::saved::Saved;
 use crate::judge::{is_ending, is_ready, name, selects};
 use crate::play::{Progress, StageStatus};
-use crate::{App, ByHand, Judge, Seen, Stage};
+use crate::{App, ByHand, Judge, Outage, Seen, Stage};
 
 const PROJECT: &str = "shop";
 const REGISTRY: &str = "registry.example/shop";
+const HOST: &str = "registry.example";
 /// The namespace of an application that shares it.
 const SHARED: &str = "apps";
 /// Maximum number of seconds for any wait.
 const PATIENCE: i64 = 900;
 /// Maximum number of writes at one moment.
 const MAX_WRITES: usize = 300;
+/// Maximum number of requests in a restart and the two minutes after it. Each workload and Service is read once a minute (D282).
+const MAX_READS_AT_REST: usize = 40;
 
 /// Runs a domain until it is idle, and returns its next wake-up.
 type Process = Box<dyn FnMut() -> Option<Timestamp>>;
@@ -255,8 +258,13 @@ impl Simulated {
     }
 
     fn run_flux(&self) -> bool {
-        for source in self.all::<OciRepository>().iter().filter(|source| stand_in::is_due(source)) {
-            let patch = stand_in::reconcile(source, &[], Outcome::Succeeds, self.clock.now());
+        let pull = self.registry.behaviour(HOST).outage.map_or(Outcome::Succeeds, |_| Outcome::Fails("it is down"));
+        let is_due = |source: &&Value| {
+            stand_in::is_due(source)
+                || (condition_of(source, "Ready")["status"] == "True") != (pull == Outcome::Succeeds)
+        };
+        for source in self.all::<OciRepository>().iter().filter(is_due) {
+            let patch = stand_in::reconcile(source, &[], pull, self.clock.now());
             if let Some(patch) = patch {
                 self.write::<OciRepository>(name(source), patch);
             }
@@ -359,6 +367,14 @@ impl Simulated {
         while self.round(end) {}
     }
 
+    /// Lets the interval of Flux pass. Only a `Kustomization` restores a replica count then.
+    pub fn repair_drift(&mut self) {
+        if self.get::<HelmRelease>("konfidence").is_null() {
+            self.around().flux.states.get_mut("konfidence").unwrap().retry_at = Some(0);
+            self.run_until(|_| false);
+        }
+    }
+
     /// Deletes the live object `KIND NAME` by hand.
     pub fn delete_by_hand(&self, title: &str) {
         self.around().cluster.delete(title);
@@ -382,7 +398,8 @@ impl Simulated {
         self.status().seen(self.around().cluster.objects.values().cloned().collect())
     }
 
-    fn policies(&self) -> Reconciler<Policies> {
+    /// Returns the operations on the Stage.
+    pub fn policies(&self) -> Reconciler<Policies> {
         Policies::over(self.store.clone()).with_clock(self.clock.clone())
     }
 
@@ -443,14 +460,40 @@ impl Stage for Simulated {
         let (title, patch) = change.patch(app, if self.is_shared { SHARED } else { &self.namespace });
         self.around().cluster.merge(&title.replace('/', " "), &patch);
         self.run_until(|_| false);
-        if change == ByHand::ScaleDatabase && self.get::<HelmRelease>("konfidence").is_null() {
-            self.around().flux.states.get_mut("konfidence").unwrap().retry_at = Some(0);
-            self.run_until(|_| false);
+        if matches!(change, ByHand::ScaleDatabase | ByHand::StopWorker) {
+            self.repair_drift();
         }
+    }
+
+    fn set_outage(&mut self, outage: Outage, is_down: bool) {
+        match outage {
+            Outage::Registry => {
+                self.registry.configure(HOST, |it| it.outage = is_down.then_some(RegistryError::Forbidden));
+            }
+            Outage::Broker if is_down => self
+                .around()
+                .cluster
+                .put(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "outage"}})),
+            Outage::Broker => self.delete_by_hand("ConfigMap outage"),
+        }
+        // They forget the vectors that they have read.
+        self.restart();
+    }
+
+    fn push_again(&mut self) {
+        let app = self.around().pushed.last().unwrap().clone();
+        pushing::push_again(&app, self);
+    }
+
+    fn linger(&mut self) -> (Seen, String) {
+        self.wait(300);
+        (self.seen(), self.status().to_string())
     }
 
     fn create(&mut self, object: &Value) {
         self.around().cluster.put(object.clone());
+        // A rollback fetches nothing, so it may reach the object within the next round.
+        self.around().check();
     }
 
     fn resume(&mut self, app: &App) {
@@ -463,15 +506,19 @@ impl Stage for Simulated {
 
     fn rest(&mut self, app: &App) -> Seen {
         self.run_until(|_| false);
-        let requests = self.around().requests.len();
+        let (requests, version) = (self.requests().len(), self.around().cluster.version);
         self.clock.set(self.clock.now() + SignedDuration::from_secs(PATIENCE));
         self.restart();
-        self.run_until(|_| false);
+        self.wait(150);
         let serving = condition_of(&self.status().0, "Serving").clone();
         // A Service that the neighbour has taken leads to no pod of the vector, and the Stage is right to say so.
         let serves = serving["status"] == "True" || (app.has_extra && !self.seen().has_own("Service extra"));
         let around = &mut *self.around();
-        around.judge.faults.extend((around.requests.len() > requests).then(|| "live objects are read at rest".into()));
+        let is_restless = around.cluster.version != version || around.requests.len() > requests + MAX_READS_AT_REST;
+        around
+            .judge
+            .faults
+            .extend(is_restless.then(|| format!("it does not rest: {} requests", around.requests.len() - requests)));
         around.judge.faults.extend((!serves).then(|| format!("it does not serve: {}", text(&serving["message"]))));
         let objects = around.cluster.objects.values().cloned().collect();
         self.status().seen(objects)

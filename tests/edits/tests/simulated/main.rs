@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "what fails in a helper fails its test")]
 
+mod incidents;
 mod neighbours;
 
 use std::collections::BTreeMap;
@@ -34,7 +35,7 @@ fn hold_for(seeds: Range<u64>) {
             Played::default()
         });
         if !played.faults.is_empty() {
-            let steps = &sequence.steps[..played.outcomes.len() - 1];
+            let steps = &sequence.steps[..sequence.steps.len().min(played.outcomes.len() - 1)];
             println!("seed {seed}: {:?}\n  {:?}\n  {steps:?}\n  {}", played.faults, sequence.first, stage.status());
             failed.push(seed);
         }

@@ -13,6 +13,7 @@ mod forecast;
 mod guide;
 mod hosts;
 mod image;
+mod incidents;
 mod install;
 mod killer;
 mod neighbours;
@@ -73,6 +74,9 @@ scenarios! {
 
     #[ignore = "needs root; `cargo xtask test --only sequences` runs it"]
     generated_sequences_hold_on_real_pods: ["sequences::each_step", "sequences::the_plain_tools"];
+
+    #[ignore = "needs root; `cargo xtask test --only incidents` runs it"]
+    incidents_end_on_real_pods: ["incidents::a_", "incidents::the_registry", "incidents::the_uninstall"];
 
     #[ignore = "needs root; `cargo xtask test --only clusters` runs it"]
     agents_work_for_a_hub_on_real_pods:

@@ -27,13 +27,14 @@ fn later_hooks_run_after_the_pods_in_their_order_and_their_failure_counts() {
     assert!(seen.ends_with("first\nsecond\n"), "{seen}");
 
     let failed = team("slowly 2 0; hook z 0 'exit 1'; ! konfidence push --wait --version 2");
-    assert!(failed.contains("post-upgrade hooks failed") && failed.contains("has returned to"), "{failed}");
+    assert!(failed.contains("the hook z has failed") && failed.contains("has returned to"), "{failed}");
 
     // An abort must not wait for the hook that the crashing pods hold back. The timeout is five minutes.
     let aborted = team(
         "files 'version: 3' 'calls: \"\"' 'crashes: true'; hook z 0 true; konfidence push --version 3
         until k get job z -o jsonpath={.spec.parallelism} | grep -qx 0; do sleep 1; done
-        kf abort stage/dev --reason 'it crashes'; sleep 2; k wait stage/dev --for condition=Returned --timeout 2m",
+        kf abort stage/dev --reason 'it crashes'; sleep 2; k wait stage/dev --for condition=Returned --timeout 2m
+        k wait job/z --for delete --timeout 2m",
     );
     assert!(aborted.contains("condition met"), "{aborted}");
 }

@@ -154,7 +154,7 @@ fn a_chart_keeps_a_claim_that_is_a_hook_migrates_once_and_is_repaired() {
 {{apiVersion: batch/v1, kind: Job, metadata: {{name: "migrate-{{{{ .Release.Revision }}}}"}}, spec: {{template: {{spec: {{restartPolicy: Never,
  imagePullSecrets: [{{name: registry-login}}], containers: [{{name: it, image: "$BUSYBOX", command: ["true"]}}]}}}}}}}}
 END
-        echo 'migrations: [migrate-1]' >>konfidence.yaml; konfidence push --wait"#
+        sed -i /driftCorrection/d konfidence.yaml; echo 'migrations: [migrate-1]' >>konfidence.yaml; konfidence push --wait"#
     ));
     let claim = format!("{kubectl} get pvc data -o jsonpath={{.metadata.uid}}");
     let before = run(&claim);

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use std::{env, process, thread};
 
-use edit_sequences::{App, ByHand, Form, Judge, Progress, Seen, Stage, StageStatus};
+use edit_sequences::{App, ByHand, Form, Judge, Outage, Progress, Seen, Stage, StageStatus};
 use serde_json::Value;
 
 use crate::edits::watch::{Proxy, Watch};
@@ -286,6 +286,9 @@ impl Stage for Real {
         let (title, patch) = change.patch(app, &self.namespace);
         self.patch(&title, &patch);
         self.is_paused |= change == ByHand::Pause;
+        if change == ByHand::StopWorker && self.tools == Tools::Konfidence {
+            _ = self.shell("kubectl -n $LANDSCAPE annotate kustomizations,helmreleases --all reconcile.fluxcd.io/requestedAt=now --overwrite");
+        }
         if change == ByHand::ScaleDatabase {
             let has_third_pod =
                 || self.watched().objects.keys().any(|it| it.starts_with("\"Pod") && it.ends_with("-2\""));
@@ -294,6 +297,19 @@ impl Stage for Real {
                 _ = self.shell("flux --namespace $LANDSCAPE reconcile kustomization konfidence");
             }
         }
+    }
+
+    fn set_outage(&mut self, outage: Outage, is_down: bool) {
+        self.shell(&format!("outage {outage:?} {is_down}")).unwrap();
+    }
+
+    fn push_again(&mut self) {
+        self.push(&self.pushed.clone(), false);
+    }
+
+    fn linger(&mut self) -> (Seen, String) {
+        wait(PLAIN_PATIENCE, || false);
+        (self.seen(), self.status().to_string())
     }
 
     fn create(&mut self, object: &Value) {
