@@ -170,6 +170,17 @@ fn d224_a_secret_follows_its_entry_and_never_reaches_a_cluster_unfilled() {
     assert_refused(&work.sh("init --force --set 'email=${EMAIL}'"), &["ClusterIssuer acme", "unfilled"]);
 }
 
+#[test]
+fn d224_no_inline_value_competes_with_a_secret() {
+    let config = chart_with("{dev: {set: {mode: fast, token: ''}, secrets: {token: {name: own, key: token}}}}");
+    let Some(work) = Work::with(&[CHART, SHOWING, ("konfidence.yaml", &config)]).map(Work::serving) else { return };
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: own}, data: {token: cnll}}";
+    work.write("secret.yaml", &format!("---\n{secret}"));
+    work.sh(&format!("{FILL}; {SET_UP}; kubectl -n shop-dev apply -f secret.yaml; konfidence push --wait")).ok();
+    let release = work.objects("kubectl -n shop-dev get helmrelease konfidence -o yaml").remove(0);
+    assert_eq!(release["spec"]["values"], json!({"mode": "fast"}));
+}
+
 /// D24, D227
 #[test]
 fn an_adoption_takes_a_generated_secret_but_no_switch_and_no_object_of_another_release() {
