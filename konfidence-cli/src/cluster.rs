@@ -23,7 +23,9 @@ use kube::config::AuthInfo;
 use kube::core::Status;
 use kube::{Api, Client};
 
+pub(crate) use crate::failure::root_cause;
 use crate::failure::{Failure, one_line};
+pub(crate) use crate::input::ClusterArgs;
 use crate::{application, clock, name, retry};
 
 /// Timeout for posting the events of a command.
@@ -31,49 +33,6 @@ const LAST_EVENTS: Duration = Duration::from_secs(3);
 
 /// Minimum to which a fast clock shortens a timeout: requests take real time.
 const MIN_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Arguments that determine the cluster, the namespace and the user. As with kubectl, the last of a repeated one counts.
-#[derive(Args, Clone, Debug, Default)]
-pub(crate) struct ClusterArgs {
-    /// Kubeconfig file [default: $KUBECONFIG, ~/.kube/config, or the service account of the pod]
-    #[arg(long, value_name = "PATH", global = true, conflicts_with = "server", value_parser = name::path, value_hint = ValueHint::AnyPath)]
-    #[arg(overrides_with = "kubeconfig")]
-    pub(crate) kubeconfig: Option<PathBuf>,
-
-    /// Context of the kubeconfig [default: its current-context]
-    #[arg(long, value_name = "NAME", global = true, conflicts_with = "server", value_parser = name::text)]
-    #[arg(overrides_with = "context")]
-    pub(crate) context: Option<String>,
-
-    /// Cluster of the kubeconfig [default: that of the context]
-    #[arg(long, value_name = "NAME", global = true, conflicts_with = "server", value_parser = name::text)]
-    #[arg(overrides_with = "cluster")]
-    pub(crate) cluster: Option<String>,
-
-    /// User of the kubeconfig [default: that of the context]
-    #[arg(long, value_name = "NAME", global = true, conflicts_with = "server", value_parser = name::text)]
-    #[arg(overrides_with = "user")]
-    pub(crate) user: Option<String>,
-
-    /// URL of an API server that asks for no credentials, as `konfidence dev` prints it
-    #[arg(long, value_name = "URL", global = true, value_parser = name::text)]
-    #[arg(overrides_with = "server")]
-    pub(crate) server: Option<String>,
-
-    /// Namespace [default: the project of konfidence.yaml here, else that of the kubeconfig's context, or `default`]
-    #[arg(short, long, value_name = "NAME", global = true, value_parser = name::namespace)]
-    #[arg(overrides_with = "namespace")]
-    pub(crate) namespace: Option<String>,
-
-    /// Act as this user, where the server lets you (impersonation)
-    #[arg(long = "as", value_name = "NAME", global = true, value_parser = name::text)]
-    #[arg(overrides_with = "impersonated")]
-    pub(crate) impersonated: Option<String>,
-
-    /// Act as a member of this group, together with --as; may be repeated
-    #[arg(long = "as-group", value_name = "NAME", global = true, value_parser = name::text)]
-    pub(crate) impersonated_groups: Vec<String>,
-}
 
 /// A connection to a cluster.
 pub(crate) struct Cluster {
@@ -107,21 +66,6 @@ impl ClusterArgs {
         let connecting = tokio::task::spawn_blocking(|| access.connect("cli"));
         let client = connecting.await.map_err(Failure::other)?.map_err(|error| unusable(&error))?;
         Ok(Cluster::new(retry::reads(client), namespace, url))
-    }
-
-    /// Returns the options by which kubectl reaches the same cluster as the same user.
-    pub(crate) fn for_kubectl(&self) -> Vec<String> {
-        let kubeconfig = self.kubeconfig.as_ref().map(|path| path.display().to_string());
-        let single = [
-            ("kubeconfig", &kubeconfig),
-            ("context", &self.context),
-            ("cluster", &self.cluster),
-            ("user", &self.user),
-            ("server", &self.server),
-            ("as", &self.impersonated),
-        ];
-        let single = single.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value.as_ref()?)));
-        single.chain(self.impersonated_groups.iter().map(|group| format!("--as-group={group}"))).collect()
     }
 
     /// Returns the same options for Helm, which has none for a kubeconfig's cluster or user.
@@ -328,14 +272,6 @@ fn unusable(error: &AccessError) -> Failure {
 /// Reports whether a 404 is about the path of the request: one about an object names it.
 pub(crate) fn names_no_object(status: &Status) -> bool {
     status.details.as_ref().is_none_or(|details| details.name.is_empty())
-}
-
-/// Returns the innermost cause of `error`. The outer ones name only the layers of the client.
-pub(crate) fn root_cause(error: &dyn std::error::Error) -> String {
-    match error.source() {
-        Some(below) => root_cause(below),
-        None => one_line(error),
-    }
 }
 
 #[cfg(test)]

@@ -1,9 +1,8 @@
 //! Failures of commands, and their exit codes.
 
-use konfidence_sdk::kernel::{Classified, RefusalClass};
-use konfidence_sdk::promotion::Refusal;
-use konfidence_sdk::store::StoreError;
-use konfidence_sdk::upgrade::UpgradeRefusal;
+#[cfg(feature = "full")]
+use konfidence_sdk::{kernel::Classified, promotion::Refusal, store::StoreError, upgrade::UpgradeRefusal};
+use konfidence_sdk_base::RefusalClass;
 
 /// Reason why a command failed. Its message names the object and the remedy.
 #[derive(Debug, thiserror::Error)]
@@ -38,6 +37,7 @@ impl Failure {
     }
 
     /// Converts the refusal of any domain, or an error of the store.
+    #[cfg(feature = "full")]
     pub(crate) fn of(refusal: &dyn Classified) -> Self {
         let message = match refusal.store_error() {
             // The store's own message promises a retry, which only controllers make.
@@ -49,7 +49,11 @@ impl Failure {
             }
             _ => refusal.to_string(),
         };
-        match refusal.class() {
+        Self::of_class(refusal.class(), message)
+    }
+
+    pub(crate) fn of_class(class: RefusalClass, message: String) -> Self {
+        match class {
             RefusalClass::BadRequest => Self::Usage(message),
             RefusalClass::NotFound => Self::NotFound(message),
             RefusalClass::Forbidden | RefusalClass::Refused => Self::Refused(message),
@@ -80,30 +84,35 @@ impl Failure {
     }
 }
 
+#[cfg(feature = "full")]
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
         Self::of(&error)
     }
 }
 
+#[cfg(feature = "full")]
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
         Self::of(&refusal)
     }
 }
 
+#[cfg(feature = "full")]
 impl From<konfidence_sdk::policy::Refusal> for Failure {
     fn from(refusal: konfidence_sdk::policy::Refusal) -> Self {
         Self::of(&refusal)
     }
 }
 
+#[cfg(feature = "full")]
 impl From<Box<dyn Classified>> for Failure {
     fn from(refusal: Box<dyn Classified>) -> Self {
         Self::of(&*refusal)
     }
 }
 
+#[cfg(feature = "full")]
 impl From<UpgradeRefusal> for Failure {
     fn from(refusal: UpgradeRefusal) -> Self {
         Self::of(&refusal)
@@ -168,6 +177,14 @@ pub(crate) fn one_line(error: &dyn std::error::Error) -> String {
         below = error.source();
     }
     text
+}
+
+/// Returns the innermost cause of `error`. The outer ones name only the layers of the client.
+pub(crate) fn root_cause(error: &dyn std::error::Error) -> String {
+    match error.source() {
+        Some(below) => root_cause(below),
+        None => one_line(error),
+    }
 }
 
 /// Returns the first line of a message; further lines, if any, show the position in a file.

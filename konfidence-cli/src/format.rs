@@ -1,16 +1,20 @@
 //! Output: lines for users, data for programs, tables.
 
+use std::ffi::OsString;
 use std::fmt::Display;
 use std::io::{ErrorKind, Write};
 
 use clap::ValueEnum;
+#[cfg(feature = "full")]
 use comfy_table::{Table, presets};
 use erased_serde::Serialize;
+#[cfg(feature = "full")]
 use konfidence_sdk::promotion::split_vector;
-use konfidence_sdk::text::OneLine;
+use konfidence_sdk_base::text::OneLine;
 
 use crate::failure::Failure;
-use crate::wording;
+#[cfg(feature = "full")]
+use crate::wording::lines;
 
 /// Output formats of whole objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -36,9 +40,14 @@ pub(crate) fn yaml(object: &dyn Serialize) -> Result<String, Failure> {
     serde_saphyr::to_string(&object).map_err(Failure::other)
 }
 
+#[cfg(not(feature = "full"))]
+fn lines(text: String) -> [String; 1] {
+    [text]
+}
+
 /// Writes a line for users to stdout.
 pub(crate) fn say(text: impl Display) -> Result<(), Failure> {
-    wording::lines(text.to_string()).iter().try_for_each(|line| data(OneLine(line)))
+    lines(text.to_string()).iter().try_for_each(|line| data(OneLine(line)))
 }
 
 /// Writes a text of several lines for users to stdout. Its line breaks are its own: strings of objects in it have been
@@ -58,7 +67,7 @@ pub(crate) fn data(text: impl Display) -> Result<(), Failure> {
 
 /// Writes a line for users to stderr. A closed stderr is ignored: a panic would hide the exit code.
 pub(crate) fn complain(text: impl Display) {
-    wording::lines(text.to_string()).iter().for_each(quote);
+    lines(text.to_string()).iter().for_each(quote);
 }
 
 /// Writes a line of another program to stderr, in its own words.
@@ -82,6 +91,7 @@ pub(crate) fn markdown_block(language: &str, lines: &[String], limit: usize, com
 }
 
 /// Formats a table as kubectl does: columns below upper-case headers, without lines.
+#[cfg(feature = "full")]
 pub(crate) fn columns(headers: &[String], rows: &[Vec<String>]) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
@@ -95,6 +105,7 @@ pub(crate) fn columns(headers: &[String], rows: &[Vec<String>]) -> String {
 
 /// Returns the version of `vector` if its component is `usual`, else the whole vector: a version alone would hide that
 /// it is of another application or registry.
+#[cfg(feature = "full")]
 pub(crate) fn version<'a>(vector: &'a str, usual: Option<&str>) -> &'a str {
     split_vector(vector).filter(|(component, _)| Some(*component) == usual).map_or(vector, |(_, version)| version)
 }
@@ -105,6 +116,12 @@ fn first_line(cell: &str) -> String {
         Some((first, _)) => format!("{}...", OneLine(first)),
         None => OneLine(cell).to_string(),
     }
+}
+
+/// Reports whether to use colors. By <https://no-color.org> any value that is not empty, even `0`, disables them. Help and
+/// usage are left to clap, which does the same.
+pub(crate) fn is_colored(is_terminal: bool, no_color: Option<OsString>) -> bool {
+    is_terminal && no_color.is_none_or(|value| value.is_empty())
 }
 
 #[cfg(test)]

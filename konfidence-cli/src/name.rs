@@ -1,27 +1,15 @@
 //! Parsers of names and texts of the command line, so that every command refuses invalid ones before it sends a request.
 
-use std::path::PathBuf;
-
 use konfidence_sdk::naming::{check_namespace_name, check_object_name};
 use konfidence_sdk::promotion::is_version;
 use konfidence_sdk::registry::vector::check_name;
 
+pub(crate) use crate::input::{path, text};
 use crate::kind::Kind;
-
-/// Accepts a text that is not blank. An unset variable in a script (`--as "$APPROVER"`) gives an empty text, which must
-/// not mean the same as no option.
-pub(crate) fn text(text: &str) -> Result<String, String> {
-    if text.trim().is_empty() { Err("it is empty or blank".into()) } else { Ok(text.to_owned()) }
-}
 
 /// Accepts a text that fits into a history.
 pub(crate) fn reason(reason: &str) -> Result<String, String> {
     if reason.len() > 1024 { Err("it has more than 1,024 bytes".into()) } else { text(reason) }
-}
-
-/// Accepts a path that is not blank.
-pub(crate) fn path(text: &str) -> Result<PathBuf, String> {
-    self::text(text).map(PathBuf::from)
 }
 
 /// Accepts a name of an object, an RFC 1123 subdomain. Any other text could change the path of the request.

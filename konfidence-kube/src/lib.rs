@@ -26,9 +26,7 @@
 //! # }
 //! ```
 
-pub mod access;
 mod backoff;
-pub mod client;
 pub mod election;
 pub mod events;
 pub mod health;
@@ -39,5 +37,7 @@ pub mod telemetry;
 
 // Foreign types that occur in signatures.
 pub use http::Uri;
+#[doc(inline)]
+pub use konfidence_kube_access::{access, client};
 pub use tokio_util::sync::CancellationToken;
 pub use {konfidence_sdk as sdk, kube, tokio};

@@ -66,7 +66,12 @@ pub(crate) fn check(root: &Path) -> TaskResult {
     violations.extend(domains::omissions(root, crate::facts::get(root)?, &domains));
     violations.extend(wording::violations(root)?);
     violations.extend(entries::violations(root)?);
-    for folder in ["konfidence-api/src", "konfidence-apiserver/src", "konfidence-sdk/application/src"] {
+    for folder in [
+        "konfidence-api/src",
+        "konfidence-apiserver/src",
+        "konfidence-sdk/application/src",
+        "konfidence-sdk/impact/src",
+    ] {
         violations.extend(upward_imports(&read_sources(&root.join(folder))?).iter().map(|it| format!("{folder}/{it}")));
     }
     for module in ["deploy", "deploy/decide", "deploy/record"] {
@@ -124,12 +129,18 @@ fn against_arrows(metadata: &Value) -> Vec<String> {
 
 /// Returns whether arrows lead from one crate to another.
 fn leads_to(from: &str, to: &str) -> bool {
-    // Only the SDK names its parts. They build on the core, and the simulator has the plug of landscapes.
+    // Parts build on the core. The simulator has the plug of landscapes, and applications are judged by the impact.
     if is_part(from) {
-        let is_plug = (from, to) == ("konfidence-sdk-sim", "konfidence-sdk-landscape");
-        return is_plug || ["konfidence-sdk-core", "konfidence-types"].contains(&to);
+        let further = [
+            ("konfidence-sdk-sim", "konfidence-sdk-landscape"),
+            ("konfidence-sdk-application", "konfidence-sdk-impact"),
+        ];
+        return further.contains(&(from, to))
+            || ["konfidence-sdk-base", "konfidence-sdk-core", "konfidence-types"].contains(&to);
     } else if is_part(to) {
-        return from == "konfidence-sdk";
+        // `konfidence impact` can be built without the libraries that export these.
+        let is_of_impact = ["konfidence-sdk-base", "konfidence-sdk-impact", "konfidence-kube-access"].contains(&to);
+        return from == workspace::exporter(to) || (from == "konfidence-cli" && is_of_impact);
     }
     let mut below = ARROWS.iter().filter(|(name, _)| *name == from).flat_map(|(_, below)| *below);
     below.any(|next| *next == to || leads_to(next, to))

@@ -28,9 +28,15 @@ pub(crate) struct Target {
     pub(crate) test: bool,
 }
 
-/// Returns whether a package or a library is one of the parts that `konfidence-sdk` exports, and that no program names.
+/// Returns whether a package or a library is one of the parts that another library exports, and that no user's program names.
 pub(crate) fn is_part(name: &str) -> bool {
-    name.starts_with("konfidence-sdk-") || name.starts_with("konfidence_sdk_")
+    exporter(name) != name
+}
+
+/// Returns the library in which programs find the items of the package or the library `name`.
+pub(crate) fn exporter(name: &str) -> &str {
+    let wholes = ["konfidence-sdk", "konfidence_sdk", "konfidence-kube", "konfidence_kube"];
+    wholes.into_iter().find(|whole| name.starts_with(whole)).unwrap_or(name)
 }
 
 impl Package {

@@ -10,13 +10,16 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use konfidence_sdk::application::Object;
-use konfidence_sdk::application::forecast::{CommandLine, Connection, ForecastError, Program, Proposal, read_objects};
+use konfidence_sdk_impact::forecast::{CommandLine, Connection, ForecastError, Program, Proposal, read_objects};
+use konfidence_sdk_impact::object::Object;
 use rustix::io::{FdFlags, fcntl_setfd};
 
 use super::Fault;
 use super::files::{STDIN, bytes_of, empty, manifests_in, objects_in};
+use super::server::ApiServer;
 use crate::failure::Failure;
+
+const KUBECONFIG: &str = "KUBECONFIG";
 
 pub(super) struct Deployment {
     line: CommandLine,
@@ -34,7 +37,8 @@ impl Deployment {
     pub(super) fn read(words: Vec<String>) -> Result<Self, Fault> {
         let line = CommandLine::parse(words)?;
         let mut kept = BTreeMap::new();
-        for path in line.inputs() {
+        let kubeconfig = kubeconfig_of(&line);
+        for path in line.inputs().into_iter().chain(kubeconfig.as_deref()) {
             if is_read_once(path) && !kept.contains_key(path) {
                 kept.insert(path.to_owned(), bytes_of(Path::new(path))?);
             }
@@ -42,8 +46,15 @@ impl Deployment {
         Ok(Self { line, kept })
     }
 
-    pub(super) fn connection(&self) -> Connection {
-        self.line.connection(|name| std::env::var(name).ok())
+    pub(super) async fn connect(&self) -> Result<ApiServer, Failure> {
+        let mut connection = self.line.connection(|name| std::env::var(name).ok());
+        let copy = kubeconfig_of(&self.line)
+            .and_then(|path| self.kept.get(&path))
+            .map(|bytes| in_memory(bytes))
+            .transpose()
+            .map_err(Failure::other)?;
+        connection.kubeconfig = copy.as_ref().map(path_of).or(connection.kubeconfig);
+        ApiServer::connect(connection).await
     }
 
     /// Returns what the command would apply. `namespace` is that of its connection.
@@ -101,6 +112,7 @@ impl Deployment {
     fn prepare(&self, words_of: impl Fn(&CommandLine) -> Vec<String>, mut stdin: Stdio) -> Result<Run, Failure> {
         let mut line = self.line.clone();
         let mut copies = Vec::new();
+        let mut variables = Vec::new();
         for (path, bytes) in &self.kept {
             let failed = |error: io::Error| Failure::Other(format!("cannot keep {path} for a further run: {error}"));
             let copy = in_memory(bytes).map_err(failed)?;
@@ -108,13 +120,16 @@ impl Deployment {
                 stdin = copy.into();
             } else {
                 fcntl_setfd(&copy, FdFlags::empty()).map_err(|error| failed(error.into()))?;
-                line = line.with_input(path, &format!("/dev/fd/{}", copy.as_raw_fd()));
+                line = line.with_input(path, &path_of(&copy));
+                variables.extend(
+                    std::env::var(KUBECONFIG).is_ok_and(|own| own == *path).then(|| (KUBECONFIG, path_of(&copy))),
+                );
                 copies.push(copy);
             }
         }
         let words = words_of(&line);
         let mut command = Command::new(&words[0]);
-        command.args(&words[1..]).stdin(stdin);
+        command.args(&words[1..]).envs(variables).stdin(stdin);
         Ok(Run { command, _inputs: copies })
     }
 
@@ -152,7 +167,7 @@ impl Deployment {
         let depth = if self.line.is_recursive() { usize::MAX } else { 1 };
         let mut files = Vec::new();
         for path in paths {
-            files.extend(if path.is_dir() { manifests_in(&path, depth, true)? } else { vec![path] });
+            files.extend(if path.is_dir() { manifests_in(&path, depth)? } else { vec![path] });
         }
         Ok(files)
     }
@@ -166,6 +181,14 @@ pub(super) async fn output_of(mut command: tokio::process::Command, run: &str) -
         return Err(ForecastError::of_program(run, &String::from_utf8_lossy(&output.stderr)).into());
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+fn kubeconfig_of(line: &CommandLine) -> Option<String> {
+    line.connection(|_| None).kubeconfig.or_else(|| std::env::var(KUBECONFIG).ok())
+}
+
+fn path_of(file: &File) -> String {
+    format!("/dev/fd/{}", file.as_raw_fd())
 }
 
 fn not_started(program: &str, error: &io::Error) -> Failure {

@@ -1,20 +1,21 @@
 //! Rendered manifests, from files, folders, overlays and the standard input.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use konfidence_sdk::application::Object;
-use konfidence_sdk::application::forecast::{has_objects, read_objects};
+use konfidence_sdk_impact::forecast::{has_objects, read_objects};
+use konfidence_sdk_impact::object::Object;
 use tokio::process::Command;
 use walkdir::{DirEntry, WalkDir};
 
 use super::Fault;
 use super::command::output_of;
-use crate::application::has_kustomization;
 use crate::failure::Failure;
-use crate::manifest::decode;
+use crate::input::decode;
+use crate::input::overlays::{has_kustomization, options};
 
 /// Maximum size of one input, in MiB.
 const MAX_MIB: u64 = 256;
@@ -22,11 +23,16 @@ pub(super) const STDIN: &str = "-";
 /// The path that says on purpose that one side has no object.
 const NOTHING: &str = "/dev/null";
 
+/// How files of git-crypt, age and OpenSSL begin.
+const ENCRYPTED: [&[u8]; 3] = [b"\0GITCRYPT", b"age-encryption.org/", b"Salted__"];
+
 /// The objects of one side.
 #[derive(Default)]
 pub(super) struct Files {
     pub(super) objects: Vec<Object>,
     pub(super) unseen: Vec<String>,
+    /// What may have objects, and could not be read.
+    pub(super) unread: Vec<String>,
 }
 
 impl Files {
@@ -66,13 +72,35 @@ impl Files {
     /// Reads all manifests below a folder, since `helm template --output-dir` writes them into folders of their own.
     fn add_folder(&mut self, folder: &Path) -> Result<(), Fault> {
         let mut others = Vec::new();
-        for file in manifests_in(folder, usize::MAX, false)? {
+        let is_read = |entry: &DirEntry| entry.depth() == 0 || !entry.file_name().as_encoded_bytes().starts_with(b".");
+        let mut seen = BTreeSet::new();
+        for entry in WalkDir::new(folder).follow_links(true).sort_by_file_name().into_iter().filter_entry(is_read) {
+            let file = match entry {
+                Ok(entry) => entry.into_path(),
+                Err(error) if error.loop_ancestor().is_some() => continue,
+                Err(error) if error.path().is_some_and(Path::is_symlink) => {
+                    self.unread.extend(
+                        error.path().map(|link| format!("{}, which is a link that leads nowhere", link.display())),
+                    );
+                    continue;
+                }
+                Err(error) => return Err(unreadable(folder, &error).into()),
+            };
+            if !is_manifest(&file) || !seen.insert(file.canonicalize().unwrap_or_else(|_| file.clone())) {
+                continue;
+            }
+
             if file.ends_with("Chart.yaml") {
                 let chart = file.parent().unwrap_or(folder).display();
                 let remedy = format!("name your `helm upgrade` after `--`, or the output of `helm template {chart}`");
                 return Err(Failure::Other(format!("{chart} is a chart, and is not rendered: {remedy}")).into());
             }
-            let text = text_of(&bytes_of(&file)?, &file)?;
+            let bytes = bytes_of(&file)?;
+            if ENCRYPTED.iter().any(|beginning| bytes.starts_with(beginning)) {
+                self.unread.push(format!("{}, which is encrypted", file.display()));
+                continue;
+            }
+            let text = text_of(&bytes, &file)?;
             if has_objects(&text) {
                 self.objects.extend(read_objects(&text, &name_of(&file))?);
             } else if !text.trim().is_empty() {
@@ -87,20 +115,16 @@ impl Files {
     }
 }
 
-/// Returns the files with the extensions of kubectl in a folder, by their name.
-pub(super) fn manifests_in(folder: &Path, depth: usize, with_hidden: bool) -> Result<Vec<PathBuf>, Failure> {
-    let is_read =
-        |entry: &DirEntry| with_hidden || entry.depth() == 0 || !entry.file_name().as_encoded_bytes().starts_with(b".");
-    let mut files = Vec::new();
-    for entry in WalkDir::new(folder).max_depth(depth).sort_by_file_name().into_iter().filter_entry(is_read) {
-        let file = entry.map_err(|error| unreadable(folder, &error))?.into_path();
-        if file.extension().is_some_and(|extension| ["json", "yaml", "yml"].iter().any(|known| extension == *known))
-            && !file.is_dir()
-        {
-            files.push(file);
-        }
-    }
-    Ok(files)
+/// Returns the files that kubectl reads in a folder, by their name.
+pub(super) fn manifests_in(folder: &Path, depth: usize) -> Result<Vec<PathBuf>, Failure> {
+    let entries = WalkDir::new(folder).max_depth(depth).sort_by_file_name().into_iter();
+    let entries: Vec<_> = entries.collect::<Result<_, _>>().map_err(|error| unreadable(folder, &error))?;
+    Ok(entries.into_iter().map(DirEntry::into_path).filter(|file| is_manifest(file)).collect())
+}
+
+fn is_manifest(file: &Path) -> bool {
+    file.extension().is_some_and(|extension| ["json", "yaml", "yml"].iter().any(|known| extension == *known))
+        && !file.is_dir()
 }
 
 pub(super) fn bytes_of(path: &Path) -> Result<Vec<u8>, Failure> {
@@ -143,6 +167,8 @@ async fn kustomize(folder: &Path) -> Result<String, Fault> {
     let has_kustomize = std::env::split_paths(&paths).any(|programs| programs.join("kustomize").is_file());
     let (program, verb) = if has_kustomize { ("kustomize", "build") } else { ("kubectl", "kustomize") };
     let mut command = Command::new(program);
-    command.arg(verb).arg(Path::new(".").join(folder)).stdin(Stdio::null());
+    // It may read what is in its own repository, or below the working folder.
+    let options = options(folder, folder).or_else(|_| options(folder, Path::new("."))).map_err(Failure::Other)?;
+    command.arg(verb).args(options).arg(Path::new(".").join(folder)).stdin(Stdio::null());
     output_of(command, &format!("`{program} {verb} {}`", folder.display())).await
 }

@@ -2,7 +2,7 @@
 //!
 //! All that comes from a team's files stands in a block of code, so it cannot mention a user, or add a link or a picture.
 
-use konfidence_sdk::application::forecast::Report;
+use konfidence_sdk_impact::forecast::Report;
 
 use crate::format::markdown_block;
 

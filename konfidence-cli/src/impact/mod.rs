@@ -1,6 +1,6 @@
 //! `konfidence impact`: what a team's own deployment would do, with nothing installed.
 //!
-//! The rules are in `konfidence_sdk::application::forecast`. These modules read what those need, and print the result.
+//! The rules are in `konfidence_sdk_impact::forecast`. These modules read what those need, and print the result.
 //!
 //! | module | does |
 //! |---|---|
@@ -18,16 +18,15 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, ValueHint};
-use konfidence_sdk::application::forecast::{Applier, Connection, Forecast, ForecastError, Proposal, Report};
-use konfidence_sdk::application::impact::Effect;
+use konfidence_sdk_impact::forecast::{Applier, Connection, Forecast, ForecastError, Proposal, Report};
+use konfidence_sdk_impact::rules::Effect;
 
 use self::command::Deployment;
 use self::files::Files;
 use self::server::ApiServer;
-use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, data, say};
-use crate::name;
+use crate::input::{self, ClusterArgs};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -44,7 +43,7 @@ stops the deployment.";
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Impact {
     /// Rendered manifests: a file in YAML or JSON, a folder, an overlay of Kustomize, or - for the standard input
-    #[arg(value_name = "FILES", value_parser = name::path, value_hint = ValueHint::AnyPath, conflicts_with = "command")]
+    #[arg(value_name = "FILES", value_parser = input::path, value_hint = ValueHint::AnyPath, conflicts_with = "command")]
     files: Vec<PathBuf>,
 
     /// Your `helm upgrade`, `helm install` or `kubectl apply`, as you run it
@@ -52,7 +51,7 @@ pub(crate) struct Impact {
     command: Vec<String>,
 
     /// Compare FILES with these earlier ones, and not with a cluster; may be repeated
-    #[arg(long, value_name = "FILES", value_parser = name::path, value_hint = ValueHint::AnyPath, conflicts_with = "command")]
+    #[arg(long, value_name = "FILES", value_parser = input::path, value_hint = ValueHint::AnyPath, conflicts_with = "command")]
     from: Vec<PathBuf>,
 
     /// Who applies FILES [default: kubectl; with --from, helm for the output of Helm, and else kubectl-prune]
@@ -68,7 +67,7 @@ pub(crate) struct Impact {
     fail_on: FailOn,
 
     /// Let exactly the findings with this hash pass; may be repeated
-    #[arg(long, value_name = "HASH", value_parser = name::text)]
+    #[arg(long, value_name = "HASH", value_parser = input::text)]
     accept: Vec<String>,
 
     /// Print the errors of Helm, kubectl and the server to stderr; they may quote secrets
@@ -93,6 +92,8 @@ enum AppliedBy {
     Kubectl,
     KubectlPrune,
     Konfidence,
+    Argocd,
+    Flux,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -141,7 +142,7 @@ impl Impact {
             return Err(Failure::Usage(message.into()).into());
         }
         let deployment = Deployment::read(self.command.clone())?;
-        let server = ApiServer::connect(deployment.connection()).await?;
+        let server = deployment.connect().await?;
         let forecast = deployment.proposal(&server.namespace).await?.on_cluster(&server).await?;
         Ok((forecast, Some(deployment)))
     }
@@ -157,7 +158,7 @@ impl Impact {
             let server = ApiServer::connect(connection_of(&self.cluster)).await?;
             let mut proposal =
                 Proposal::of_files(files.objects, applier.unwrap_or(Applier::Kubectl), Some(&server.namespace));
-            files.unseen.into_iter().for_each(|unseen| proposal.add_unseen(unseen));
+            files.unread.into_iter().chain(files.unseen).for_each(|unseen| proposal.add_unseen(unseen));
             return Ok(proposal.on_cluster(&server).await?);
         }
         let (before, after) = Files::read_both(&self.from, &self.files).await?;
@@ -165,7 +166,12 @@ impl Impact {
             || Applier::presumed_for(if after.objects.is_empty() { &before.objects } else { &after.objects });
         let applier = applier.unwrap_or_else(presumed);
         let mut proposal = Proposal::of_files(after.objects, applier, self.cluster.namespace.as_deref());
-        after.unseen.into_iter().for_each(|unseen| proposal.add_unseen(unseen));
+        before
+            .unread
+            .into_iter()
+            .chain(after.unread)
+            .chain(after.unseen)
+            .for_each(|unseen| proposal.add_unseen(unseen));
         Ok(proposal.after(before.objects))
     }
 
@@ -225,6 +231,8 @@ impl From<AppliedBy> for Applier {
             AppliedBy::Kubectl => Self::Kubectl,
             AppliedBy::KubectlPrune => Self::KubectlPrune,
             AppliedBy::Konfidence => Self::Konfidence,
+            AppliedBy::Argocd => Self::ArgoCd,
+            AppliedBy::Flux => Self::Flux,
         }
     }
 }
@@ -251,6 +259,6 @@ impl From<Failure> for Fault {
 
 impl From<ForecastError> for Fault {
     fn from(error: ForecastError) -> Self {
-        Self { failure: Failure::of(&error), raw: error.raw().to_owned() }
+        Self { failure: Failure::of_class(error.class(), error.to_string()), raw: error.raw().to_owned() }
     }
 }

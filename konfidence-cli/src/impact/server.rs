@@ -3,17 +3,16 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use http::Uri;
 use http::header::CONTENT_TYPE;
-use konfidence_kube::access::{Access, AccessError, Choice};
-use konfidence_sdk::BoxFuture;
-use konfidence_sdk::application::forecast::{Connection, Request, Server};
+use http::response::Parts;
+use konfidence_kube_access::access::{Access, AccessError, Choice};
+use konfidence_sdk_impact::forecast::{Connection, Request, Response, Server};
 use kube::Client;
 use kube::config::{AuthInfo, Config};
 
-use crate::cluster::root_cause;
-use crate::failure::{Failure, one_line};
-use crate::retry;
+use crate::failure::{Failure, one_line, root_cause};
 
 /// Timeout for one request. The server gives a webhook up to 30 seconds.
 const TIMEOUT: Duration = Duration::from_secs(40);
@@ -36,19 +35,24 @@ impl ApiServer {
         let url = format!("{}://{host}{}", url.scheme_str().unwrap_or("https"), url.path().trim_end_matches('/'));
         let connecting = tokio::task::spawn_blocking(|| access.connect("cli"));
         let client = connecting.await.map_err(Failure::other)?.map_err(|error| Failure::Other(one_line(&error)))?;
-        Ok(Self { client: retry::reads(client), url, namespace })
+        Ok(Self { client, url, namespace })
     }
 
-    async fn exchange(&self, request: &Request) -> Result<(u16, Vec<u8>), String> {
+    async fn answer(&self, request: &Request) -> Result<(Parts, Vec<u8>), String> {
+        let answer = tokio::time::timeout(TIMEOUT, self.answer_at_any_time(request)).await;
+        answer.unwrap_or_else(|_| Err(format!("no response in {} seconds", TIMEOUT.as_secs())))
+    }
+
+    async fn answer_at_any_time(&self, request: &Request) -> Result<(Parts, Vec<u8>), String> {
         let head = http::Request::builder()
             .method(request.method)
             .uri(&request.path)
             .header(CONTENT_TYPE, request.content_type);
         let request = head.body(request.body.clone().into()).map_err(|error| error.to_string())?;
         let response = self.client.send(request).await.map_err(|error| root_cause(&error))?;
-        let code = response.status().as_u16();
-        let body = response.into_body().collect_bytes().await.map_err(|error| root_cause(&error))?;
-        Ok((code, body.into()))
+        let (head, body) = response.into_parts();
+        let body = body.collect_bytes().await.map_err(|error| root_cause(&error))?;
+        Ok((head, body.into()))
     }
 }
 
@@ -58,10 +62,22 @@ impl Server for ApiServer {
     }
 
     fn send<'a>(&'a self, request: &'a Request) -> BoxFuture<'a, Result<(u16, Vec<u8>), String>> {
-        Box::pin(async move {
-            let answer = tokio::time::timeout(TIMEOUT, self.exchange(request)).await;
-            answer.unwrap_or_else(|_| Err(format!("no response in {} seconds", TIMEOUT.as_secs())))
+        Box::pin(async { self.answer(request).await.map(|(head, body)| (head.status.as_u16(), body)) })
+    }
+
+    fn exchange<'a>(&'a self, request: &'a Request) -> BoxFuture<'a, Result<Response, String>> {
+        Box::pin(async {
+            let (head, body) = self.answer(request).await?;
+            let headers = head
+                .headers
+                .iter()
+                .filter_map(|(name, value)| Some((name.as_str(), str::from_utf8(value.as_bytes()).ok()?)));
+            Ok(Response::new(head.status.as_u16(), body, headers))
         })
+    }
+
+    fn pause(&self, duration: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(tokio::time::sleep(duration))
     }
 }
 

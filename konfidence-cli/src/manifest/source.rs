@@ -6,6 +6,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use crate::failure::Failure;
+pub(crate) use crate::input::decode;
 
 /// Maximum size of a file, in MiB: twice what an API server accepts for one object.
 const MAX_MIB: u64 = 6;
@@ -79,28 +80,6 @@ pub(crate) fn read(file: &Path) -> Result<String, Failure> {
     if is_stdin && text.trim().is_empty() {
         // A command before this one in the pipeline has probably failed.
         return Err(failed(file, "it is empty: check the command that writes it, and name `-` only once"));
-    }
-    Ok(text)
-}
-
-/// Decodes UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it.
-pub(crate) fn decode(bytes: &[u8]) -> Result<String, String> {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let (pairs, rest) = bytes.as_chunks();
-        let text = char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>();
-        text.ok().filter(|_| rest.is_empty()).ok_or("it begins as UTF-16, but does not continue so")
-    };
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes)?,
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes)?,
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => str::from_utf8(rest).map(str::to_owned).map_err(|error| {
-            let line = rest[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
-            format!("line {line} is not UTF-8")
-        })?,
-    };
-    // The parser would take the first of them for the end of the text.
-    if text.contains('\0') {
-        return Err("it has zero bytes, as a binary file, UTF-32, or UTF-16 without a byte order mark has".into());
     }
     Ok(text)
 }

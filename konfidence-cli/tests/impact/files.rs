@@ -62,6 +62,8 @@ fn f13_files_are_read_in_each_of_their_forms() {
         "helm template shop chart --output-dir before >log; konfidence impact --from before branch.yaml",
         "konfidence impact --from <(kubectl patch --local -f main.yaml --type merge -p '{}' -o json) branch.yaml",
         "sed 's/$/\\r/' main.yaml | iconv -t utf-16 >windows.yaml; konfidence impact --from windows.yaml branch.yaml",
+        "mkdir above; echo 'resources: [../branch.yaml]' >above/kustomization.yaml; konfidence impact --from main.yaml above",
+        "mkdir linked; ln -s ../before linked/a; ln -s . linked/b; printf '\\0GITCRYPT' >linked/a.yaml; konfidence impact --from linked branch.yaml",
         "konfidence impact --from main.yaml /dev/null",
     ] {
         team.expect(script, 3, &[DROPPED]);

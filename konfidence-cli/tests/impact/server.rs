@@ -298,8 +298,9 @@ fn the_command_runs_with_its_input_unless_it_is_stopped() {
     for team in Team::with_release("runs") {
         let run = "admin konfidence impact --run -- helm upgrade shop chart";
         team.expect(&format!("{run} --set claim=false"), 3, &["the command was not run"]);
-        let script =
-            format!("echo 'replicas: 2' | {run} -f - -f <(echo 'token: a') --set-file extra=<(echo '# b') -o json");
+        let script = format!(
+            "echo 'replicas: 2' | {run} --kubeconfig <(cat admin) -f - -f <(echo 'token: a') --set-file extra=<(echo '# b') -o json"
+        );
         let release: Value = serde_json::from_str(&team.repository.bash(&script).ok()).unwrap();
         assert_eq!(release["version"], 2);
         assert_eq!(release["config"], serde_json::json!({"replicas": 2, "token": "a", "extra": "# b\n"}));

@@ -36,7 +36,7 @@ use super::entry::Entry;
 use super::watch_request::{self, AT_ONCE, Events};
 use super::{decode, live};
 use crate::backoff::{WatchBackoff, status_code};
-use crate::client::within;
+use konfidence_kube_access::within;
 
 /// Delay between a change of a definition and the next list: servers announce a kind before they serve it.
 const REGISTRATION: Duration = Duration::from_millis(5);

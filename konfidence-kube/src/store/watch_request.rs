@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use super::entry::Entry;
 use super::kind::Kind;
 use super::{decode, live};
-use crate::client::within;
+use konfidence_kube_access::within;
 
 /// Server-side timeout for a watch, in seconds: well below the idle limits at which load balancers silently drop
 /// connections.

@@ -14,13 +14,13 @@
 //!
 //! | modules | say |
 //! |---|---|
-//! | `deploy` `detach` `services` `forecast` | how a vector is deployed; how a stage is handed back; how services push their images; what a team's own Helm or kubectl would do |
+//! | `deploy` `detach` `services` | how a vector is deployed; how a stage is handed back; how services push their images |
 //! | `impact` `preflight` `setup` `vector` `chart` | what a release does to what runs; what it needs first; how it is stored; how Helm's output is read |
 //! | `render` | which objects are refused, and which are changed so that they can be released |
 //! | `split` | which objects exist once for each vector, and in which phase each is applied |
 //! | `stage` | what is known about one rendered stage |
 //! | `config` `object` | the fields of konfidence.yaml; what a rendered object is |
-//! | `format` `error` `rule` | what is stored in the registry; the names of the impact's rules |
+//! | `format` | what is stored in the registry |
 
 #[macro_use(ablate)]
 extern crate konfidence_sdk_core;
@@ -29,14 +29,11 @@ pub mod chart;
 pub mod config;
 mod deploy;
 pub mod detach;
-mod error;
-pub mod forecast;
 pub mod format;
 pub mod impact;
 mod object;
 pub mod preflight;
 mod render;
-mod rule;
 pub mod services;
 pub mod setup;
 mod split;
@@ -47,9 +44,10 @@ pub use config::Config;
 pub use deploy::{
     ApplicationStore, Applications, LiveError, LiveObjects, LiveRequest, LiveVerb, preview_target, suspend_applications,
 };
-pub use error::ApplicationError;
 pub use konfidence_sdk_core::internal::deployers::{Settings, source::VectorSource};
-pub use object::Object;
+#[doc(inline)]
+pub use konfidence_sdk_impact::forecast;
+pub use konfidence_sdk_impact::object::{ApplicationError, Object};
 pub use render::{check_stages, shared_hosts, warnings};
 pub use stage::RenderedStage;
 pub use vector::{Artifacts, Pinned, PushError, Unpinned, parse_image, resolve_image};

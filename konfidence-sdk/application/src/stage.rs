@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::config::{Config, Route};
 use crate::format::layout::{CopyLayout, ID_LENGTH};
 use crate::format::{Patch, StagePlan};
-use crate::object::{Edit, Kind, Object};
+use crate::object::{Edit, Kind, Object, Patching};
 
 /// One stage of an application. [`of_manifests`](Self::of_manifests) and `chart::Rendering` make one.
 #[derive(Clone, Debug)]

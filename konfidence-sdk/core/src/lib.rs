@@ -23,7 +23,8 @@ pub mod promotion;
 #[cfg(feature = "registry")]
 pub mod registry;
 pub mod store;
-pub mod text;
 pub mod upgrade;
+
+pub use konfidence_sdk_base::text;
 #[cfg(feature = "registry")]
-pub mod yaml;
+pub use konfidence_sdk_base::yaml;

@@ -3,6 +3,8 @@
 //! A truncated name carries a hash of the full name, **and** has a form that no other name can have. The hash alone is
 //! not enough: a user may choose `<prefix>-<hash>` as the name of another config.
 
+pub use konfidence_sdk_base::fnv;
+
 /// Maximum length of an object's name (a DNS subdomain), in characters.
 const NAME_MAX: usize = 253;
 /// Maximum length of a label value, in characters.
@@ -11,47 +13,6 @@ const LABEL_MAX: usize = 63;
 const CLUSTER_MAX: usize = 40;
 /// Characters of the hash in a shortened name: all of 128 bits.
 const HASH: usize = 25;
-
-/// Returns `Fnv(s, n)` of R60: a hash of `s` as `n` characters that are legal in every Kubernetes name.
-///
-/// It is FNV-1a with 32 bits for `n` up to 7, 64 up to 13 and 128 above, written without vowels, so that no word arises
-/// by accident. It is not cryptographic: collisions can be constructed.
-///
-/// ```
-/// assert_eq!(konfidence_sdk::naming::fnv("bakery:eu", 8), "qzrh65pn");
-/// ```
-pub fn fnv(s: &str, n: usize) -> String {
-    const ALPHABET: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
-    let digits = base_36(match n {
-        0..=7 => fnv_1a(s, 0x811c_9dc5, 0x0100_0193, u32::MAX.into()),
-        8..=13 => fnv_1a(s, 0xcbf2_9ce4_8422_2325, 0x0100_0000_01b3, u64::MAX.into()),
-        _ => fnv_1a(s, 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d, 0x0100_0000_0000_0000_0000_013b, u128::MAX),
-    });
-    let padding = std::iter::repeat_n(b'0', n.saturating_sub(digits.len()));
-    let padded = padding.chain(digits.iter().copied()).map(|b| char::from(ALPHABET[usize::from(b) % ALPHABET.len()]));
-    padded.skip(digits.len().saturating_sub(n)).collect()
-}
-
-/// Computes FNV-1a modulo a power of two, given by `mask`. The low bits of a product depend only on low bits, so one
-/// integer type serves all widths.
-fn fnv_1a(s: &str, offset: u128, prime: u128, mask: u128) -> u128 {
-    s.bytes().fold(offset, |hash, byte| (hash ^ u128::from(byte)).wrapping_mul(prime) & mask)
-}
-
-/// Returns `number` in base 36, lower case, as ASCII.
-fn base_36(mut number: u128) -> Vec<u8> {
-    const DIGITS: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
-    let mut digits = Vec::new();
-    loop {
-        // A remainder of 36 is always below 36.
-        digits.push(DIGITS[usize::try_from(number % 36).unwrap_or_default()]);
-        number /= 36;
-        if number == 0 {
-            digits.reverse();
-            return digits;
-        }
-    }
-}
 
 /// Returns the name of the promotion `sequence` of `config`: `<config>-<sequence>` (P9).
 ///

@@ -8,7 +8,7 @@ use rustdoc_types::{Crate, Id, ItemEnum, ItemKind};
 
 use super::Promises;
 use crate::pattern;
-use crate::workspace::is_part;
+use crate::workspace::{exporter, is_part};
 
 /// Stands between two paths of one item.
 const IS: &str = " is ";
@@ -72,7 +72,7 @@ impl Paths {
         let line = self.path.replace_all(line, |found: &Captures<'_>| self.shorten(&found[0]));
         let is_same =
             line.strip_prefix("use ").and_then(|it| it.split_once(IS)).is_some_and(|(one, other)| one == other);
-        (!is_same && !line.contains("konfidence_sdk_")).then(|| line.into_owned())
+        (!is_same && !line.contains("konfidence_sdk_") && !line.contains("konfidence_kube_")).then(|| line.into_owned())
     }
 
     /// Returns the preferred form of the path of an item or of its member.
@@ -92,11 +92,6 @@ impl Paths {
         let mut known = ends.filter_map(|end| Some(format!("{}{}", self.preferred.get(&path[..end])?, &path[end..])));
         known.next().unwrap_or_else(|| path.to_owned())
     }
-}
-
-/// Returns the library in which programs find the items of the library `name`.
-fn exporter(name: &str) -> &str {
-    if is_part(name) { "konfidence_sdk" } else { name }
 }
 
 /// Returns the path at which an item of any crate is defined.

@@ -18,7 +18,7 @@ const EXCEPTIONS: [(&str, usize); 15] = [
     ("cli/src/failure.rs", 1),
     ("kube/src/store/answer.rs", 1),
     ("sdk/application/src/chart/cluster.rs", 2),
-    ("sdk/core/src/yaml.rs", 2),
+    ("sdk/base/src/yaml.rs", 2),
     // They lay a message out in lines.
     ("cli/src/upgrade/draw.rs", 1),
     ("sdk/assembly/src/explain.rs", 1),

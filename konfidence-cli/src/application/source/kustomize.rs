@@ -7,37 +7,12 @@ use std::process::{Command, Stdio};
 use konfidence_sdk::application::Object;
 use konfidence_sdk::application::format::MAX_BYTES;
 
-use super::references::References;
 use super::{below, check_link, too_large};
+pub(crate) use crate::input::overlays::has_kustomization;
+use crate::input::overlays::options;
 
 /// Maximum length of the error output that is shown, in bytes.
 const MAX_ERROR: u64 = 4096;
-
-pub(crate) fn has_kustomization(folder: &Path) -> bool {
-    kustomization_in(folder).is_some()
-}
-
-pub(super) fn kustomization_in(folder: &Path) -> Option<PathBuf> {
-    let names = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
-    names.iter().map(|name| folder.join(name)).find(|file| file.is_file())
-}
-
-/// Returns the options that `folder` needs. A file above it has to be within the repository of `home`.
-fn options(folder: &Path, home: &Path) -> Result<Vec<&'static str>, String> {
-    let references = References::of(folder);
-    let home = Path::new(".").join(home).canonicalize().unwrap_or_default();
-    let repository = home.ancestors().find(|above| above.join(".git").exists()).unwrap_or(&home);
-    if let Some(foreign) = references.above.iter().find(|file| !file.starts_with(repository)) {
-        return Err(format!(
-            "{} reads {}, which is outside of {}: copy it there, or run this in a folder that has both",
-            folder.display(),
-            foreign.display(),
-            repository.display()
-        ));
-    }
-    let unrestricted = (!references.above.is_empty()).then_some("--load-restrictor=LoadRestrictionsNone");
-    Ok(unrestricted.into_iter().chain(references.has_charts.then_some("--enable-helm")).collect())
-}
 
 /// Builds `folder` with `kustomize`, or else with `kubectl`. No link may leave `root`. `home` has `konfidence.yaml`.
 pub(super) fn build(folder: &Path, root: &Path, home: &Path) -> Result<Vec<Object>, String> {

@@ -3,7 +3,6 @@
 mod chart;
 mod kustomize;
 mod manifests;
-mod references;
 mod unread;
 
 use std::fmt::Display;

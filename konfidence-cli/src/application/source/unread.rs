@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use konfidence_sdk::application::config::Paths;
 
-use super::references::References;
 use super::{below, chart, has_kustomization, manifests};
 use crate::application::config::ConfigFile;
+use crate::input::overlays::References;
 
 /// Maximum number of paths that the warning names.
 const MAX_NAMED: usize = 10;

@@ -55,13 +55,6 @@ impl Comparison {
     }
 }
 
-/// Returns an object with a mark in place of each value that differs in a second render.
-pub(crate) fn without_generated(first: &Value, second: &Value) -> Value {
-    let mut masked = first.clone();
-    Comparison::of(&mut masked, second, None);
-    masked
-}
-
 fn differs_by_placeholder(own: &str, other: &str) -> bool {
     let is_equal = |own: &str, other: &str| other.replace(PLACEHOLDERS[1], PLACEHOLDERS[0]) == own;
     is_equal(own, other) || decoded(own).zip(decoded(other)).is_some_and(|(own, other)| is_equal(&own, &other))

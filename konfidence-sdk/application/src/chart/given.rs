@@ -7,8 +7,8 @@ use serde_json::{Map, Value, json};
 
 use super::values::{of_stage, set};
 use crate::config::{Config, FromCi, Stage, pieces};
-use crate::error::ApplicationError;
 use crate::format::SecretKey;
+use crate::object::ApplicationError;
 use crate::object::json::{leaves, path_of, spelling, with_positions};
 use crate::object::{Kind, guess};
 use crate::stage::RenderedStage;

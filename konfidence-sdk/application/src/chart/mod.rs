@@ -28,6 +28,5 @@ mod varying;
 mod version;
 
 pub use self::cluster::ClusterCheck;
-pub(crate) use self::comparison::without_generated;
 pub use self::package::{Folder, Package};
 pub use self::rendering::Rendering;

@@ -11,8 +11,8 @@ use regex::Regex;
 use serde_json::Value;
 
 use super::values;
-use crate::error::ApplicationError;
 use crate::format::{MAX_BYTES, MAX_LAYER_BYTES};
+use crate::object::ApplicationError;
 use crate::object::json::items;
 
 /// The contents of files, by their path in the chart.

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use super::package::parse_map;
 use super::{Folder, Package};
 use crate::config::Stage;
-use crate::error::ApplicationError;
+use crate::object::ApplicationError;
 use crate::object::json::{leaves, remove, value_at};
 
 /// Reads a file of values.

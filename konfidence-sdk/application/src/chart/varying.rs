@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::Package;
 use super::comparison::{Comparison, has_placeholder};
 use super::lookup::Lookups;
-use crate::object::{Content, GENERATED, Kind, Object, REGENERATED};
+use crate::object::{Content, GENERATED, Kind, Object, Patching, REGENERATED};
 use crate::stage::RenderedStage;
 
 /// The objects of another run. A name may be generated, so objects are paired by their template, their kind and their order.

@@ -1,7 +1,7 @@
 //! Which stage follows which, and the lines that result: each is a stage that takes pushes, with all that follow it (D231 to D235).
 
 use super::{Config, Stage};
-use crate::error::ApplicationError;
+use konfidence_sdk_impact::object::ApplicationError;
 
 /// The name of the VectorTemplate to which the vectors of an application are published.
 pub const TEMPLATE: &str = "application";

@@ -25,9 +25,9 @@ pub use self::from_ci::{CI_VALUES, FromCi};
 pub(crate) use self::from_ci::{Piece, WATCHED_BY_FLUX, pieces};
 pub(crate) use self::lines::PUSHER;
 pub use self::lines::{TEMPLATE, is_template_of_pushes, template_of};
-use crate::error::ApplicationError;
 use crate::format::SecretKey;
-use crate::rule::Rule;
+use konfidence_sdk_impact::object::ApplicationError;
+use konfidence_sdk_impact::rules::Rule;
 
 /// The name of the file.
 pub const FILE: &str = "konfidence.yaml";

@@ -5,8 +5,8 @@ use konfidence_types::delivery::{
     DeploymentResult, DeploymentResults, Ingress, IngressPort, ServicePort, ServiceResult,
 };
 
-use crate::error::ApplicationError;
 use crate::format::layout::Layout;
+use crate::object::ApplicationError;
 use crate::object::guess;
 use crate::object::json::text;
 

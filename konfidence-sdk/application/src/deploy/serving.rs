@@ -10,6 +10,7 @@ use konfidence_types::deployer::COPY_LABEL;
 use serde_json::Value;
 
 use super::progress::Progress;
+use crate::deploy::live::Marks;
 use crate::object::json::text;
 use crate::object::{KEEP_IN_FLUX, KEEP_IN_HELM, Kind, Object};
 

@@ -9,7 +9,7 @@ use konfidence_types::deployer::DeployerReason::Returning;
 
 use super::Installation;
 use super::live::value_on_pods;
-use crate::error::ApplicationError;
+use crate::object::ApplicationError;
 use crate::object::{DETACHING, HOOK_DELETION, Kind, Object, STOPPED};
 
 impl Installation {

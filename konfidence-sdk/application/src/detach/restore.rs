@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{IN_PLACE, Installation};
 use crate::format::layout::PathOptions;
 use crate::object::json::retain;
-use crate::object::{GENERATED, Kind, Object, Routing};
+use crate::object::{GENERATED, Kind, Object, Patching, Routing};
 
 impl Installation {
     /// Returns the Deployments of the copy, with their autoscalers and disruption budgets, under their own names.

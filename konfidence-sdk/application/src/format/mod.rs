@@ -15,10 +15,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 #[doc(hidden)]
-pub use self::images::{pin_images, split_image, visit_containers};
+pub use self::images::pin_images;
 pub use self::plan::{Chart, Patch, Pin, SecretKey, StagePlan};
 pub(crate) use self::read::{Parts, read_parts};
 pub use self::read::{find, read, read_objects, texts};
+#[doc(hidden)]
+pub use konfidence_sdk_impact::object::{split_image, visit_containers};
 
 /// The `artifactType` of an application.
 pub const ARTIFACT: &str = "application/vnd.konfidence.application.v1";

@@ -1,427 +1,69 @@
-//! A rendered object, parsed into what the rules ask about it. Its JSON stays beside that, so unknown fields survive.
-//!
-//! | file | says |
-//! |---|---|
-//! | `kinds` | what each kind means |
-//! | `guess` | what is guessed from names, images and ports |
-//! | `stores` | what is known about the programs that hold data |
-//! | `owner` | whose a live object is |
-//! | `marks` | which annotations Konfidence gives it |
-//! | `waivers` | which rules of the impact it waives |
-//! | `pods` | what the pods of a workload or a Job use |
-//! | `privileges` | what they need beyond the level `baseline` of Pod Security |
-//! | `network` | what a Service selects, and where an Ingress or a route leads |
-//! | `status` | what a live pod, workload or Job reports |
-//! | `patch` | how Flux is told to change one |
-//! | `json` | how single fields are read |
+//! The objects of `konfidence_sdk_impact`, and what they mean for one stage.
 
-pub(crate) mod guess;
-pub(crate) mod json;
-mod kinds;
-mod marks;
-mod network;
-mod owner;
 mod patch;
 pub(crate) mod placeholder;
-mod pods;
-mod privileges;
-mod status;
-pub(crate) mod stores;
-#[cfg(test)]
-mod tests;
-mod waivers;
 
-use std::collections::BTreeSet;
+pub(crate) use konfidence_sdk_impact::object::*;
 
-use konfidence_sdk_core::yaml;
-use kube::core::{ApiResource, GroupVersionKind, Selector, SelectorExt};
-use serde_json::Value;
+pub(crate) use self::patch::{Edit, Patching};
+use crate::format::StagePlan;
 
-use self::json::{count, fields, items, text};
-pub(crate) use self::kinds::{Kind, Property, RBAC, kinds_with};
-pub(crate) use self::marks::*;
-pub(crate) use self::network::{Routing, Service};
-pub(crate) use self::owner::Owner;
-pub(crate) use self::patch::Edit;
-pub(crate) use self::pods::{Container, Pods, visit_config_names};
-pub(crate) use self::waivers::{WAIVE, is_title};
-use crate::error::ApplicationError;
-use crate::format::{StagePlan, visit_containers};
-
-/// What stands in an object for a value that a chart generates.
-pub(crate) const GENERATED: &str = "<generated>";
-/// The annotation that says when Helm deletes a hook.
-pub(crate) const HOOK_DELETION: &str = "helm.sh/hook-delete-policy";
-
-/// One object of an application.
-#[derive(Clone, Debug)]
-pub struct Object {
-    json: Value,
-    /// The file or the template that it comes from.
-    pub(crate) origin: String,
-    pub(crate) content: Content,
-    /// What one run of Helm has called it, if its name is generated.
-    pub(crate) sample_name: Option<String>,
-    pub(crate) kind: Kind,
-    properties: Vec<Property>,
-    /// Of all its containers, wherever they are.
-    pub(crate) images: BTreeSet<String>,
-    /// The names of the variables of those containers.
-    pub(crate) variables: BTreeSet<String>,
-    /// Empty unless it is a workload or a Job.
-    pub(crate) pods: Pods,
-    pub(crate) service: Option<Service>,
-    pub(crate) routing: Option<Routing>,
-    /// The pods that it protects, if it is a disruption budget.
-    budget: Option<Selector>,
-    /// The workload that it scales, if it is an autoscaler of any kind.
-    pub(crate) scaling: Option<Scaling>,
-    /// The workloads that it names, as the objects of operators do.
-    targets: Vec<Target>,
+/// Whose a live object is, as one stage sees it (D160).
+pub(crate) trait Ownership {
+    /// Returns whose it is for the stage of `plan`.
+    fn owner_in(&self, plan: &StagePlan) -> Owner;
+    /// Returns whether it is foreign, or has no owner in a shared namespace. There, kubectl may have applied it for anybody.
+    fn may_be_neighbours(&self, plan: &StagePlan) -> bool;
+    fn is_foreign_to(&self, plan: &StagePlan) -> bool;
 }
 
-/// How the content of an object in the cluster differs from the rendered one.
-#[derive(serde::Serialize, serde::Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Content {
-    Known,
-    /// It differs only where it has the mark [`GENERATED`].
-    Generated,
-    /// It has a value from a Secret or from `lookup`, so it may differ anywhere.
-    FromCluster,
-}
-
-#[derive(Clone, Debug)]
-pub(crate) struct Scaling {
-    pub(crate) target: Target,
-    pub(crate) min: i32,
-    pub(crate) max: i32,
-}
-
-/// A reference to a workload.
-#[derive(Clone, Debug)]
-pub(crate) struct Target {
-    /// `None` stands for a Deployment.
-    pub(crate) kind: Option<String>,
-    pub(crate) name: String,
-}
-
-impl Scaling {
-    fn parse(spec: &Value) -> Self {
-        let [min, max] = ["minReplicas", "maxReplicas"].map(|field| count(&spec[field]).unwrap_or(1));
-        Self { target: Target::parse(&spec["scaleTargetRef"]), min, max }
-    }
-}
-
-impl Target {
-    fn parse(reference: &Value) -> Self {
-        Self { kind: reference["kind"].as_str().map(str::to_owned), name: text(&reference["name"]).to_owned() }
+impl Ownership for Object {
+    fn owner_in(&self, plan: &StagePlan) -> Owner {
+        self.owner_for(plan.landscape(), &plan.namespace, plan.chart.as_ref().map(|chart| chart.release.as_str()))
     }
 
-    fn is(&self, workload: &Object) -> bool {
-        self.name == workload.name() && self.kind.as_deref().unwrap_or("Deployment") == workload.kind_name()
-    }
-}
-
-impl Object {
-    /// Parses an object. `origin` is the file that messages name for it.
-    pub fn new(mut json: Value, origin: &str) -> Self {
-        let (kind, properties) = kinds::look_up(group_of(&json), text(&json["kind"]));
-        let mut images = BTreeSet::new();
-        let mut variables = BTreeSet::new();
-        visit_containers(&mut json, &mut |container| {
-            images.insert(text(&container["image"]).to_owned());
-            variables.extend(items(&container["env"]).iter().map(|variable| text(&variable["name"]).to_owned()));
-        });
-        images.remove("");
-        let has_pods = kind.is_workload() || kind == Kind::Job;
-        let pods = json.get_mut("spec").filter(|_| has_pods).map(Pods::parse).unwrap_or_default();
-
-        let spec = &json["spec"];
-        let references = ["scaleTargetRef", "targetRef", "workloadRef"].into_iter().filter_map(|field| spec.get(field));
-        Self {
-            origin: origin.into(),
-            content: Content::Known,
-            sample_name: None,
-            kind,
-            images,
-            variables,
-            pods,
-            service: (kind == Kind::Service).then(|| Service::parse(spec)),
-            routing: properties.contains(&Property::Exposes).then(|| Routing::parse(spec)),
-            budget: if kind == Kind::DisruptionBudget { json::selector(&spec["selector"]) } else { None },
-            scaling: matches!(kind, Kind::Autoscaler | Kind::ScaledObject).then(|| Scaling::parse(spec)),
-            targets: references.map(Target::parse).collect(),
-            properties,
-            json,
-        }
-    }
-
-    /// Returns the objects of a text in YAML or JSON, as `kubectl apply` reads it. The items of a list take its place.
-    ///
-    /// # Errors
-    /// If the text does not parse.
-    pub fn parse_all(text: &str, origin: &str) -> Result<Vec<Self>, ApplicationError> {
-        let documents = yaml::parse_leniently(text).map_err(|why| match unrendered(text) {
-            Some((line, expression)) => format!(
-                "{origin}: line {line} has {expression}, which nothing has filled in: run your generator first, and name the \
-                 folder with its output; of a chart, name the folder with its Chart.yaml"
-            ),
-            None => format!("{origin}: {why}"),
-        })?;
-        Ok(Self::of_documents(documents, origin))
-    }
-
-    pub(crate) fn of_documents(mut documents: Vec<Value>, origin: &str) -> Vec<Self> {
-        let mut objects = Vec::new();
-        documents.reverse();
-        while let Some(document) = documents.pop() {
-            match document {
-                Value::Null => {}
-                Value::Array(all) => documents.extend(all.into_iter().rev()),
-                list if json::text(&list["kind"]).ends_with("List") && list.get("items").is_some() => {
-                    documents.extend(items(&list["items"]).iter().rev().cloned());
-                }
-                document => objects.push(Self::new(document, origin)),
+    fn may_be_neighbours(&self, plan: &StagePlan) -> bool {
+        match self.owner_in(plan) {
+            Owner::Ours => false,
+            Owner::Nobody => {
+                ablate!(UnownedIsOurs => return false);
+                plan.is_shared()
             }
-        }
-        objects
-    }
-
-    /// Changes the JSON, and parses it again.
-    pub(crate) fn edit<T>(&mut self, change: impl FnOnce(&mut Value) -> T) -> T {
-        let mut json = self.json.take();
-        let result = change(&mut json);
-        *self = Self { content: self.content, sample_name: self.sample_name.take(), ..Self::new(json, &self.origin) };
-        result
-    }
-
-    /// Returns all its fields.
-    pub fn json(&self) -> &Value {
-        &self.json
-    }
-
-    /// Returns its name.
-    pub fn name(&self) -> &str {
-        text(&self.json["metadata"]["name"])
-    }
-
-    /// Returns the namespace that it names, unless its kind has none.
-    pub fn namespace(&self) -> Option<&str> {
-        self.json["metadata"]["namespace"].as_str().filter(|name| !name.is_empty() && !self.is_cluster_wide())
-    }
-
-    /// Returns `KIND NAME`.
-    pub fn title(&self) -> String {
-        format!("{} {}", self.kind_name(), self.name())
-    }
-
-    /// Returns its kind, with the plural that such a name usually has.
-    pub fn resource(&self) -> ApiResource {
-        let version = self.api_version().rsplit('/').next().unwrap_or_default();
-        ApiResource::from_gvk(&GroupVersionKind::gvk(self.group(), version, self.kind_name()))
-    }
-
-    /// Returns whether it is meant for a cluster, and is neither other data nor the config of a tool such as Skaffold.
-    pub fn is_manifest(&self) -> bool {
-        let has_type = self.json.get("apiVersion").is_some() || self.json.get("kind").is_some();
-        has_type && !guess::is_group_of_tool(self.group())
-    }
-
-    /// Returns whether its kind has no namespace.
-    pub fn is_cluster_wide(&self) -> bool {
-        self.has(Property::ClusterWide)
-    }
-
-    /// Returns whether it is a workload that holds data: a StatefulSet, one with a claim, or a database.
-    pub fn is_store(&self) -> bool {
-        self.is_workload() && (self.is(Kind::StatefulSet) || self.pods.have_claim() || self.is_database())
-    }
-
-    /// Returns whether it is a workload that is declared to be a database, or else runs the very image of a known store.
-    pub(crate) fn is_database(&self) -> bool {
-        self.is_workload() && !self.database_containers().is_empty()
-    }
-
-    /// Returns the names of the containers whose program keeps the data of a database (D161).
-    pub(crate) fn database_containers(&self) -> Vec<&str> {
-        let known = self.pods.known_stores();
-        match self.annotation(DATABASE) {
-            Some("false") => Vec::new(),
-            Some("true") if known.is_empty() => self.pods.containers_with_data(),
-            _ => known,
+            Owner::Foreign(_) => true,
         }
     }
 
-    /// Returns the rules by which the pods of a workload must not share a node or a zone with others.
-    pub(crate) fn repulsions(&self) -> &[Value] {
-        let rules = &self.json["spec"]["template"]["spec"]["affinity"]["podAntiAffinity"];
-        items(&rules["requiredDuringSchedulingIgnoredDuringExecution"])
-    }
-
-    /// Returns whether it was read from a cluster.
-    pub(crate) fn is_live(&self) -> bool {
-        !self.json["metadata"]["uid"].is_null()
-    }
-
-    /// Returns whether it is a store that was scaled to zero for its successor.
-    pub(crate) fn is_stopped(&self) -> bool {
-        self.annotation(STOPPED).is_some() && self.pods.replicas == Some(0)
-    }
-
-    /// Returns whether its author has Flux delete it and create it again, if a field changes that cannot.
-    pub(crate) fn is_replaced_by_force(&self, plan: &StagePlan) -> bool {
-        const FORCE: &str = "kustomize.toolkit.fluxcd.io/force";
-        let force = self.annotation(FORCE).or(self.label(FORCE));
-        plan.chart.is_none() && force.is_some_and(|value| value.eq_ignore_ascii_case("enabled"))
-    }
-
-    pub(crate) fn api_version(&self) -> &str {
-        text(&self.json["apiVersion"])
-    }
-
-    pub(crate) fn group(&self) -> &str {
-        group_of(&self.json)
-    }
-
-    pub(crate) fn kind_name(&self) -> &str {
-        text(&self.json["kind"])
-    }
-
-    pub(crate) fn annotation(&self, name: &str) -> Option<&str> {
-        self.json["metadata"]["annotations"][name].as_str()
-    }
-
-    pub(crate) fn label(&self, name: &str) -> Option<&str> {
-        self.json["metadata"]["labels"][name].as_str()
-    }
-
-    pub(crate) fn is(&self, kind: Kind) -> bool {
-        self.kind == kind
-    }
-
-    pub(crate) fn has(&self, property: Property) -> bool {
-        self.properties.contains(&property)
-    }
-
-    pub(crate) fn is_workload(&self) -> bool {
-        self.kind.is_workload()
-    }
-
-    /// Returns whether it is this very one of `objects`, and not merely equal to one.
-    pub(crate) fn is_among(&self, objects: &[&Self]) -> bool {
-        objects.iter().any(|other| std::ptr::eq(*other, self))
-    }
-
-    /// Returns whether Helm gives it other content in the cluster.
-    pub(crate) fn varies(&self) -> bool {
-        self.content != Content::Known
-    }
-
-    /// Returns whether SOPS has encrypted it.
-    pub(crate) fn is_encrypted(&self) -> bool {
-        self.json["sops"].is_object()
-    }
-
-    /// Returns the keys and the texts of a ConfigMap or a Secret. One that is no text is left as it is written.
-    pub(crate) fn entries(&self) -> Vec<(&str, String)> {
-        let mut entries = Vec::new();
-        for field in ["data", "stringData"].into_iter().filter(|_| matches!(self.kind, Kind::ConfigMap | Kind::Secret))
-        {
-            for (key, value) in fields(&self.json[field]) {
-                let decoded = (field == "data" && self.is(Kind::Secret)).then(|| json::decoded(text(value))).flatten();
-                entries.push((key.as_str(), decoded.unwrap_or_else(|| text(value).to_owned())));
-            }
-        }
-        entries
-    }
-
-    /// Returns whether a ConfigMap or a Secret has any entry.
-    pub(crate) fn has_data(&self) -> bool {
-        ["data", "stringData", "binaryData"].iter().any(|field| fields(&self.json[field]).next().is_some())
-    }
-
-    /// Returns whether this may be an operator's store: its kind is not built in, and it is not about a workload or a Gateway.
-    pub(crate) fn may_be_managed_store(&self) -> bool {
-        let is_attached = |field: &&str| !self.json["spec"][field].is_null();
-        !kinds::is_built_in(self.group())
-            && !["scaleTargetRef", "targetRef", "parentRefs", "template"].iter().any(is_attached)
-    }
-
-    /// Returns whether a release waits for its status, as for that of a bare pod or of an operator's object.
-    pub(crate) fn has_readiness(&self) -> bool {
-        self.is(Kind::Pod)
-            || !(kinds::is_built_in(self.group()) || self.has(Property::Stateless) || self.is_cluster_wide())
-    }
-
-    /// Returns whether an operator may create a Secret or a Service for it.
-    pub(crate) fn may_make_objects(&self) -> bool {
-        let is_known = self.has(Property::Stateless) || self.has(Property::Disposable) || self.is_cluster_wide();
-        !kinds::is_built_in(self.group()) && !is_known
-    }
-
-    /// Returns whether it is a database of an operator, or of a kind about which nothing is known.
-    pub(crate) fn may_hold_data(&self) -> bool {
-        self.has(Property::HoldsData) || self.properties.is_empty()
-    }
-
-    /// Returns the phases in which Helm runs it, if it is a hook.
-    pub(crate) fn hook(&self) -> Option<&str> {
-        self.annotation("helm.sh/hook")
-    }
-
-    /// Returns whether this is a hook that Helm may delete: a stateless one, or a Secret that exists only while hooks run.
-    pub(crate) fn is_disposable_hook(&self) -> bool {
-        let is_temporary = self.annotation(HOOK_DELETION).is_some_and(|policy| policy.contains("hook-succeeded"));
-        let holds_no_data =
-            self.has(Property::Stateless) || self.is(Kind::Pod) || (self.is(Kind::Secret) && is_temporary);
-        self.hook().is_some() && holds_no_data
-    }
-
-    /// Returns whether this is a Service whose selector fits the pods of `workload`.
-    pub(crate) fn selects(&self, workload: &Self) -> bool {
-        self.service.as_ref().is_some_and(|service| service.selects(&workload.pods.labels))
-    }
-
-    /// Returns whether this is a disruption budget that covers the pods of `workload`.
-    pub(crate) fn protects(&self, workload: &Self) -> bool {
-        workload.is_workload() && self.budget.as_ref().is_some_and(|selector| selector.matches(&workload.pods.labels))
-    }
-
-    /// Returns whether this is an autoscaler of `workload`.
-    pub(crate) fn scales(&self, workload: &Self) -> bool {
-        self.scaling.as_ref().is_some_and(|scaling| scaling.target.is(workload))
-    }
-
-    /// Returns whether a field of its spec names `workload`.
-    pub(crate) fn refers_to(&self, workload: &Self) -> bool {
-        self.targets.iter().any(|target| target.is(workload))
-    }
-
-    /// Returns whether its pods use `config`, which is a ConfigMap or a Secret.
-    pub(crate) fn uses(&self, config: &Self) -> bool {
-        self.pods.config.iter().any(|(kind, name)| config.is(*kind) && config.name() == name)
+    fn is_foreign_to(&self, plan: &StagePlan) -> bool {
+        matches!(self.owner_in(plan), Owner::Foreign(_))
     }
 }
 
-fn group_of(object: &Value) -> &str {
-    text(&object["apiVersion"]).split_once('/').map_or("", |(group, _)| group)
-}
-
-/// Returns the number of the first line with a `{{ … }}`, and that expression, if the text would parse without those (D256).
-fn unrendered(text: &str) -> Option<(usize, &str)> {
-    let mut found = None;
-    let mut filled = String::new();
-    for (number, line) in (1..).zip(text.lines()) {
-        let mut rest = line;
-        // A line that is only an instruction, such as `{{- end }}`, leaves nothing behind.
-        let is_instruction = line.trim_start().starts_with("{{") && line.trim_end().ends_with("}}");
-        while let Some(expression) = json::expression_in(rest).filter(|_| !line.trim_start().starts_with('#')) {
-            found.get_or_insert((number, expression));
-            let (before, after) = rest.split_once(expression).unwrap_or_default();
-            filled.extend([before, "x"].into_iter().filter(|_| !is_instruction));
-            rest = after;
-        }
-        filled.extend([rest, "\n"]);
+impl Plan for StagePlan {
+    fn is_copied(&self, object: &Object) -> bool {
+        self.copies(object.kind_name(), object.name())
     }
-    found.filter(|_| yaml::parse_leniently(&filled).is_ok())
+
+    fn leads_to_copy(&self, service: &str) -> bool {
+        self.layout.selector_of_copy(service).is_some()
+    }
+
+    fn routes_to(&self, service: &str) -> bool {
+        self.layout.copy.is_some() && self.layout.paths.values().any(|(routed, _)| routed == service)
+    }
+
+    fn creates_config_first(&self) -> bool {
+        self.jobs().next().is_some() || self.layout.copy.is_some()
+    }
+
+    fn is_migration(&self, job: &str) -> bool {
+        self.migrations.iter().any(|name| name == job)
+    }
+
+    fn may_skip(&self, job: &str) -> bool {
+        self.is_composed && self.jobs().any(|name| name == job)
+    }
+
+    fn only_adds_digest(&self, image: &str) -> Option<bool> {
+        self.images.iter().find(|pin| pin.to == image).map(|pin| pin.only_pins_store)
+    }
 }

@@ -14,19 +14,32 @@ pub(crate) enum Edit {
     Remove(String),
 }
 
-impl Object {
+/// The patches for an object.
+pub(crate) trait Patching {
     /// Makes the `edits` in their order, and returns the patch that repeats them.
-    pub(crate) fn amend(&mut self, edits: Vec<Edit>) -> Patch {
+    fn amend(&mut self, edits: Vec<Edit>) -> Patch;
+    fn patch(&self, patch: &Value) -> Patch;
+    /// Returns a patch that merges `fields` into it.
+    fn merging(&self, fields: Value) -> Patch;
+    fn removal(&self) -> Patch;
+    fn replacing(&self, pointer: &str, value: &str) -> Patch;
+    /// Returns the pattern of its names in the cluster, if it is a Job that is named after the release's revision (D5).
+    ///
+    /// Such a Job has a 1 in its name when it is rendered here. The pattern must fit no other Job of `all`.
+    fn name_in_any_revision(&self, all: &[Object]) -> Option<String>;
+}
+
+impl Patching for Object {
+    fn amend(&mut self, edits: Vec<Edit>) -> Patch {
         let operations = self.edit(|json| edits.into_iter().flat_map(|edit| apply(json, edit)).collect());
         self.patch(&operations)
     }
 
-    pub(crate) fn patch(&self, patch: &Value) -> Patch {
+    fn patch(&self, patch: &Value) -> Patch {
         Patch::new(self.kind_name(), self.name(), patch)
     }
 
-    /// Returns a patch that merges `fields` into it.
-    pub(crate) fn merging(&self, mut fields: Value) -> Patch {
+    fn merging(&self, mut fields: Value) -> Patch {
         fields["apiVersion"] = self.api_version().into();
         fields["kind"] = self.kind_name().into();
         // Kustomize wants a name, and takes the object from the target of the patch.
@@ -34,19 +47,16 @@ impl Object {
         self.patch(&fields)
     }
 
-    pub(crate) fn removal(&self) -> Patch {
+    fn removal(&self) -> Patch {
         let metadata = json!({"name": self.name()});
         self.patch(&json!({"$patch": "delete", "apiVersion": self.api_version(), "kind": self.kind_name(), "metadata": metadata}))
     }
 
-    pub(crate) fn replacing(&self, pointer: &str, value: &str) -> Patch {
+    fn replacing(&self, pointer: &str, value: &str) -> Patch {
         self.patch(&json!([{"op": "replace", "path": pointer, "value": value}]))
     }
 
-    /// Returns the pattern of its names in the cluster, if it is a Job that is named after the release's revision (D5).
-    ///
-    /// Such a Job has a 1 in its name when it is rendered here. The pattern must fit no other Job of `all`.
-    pub(crate) fn name_in_any_revision(&self, all: &[Self]) -> Option<String> {
+    fn name_in_any_revision(&self, all: &[Self]) -> Option<String> {
         let parts = self.name().split('-').map(|part| if part == "1" { "[0-9]+".into() } else { regex::escape(part) });
         let pattern = parts.collect::<Vec<_>>().join("-");
         let whole_name = regex::Regex::new(&format!("^{pattern}$")).ok()?;

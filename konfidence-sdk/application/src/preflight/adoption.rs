@@ -12,9 +12,9 @@ use konfidence_types::deployer::APPLICATION_OBJECT;
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
-use crate::error::ApplicationError;
 use crate::format::{Chart, Patch};
 use crate::object::json::{decoded, fields, leaves, path_of, pointer_of, spelling, text, value_at};
+use crate::object::{ApplicationError, Ownership};
 use crate::object::{Kind, Object, Owner};
 use crate::stage::RenderedStage;
 
@@ -28,6 +28,8 @@ const OWNERS: [&str; 3] =
 pub struct Adoption {
     /// A sentence about each thing that it would lose or break.
     pub losses: Vec<String>,
+    /// What each of those sentences says, for the hash of an acceptance.
+    pub(crate) facts: Vec<Value>,
     /// Whether a store runs, which should not restart only because its image is pinned.
     pub runs_store: bool,
     /// The workloads of autoscalers, each as its present replica count alone. A field that its only manager drops is reset, so
@@ -44,18 +46,27 @@ pub fn compared_objects(stage: &RenderedStage) -> impl Iterator<Item = &Object> 
 }
 
 impl Adoption {
+    fn lose(&mut self, facts: Value, sentence: String) {
+        self.facts.push(facts);
+        self.losses.push(sentence);
+    }
+
     /// Compares an object of `stage` with the one of the same name that is `running`.
     pub fn compare_object(&mut self, stage: &RenderedStage, wanted: &Object, running: &Object) {
         let title = wanted.title();
         if let Owner::Foreign(owner) = running.owner_in(&stage.plan) {
             if stage.is_shared() {
-                return self.losses.push(format!("{title} belongs to {owner}, so give yours another name"));
+                return self.lose(
+                    json!({"owner": running.helm_release()}),
+                    format!("{title} belongs to {owner}, so give yours another name"),
+                );
             }
             // For a chart, the comparison with that release has the better remedy.
             if running.helm_release().is_some() && !stage.is_chart() {
-                return self
-                    .losses
-                    .push(format!("{title} belongs to {owner}, so remove that mark if the object is yours now"));
+                return self.lose(
+                    json!({"owner": running.helm_release()}),
+                    format!("{title} belongs to {owner}, so remove that mark if the object is yours now"),
+                );
             }
         }
         self.runs_store |= wanted.is_store();
@@ -67,18 +78,33 @@ impl Adoption {
         } else if let Some((present, in_files)) = running.pods.replicas.zip(wanted.pods.replicas)
             && present > in_files
         {
-            self.losses.push(format!("{title} has {present} replicas, and the files have fewer"));
+            self.lose(
+                json!({"replicas": present}),
+                format!("{title} has {present} replicas, and the files have fewer"),
+            );
         }
         if wanted.is(Kind::Secret) && stage.regenerated.iter().any(|name| name == wanted.name()) {
             let remedy = "name the present one in the stage's `secrets`";
-            self.losses.push(format!("{title} would get a new generated value, so {remedy}"));
+            self.lose(json!({"generated": true}), format!("{title} would get a new generated value, so {remedy}"));
         }
         if let Some(mark) = OWNERS.into_iter().find(|mark| is_claimed_by(running, mark)) {
-            self.losses.push(format!("{title} is managed by another tool ({mark}), which has to let go of it first"));
+            self.lose(
+                json!({"mark": mark}),
+                format!("{title} is managed by another tool ({mark}), which has to let go of it first"),
+            );
         }
-        let lost = lost_settings(wanted, running);
+        let variables: Vec<_> = running.variables.difference(&wanted.variables).collect();
+        let keys = lost_keys(wanted, running);
+        let lost: Vec<_> = variables
+            .iter()
+            .map(|name| format!("the variable {name}"))
+            .chain(keys.iter().map(|key| format!("the key {key}")))
+            .collect();
         if !lost.is_empty() {
-            self.losses.push(format!("{title} has {}, which the files lack or change", lost.join(", ")));
+            self.lose(
+                json!({"variables": variables, "keys": keys}),
+                format!("{title} has {}, which the files lack or change", lost.join(", ")),
+            );
         }
     }
 
@@ -103,7 +129,7 @@ impl Adoption {
             // Neighbours often install the same chart.
             let has_same_chart = release["chart"]["metadata"]["name"] == stage.chart_name && !stage.is_shared();
             if has_same_chart || installed.iter().any(is_wanted) {
-                self.losses.push(format!(
+                self.lose(json!({"release": name}), format!(
                     "it is installed as the release {name}, so write that in chart.release or in the stage's `release`"
                 ));
             }
@@ -115,12 +141,15 @@ impl Adoption {
             let is_outside = dropped.is_cluster_wide() || !stage.has_in_namespace(dropped);
             let stays = dropped.is(Kind::Namespace) || (is_outside && chart.patches.iter().any(is_left_to_admin));
             if !stays && !dropped.is(Kind::Job) {
-                self.losses.push(format!("Helm would delete {}, which the chart no longer renders", dropped.title()));
+                self.lose(
+                    json!({"deleted": dropped.key()}),
+                    format!("Helm would delete {}, which the chart no longer renders", dropped.title()),
+                );
             }
         }
         let lost = lost_values(&release, chart, sources);
         if !lost.is_empty() {
-            self.losses.push(format!(
+            self.lose(json!({"values": lost}), format!(
                 "it was installed with other values for {}, so copy those of `helm get values {name} -n {}` into the stage's \
                  values or secrets (`konfidence secrets --stage {} --from-release` copies the secret ones)",
                 lost.join(", "),
@@ -137,17 +166,12 @@ fn is_claimed_by(running: &Object, mark: &str) -> bool {
     running.label(mark).or(running.annotation(mark)).is_some_and(|owner| !owner.starts_with(APPLICATION_OBJECT))
 }
 
-/// Names the variables of a workload and the keys of a config that `wanted` would take from `running`.
-fn lost_settings(wanted: &Object, running: &Object) -> Vec<String> {
-    let variables = running.variables.difference(&wanted.variables);
-    let mut lost: Vec<_> = variables.map(|name| format!("the variable {name}")).collect();
+/// Returns the keys of a config that `wanted` would take from `running`.
+fn lost_keys<'a>(wanted: &Object, running: &'a Object) -> Vec<&'a String> {
     // A controller fills some Secrets, such as the token of an account, and their manifests have no data.
     let declares_data = ["data", "stringData"].iter().any(|field| !wanted.json()[field].is_null());
-    if declares_data && !wanted.varies() {
-        let entries = fields(&running.json()["data"]).filter(|(key, value)| !keeps_entry(wanted, key, value));
-        lost.extend(entries.map(|(key, _)| format!("the key {key}")));
-    }
-    lost
+    let entries = fields(&running.json()["data"]).filter(|_| declares_data && !wanted.varies());
+    entries.filter(|(key, value)| !keeps_entry(wanted, key, value)).map(|(key, _)| key).collect()
 }
 
 /// A ConfigMap may change a value. A Secret must not, because a database has been set up with it.

@@ -10,7 +10,7 @@ use konfidence_sdk_core::internal::first_of;
 
 use super::adoption::{is_off, read_release};
 use crate::config::{CI_VALUES, Config, FromCi, Piece, WATCHED_BY_FLUX, pieces};
-use crate::error::ApplicationError;
+use crate::object::ApplicationError;
 use crate::object::Kind;
 use crate::object::json::{pointer_of, spelling, with_positions};
 use crate::stage::RenderedStage;

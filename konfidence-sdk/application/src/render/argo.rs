@@ -9,7 +9,7 @@
 
 use super::changes::MAX_JOB_NAME;
 use crate::object::json::remove;
-use crate::object::{Edit, KEEP_IN_FLUX, KEEP_IN_HELM, Kind, Object, Property};
+use crate::object::{Edit, KEEP_IN_FLUX, KEEP_IN_HELM, Kind, Object, Patching, Property};
 use crate::split::needs_helm;
 use crate::stage::RenderedStage;
 

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::format::{Patch, pin_images};
 use crate::object::json::remove;
-use crate::object::{HOOK_DELETION, Kind};
+use crate::object::{HOOK_DELETION, Kind, Patching};
 use crate::stage::RenderedStage;
 
 /// Maximum length of the name of a Job. It gets a suffix of nine characters, and then becomes a label.

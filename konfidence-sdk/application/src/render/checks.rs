@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{bound, secrets};
 use crate::config::Config;
-use crate::error::ApplicationError;
+use crate::object::ApplicationError;
 use crate::object::{Kind, Object};
 use crate::stage::RenderedStage;
 

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::config::Config;
-use crate::object::{DATABASE, Object};
+use crate::object::{DATABASE, Object, Patching};
 use crate::stage::RenderedStage;
 
 /// Marks each workload about which `databases` says something else than its images do, or warns of a guess.

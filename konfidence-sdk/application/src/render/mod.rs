@@ -37,7 +37,7 @@ pub(crate) use self::outside::fingerprint;
 pub use self::placeholders::CLOUD_KEYS;
 pub(crate) use self::secrets::is_secret_file;
 use crate::config::Config;
-use crate::error::ApplicationError;
+use crate::object::ApplicationError;
 use crate::object::{GENERATED, Kind, Object, Property};
 use crate::split;
 use crate::stage::RenderedStage;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::config::Config;
-use crate::object::Kind;
+use crate::object::{Kind, Patching};
 use crate::stage::RenderedStage;
 
 /// Moves manifests that name one namespace to that of the stage, and refuses those that name several.

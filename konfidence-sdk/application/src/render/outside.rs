@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::config::Config;
 use crate::object::json::remove;
 use crate::object::placeholder::has_placeholder;
-use crate::object::{GENERATED, Object};
+use crate::object::{GENERATED, Object, Patching};
 use crate::split::{needs_helm, without_marks};
 use crate::stage::RenderedStage;
 

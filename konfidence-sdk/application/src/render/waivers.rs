@@ -2,8 +2,8 @@
 
 use crate::config::Config;
 use crate::object::{Kind, Object, WAIVE, is_title};
-use crate::rule::Rule;
 use crate::stage::RenderedStage;
+use konfidence_sdk_impact::rules::Rule;
 
 /// Refuses an annotation that names no rule, and adds the waivers of `config` to the objects.
 pub(super) fn declare(config: &Config, stage: &mut RenderedStage) -> Result<(), String> {

@@ -6,8 +6,8 @@ use konfidence_sdk_core::internal::first_of;
 
 use super::Base;
 use crate::config::Config;
-use crate::error::ApplicationError;
 use crate::format::{split_image, visit_containers};
+use crate::object::ApplicationError;
 use crate::object::json::visit_texts;
 use crate::stage::RenderedStage;
 use crate::vector::source::Replacements;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{grants, outside, pod_security, rights};
 use crate::config::{CI_VALUES, Config, PUSHER, Route, SETUP_FILE, TEMPLATE, WATCHED_BY_FLUX, template_of};
-use crate::error::ApplicationError;
+use crate::object::ApplicationError;
 use crate::object::{Object, RBAC, own_name};
 use crate::render::{CLOUD_KEYS, fingerprint};
 use crate::stage::ENFORCE;

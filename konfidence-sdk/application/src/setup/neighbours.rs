@@ -8,7 +8,7 @@ use konfidence_types::label;
 use serde_json::Value;
 
 use crate::config::Config;
-use crate::error::ApplicationError;
+use crate::object::{ApplicationError, Ownership};
 use crate::object::{Kind, Object, Owner};
 use crate::stage::RenderedStage;
 

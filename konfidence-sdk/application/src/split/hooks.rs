@@ -6,7 +6,7 @@ use super::{MAX_NAME, copy};
 use crate::format::Patch;
 use crate::format::layout::CopyLayout;
 use crate::object::json::remove;
-use crate::object::{HOOK_ACCOUNT, Kind, Object, Property};
+use crate::object::{HOOK_ACCOUNT, Kind, Object, Patching, Property};
 use crate::stage::RenderedStage;
 
 const BEFORE_UPGRADE: &str = "pre-upgrade";

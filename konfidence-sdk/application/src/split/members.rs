@@ -6,7 +6,7 @@ use konfidence_types::delivery::{MAX_COMPONENTS, MAX_RULES};
 
 use super::{hooks, is_headless, services_of};
 use crate::format::layout::{CopyLayout, Deployment, Layout};
-use crate::object::{GENERATED, Kind, Object};
+use crate::object::{GENERATED, Kind, Object, Patching};
 use crate::stage::RenderedStage;
 
 /// Maximum number of Services with a copy. Each is a result of the vector, and so is each of the route's others.

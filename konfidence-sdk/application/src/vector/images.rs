@@ -7,8 +7,8 @@ use konfidence_sdk_core::registry::{Digest, Failure, Location, Logins, Reference
 
 use super::source::{Inherited, Replacements, Source, StageSource};
 use crate::config::Config;
-use crate::error::ApplicationError;
 use crate::format::{Pin, split_image};
+use crate::object::ApplicationError;
 use crate::object::guess::short_name;
 use crate::stage::RenderedStage;
 use crate::{render, split};

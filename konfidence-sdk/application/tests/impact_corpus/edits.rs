@@ -6,7 +6,6 @@ use serde_json::json;
 use crate::{impact, plan, stored};
 
 const SHOP: &str = include_str!("shop.yaml");
-const MANUAL: &str = include_str!("../../../../docs/application/impact.md");
 
 /// Applies edits such as `old => new; other => newer`. One that begins with `+` adds an object, and one with `-` drops each
 /// that has this text.
@@ -354,10 +353,4 @@ fn d187_what_most_releases_do_shares_one_line() {
     assert_eq!(summary(&impact), "cannot be undone claim-grows data");
     let expected = "as in most releases: StatefulSet main restarts; Deployment web restarts without a readiness probe";
     assert_eq!(impact.closing_line().as_deref(), Some(expected));
-}
-
-#[test]
-fn d186_the_manual_has_every_rule() {
-    let missing: Vec<_> = Rule::ALL.iter().filter(|rule| !MANUAL.contains(&format!("| `{rule}` |"))).collect();
-    assert_eq!(missing, [&Rule::Address; 0]);
 }

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by a panic")]
 
-#[path = "../corpus/mod.rs"]
+#[path = "../../../impact/tests/corpus/mod.rs"]
 mod corpus;
 mod edits;
 mod history;

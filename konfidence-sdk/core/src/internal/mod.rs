@@ -13,12 +13,9 @@ pub mod deployers;
 pub mod fixture;
 mod ids;
 pub mod lent;
-mod lists;
 pub mod marks;
 pub mod pods;
 mod private;
-#[cfg(feature = "registry")]
-pub mod respelling;
 pub mod retried;
 #[cfg(feature = "sim")]
 pub mod simulated;
@@ -28,7 +25,9 @@ pub mod vector_version;
 use jiff::SignedDuration;
 
 pub use ids::{VECTOR_ID_HASH, split_vector_id, vector_id};
-pub use lists::{first_of, list};
+#[cfg(feature = "registry")]
+pub use konfidence_sdk_base::respelling;
+pub use konfidence_sdk_base::{first_of, list};
 pub use private::*;
 
 pub use crate::deprecated::outcomes::{store_error, wake_up};

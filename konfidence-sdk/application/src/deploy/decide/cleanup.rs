@@ -9,10 +9,10 @@ use konfidence_types::deployer::DeployerEvent::ObjectsKept;
 use super::pass::Pass;
 use super::{observation, secrets, stores};
 use crate::deploy::flux::{AWAITS, Slot};
-use crate::deploy::live::{Change, JOBS, ObjectName, PODS, STATEFUL_SETS};
+use crate::deploy::live::{Change, JOBS, Marks, ObjectName, PODS, STATEFUL_SETS};
 use crate::deploy::record::{Attempt, IN_PLACE, Phase, Release, Return, Way};
 use crate::deploy::serving::vector_of;
-use crate::object::{Kind, Object, Owner, Property, STOPPED};
+use crate::object::{Kind, Object, Owner, Ownership, Property, STOPPED};
 
 /// Maximum number of objects that are remembered as kept. Generated names would let the list grow with every release.
 const MAX_KEPT: usize = 100;

@@ -15,7 +15,7 @@ use super::{install, observation};
 use crate::deploy::flux::{Role, Slot};
 use crate::deploy::live::{DEPLOYMENTS, ObjectName};
 use crate::deploy::record::{Release, Shape};
-use crate::object::{Object, STOPPED};
+use crate::object::{Object, Ownership, STOPPED};
 
 /// Time between two looks at what no watch reports: the pods, and the objects that are no Deployments.
 const PACE: SignedDuration = SignedDuration::from_mins(1);

@@ -2,9 +2,9 @@
 
 use super::pass::{Awaiting, GRANT, Pass};
 use super::{ownership, precautions, secrets, stores};
-use crate::deploy::live::{Change, DEPLOYMENTS, JOBS, ObjectName, SERVICES};
+use crate::deploy::live::{Change, DEPLOYMENTS, JOBS, Marks, ObjectName, SERVICES};
 use crate::deploy::record::{Precautions, Release, Way};
-use crate::object::{Kind, Object, Owner, Property};
+use crate::object::{Kind, Object, Owner, Ownership, Property};
 
 /// The kinds that pods may still need after a release has dropped them.
 const MAY_SERVE: [&str; 6] = ["ConfigMap", "Deployment", "Role", "RoleBinding", "Service", "ServiceAccount"];

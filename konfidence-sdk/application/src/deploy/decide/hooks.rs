@@ -13,8 +13,8 @@ use crate::deploy::live::{Change, JOBS};
 use crate::deploy::progress::Progress;
 use crate::deploy::record::Installed;
 use crate::deploy::serving::vector_of;
-use crate::object::Object;
 use crate::object::json::text;
+use crate::object::{Object, Ownership};
 
 /// Starts such a hook when it is due, and cancels one whose vector has been given up, so that Helm ends at once.
 pub(super) fn tend(pass: &mut Pass<'_>) {

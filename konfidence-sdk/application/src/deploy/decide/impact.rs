@@ -18,7 +18,9 @@ use crate::deploy::live::Access;
 use crate::deploy::record::{Attempt, Course, EarlyObjects, NotedImpact, Phase, Release, Way};
 use crate::deploy::steps::{Action, Effect as Work, Step};
 use crate::format::Pin;
-use crate::impact::{Direction, Effect, Finding, Impact};
+use crate::impact::rules::{self, Prose};
+use crate::impact::{Direction, Effect, Finding, Impact, undoing};
+use crate::object::{Key, Type};
 
 /// How long an inspection counts. A gate may hold a vector for days.
 const FRESH_FOR: SignedDuration = SignedDuration::from_mins(1);
@@ -105,28 +107,23 @@ pub(super) fn lets_pass(pass: &mut Pass<'_>, attempt: &Attempt, release: &Releas
         findings.extend(ownership::findings(pass, release, &inspection.contents));
     }
     findings.extend(undoing_of_detach(pass, release, inspection));
-    findings.extend(pass.next.drift.describe().map(|changes| Finding::of_changes_by_hand(&pass.next.stage, &changes)));
+    findings.extend(pass.next.drift.describe().map(|changes| undoing(&pass.next.stage, &changes)));
     // The stored vectors cannot show that a user has followed a remedy, so only the live objects refuse for good.
     let mut is_refused = inspection.access == Access::Granted && findings.iter().any(|it| it.effect == Effect::Refused);
     if matches!(inspection.access, Access::Denied | Access::NotOffered) {
         if release.plan.is_shared() {
-            let namespace = format!("Namespace {}", release.plan.namespace);
-            findings.push(Finding::new(
+            findings.push(rules::namespace_unseen(Prose(GRANT, ())).about(
                 Effect::Refused,
-                &namespace,
+                Type::NAMESPACE.named(&release.plan.namespace),
                 "",
-                "is shared, and its objects cannot be seen",
-                GRANT,
             ));
             is_refused = true;
         }
         for store in &inspection.successors {
-            findings.push(Finding::new(
+            findings.push(rules::cannot_stop_predecessor(Prose(GRANT, ())).about(
                 Effect::Refused,
-                store,
+                Key::of_workload(store),
                 "",
-                "has to wait for the end of the store that it replaces",
-                GRANT,
             ));
             is_refused = true;
         }
@@ -157,9 +154,8 @@ pub(super) fn lets_pass(pass: &mut Pass<'_>, attempt: &Attempt, release: &Releas
 fn undoing_of_detach(pass: &Pass<'_>, release: &Release, inspection: &Inspection) -> Option<Finding> {
     let comes_back =
         pass.next.installed.is_none() && !inspection.is_empty && pass.view.detached.contains(&release.vector);
-    let stage = format!("Stage {}", pass.draft.facts.key.name());
-    let text = "was detached from this vector, which would undo all that has been deployed since";
-    comes_back.then(|| Finding::new(Effect::EndangersData, &stage, "", text, "push the present files"))
+    comes_back
+        .then(|| rules::was_detached().about(Effect::EndangersData, Type::STAGE.named(pass.draft.facts.key.name()), ""))
 }
 
 /// Keeps what the later phases and a way back need of an inspection.

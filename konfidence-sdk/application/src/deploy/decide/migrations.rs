@@ -10,7 +10,7 @@ use konfidence_types::deployer::DeployerReason::WaitingForMigration;
 use super::pass::Pass;
 use crate::deploy::live::{Change, JOBS, ObjectName};
 use crate::deploy::record::{Attempt, Phase, Release, Unfinished, Way};
-use crate::object::{Object, Owner};
+use crate::object::{Object, Owner, Ownership};
 
 /// How long Flux may still create the Job of an attempt that has ended.
 const LATE_CREATION: SignedDuration = SignedDuration::from_secs(5);

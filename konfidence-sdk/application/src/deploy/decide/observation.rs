@@ -12,7 +12,7 @@ use crate::deploy::progress::Progress;
 use crate::deploy::record::{Installed, Phase, Release, Supervision, Way};
 use crate::deploy::serving::{self, Expected, Live, Observation};
 use crate::format::layout::Service;
-use crate::object::{Object, Owner};
+use crate::object::{Object, Owner, Ownership};
 
 /// Observes the installed vector, unless Flux waits for it.
 pub(super) fn of_installed<'a>(pass: &Pass<'a>) -> Option<Observation<'a>> {

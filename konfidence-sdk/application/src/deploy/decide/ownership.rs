@@ -8,8 +8,9 @@ use konfidence_sdk_core::internal::first_of;
 use super::pass::Pass;
 use crate::deploy::live::{JOBS, ObjectName, SERVICES};
 use crate::deploy::record::{Contents, Release, Way};
-use crate::impact::{Effect, Finding, Rule, Store};
-use crate::object::{Object, Owner};
+use crate::impact::rules::{self, Prose};
+use crate::impact::{Effect, Finding};
+use crate::object::{Key, Object, Owner, Ownership, Store, Type};
 
 /// Maximum number of objects that one finding lists.
 const MAX_LISTED: usize = 60;
@@ -78,9 +79,7 @@ pub(super) fn other_use_of_release(pass: &Pass<'_>, release: &Release) -> Option
             && age_beside_ours(pass, object) == Some(Ordering::Less)
     };
     let added = pass.all_workloads().chain(pass.live(SERVICES)).find(is_added)?;
-    let text = format!("also has {}, which Konfidence has not installed, and which Helm would delete", added.title());
-    let remedy = "have its owner install it under another name";
-    Some(Finding::new(Effect::Refused, &format!("Helm release {name}"), "", &text, remedy).by(Rule::ForeignObject))
+    Some(rules::release_has_more(added.key()).about(Effect::Refused, Type::RELEASE.named(name), ""))
 }
 
 /// Returns what a new vector with these `contents` would take from others.
@@ -96,24 +95,21 @@ pub(super) fn findings(pass: &Pass<'_>, release: &Release, contents: &Contents) 
             object.hook().is_some() || pass.next.installed_release().is_none_or(|it| it.contents.has(&title));
         match object.owner_in(&release.plan) {
             Owner::Foreign(owner) => {
-                let text = format!("exists, and belongs to {owner}");
-                let remedy = "give yours another name, or remove that mark if the object is yours now";
-                findings.push(Finding::new(Effect::Refused, &title, "", &text, remedy));
+                findings.push(rules::foreign(Prose(owner, ())).about(Effect::Refused, object.key(), ""));
             }
             _ if release.plan.is_shared()
                 && (object.is_applied_for(pass.landscape()) || was_taken_over(pass, object)) => {}
-            _ if release.plan.is_shared() => adopted.entry(describe_owner(object)).or_default().push(title),
+            _ if release.plan.is_shared() => {
+                adopted.entry((describe_owner(object), object.helm_release())).or_default().push(title)
+            }
             Owner::Nobody if !is_expected && pass.next.active.is_some() => {
-                let text =
-                    "exists, and is no part of this application; the release overwrites it, and an abort may delete it";
-                let remedy = "give yours another name, or accept it if the object is yours";
-                findings.push(Finding::new(Effect::EndangersData, &title, "", text, remedy));
+                findings.push(rules::unowned().about(Effect::EndangersData, object.key(), ""));
             }
             _ => {}
         }
     }
-    findings.extend(adopted.into_iter().map(|(owner, titles)| adoption(release, &owner, titles)));
-    findings.into_iter().map(|finding| finding.by(Rule::ForeignObject)).collect()
+    findings.extend(adopted.into_iter().map(|((owner, helm), titles)| adoption(release, Prose(owner, helm), titles)));
+    findings
 }
 
 fn describe_owner(object: &Object) -> String {
@@ -125,12 +121,10 @@ fn describe_owner(object: &Object) -> String {
 }
 
 /// Returns the finding that lists what is taken over from one `owner`, so that an approver accepts just those objects.
-fn adoption(release: &Release, owner: &str, mut titles: Vec<String>) -> Finding {
+fn adoption(release: &Release, owner: Prose<String, Option<&str>>, mut titles: Vec<String>) -> Finding {
     titles.sort();
-    let text =
-        format!("is shared, and this release takes over objects {owner}: {}", first_of(titles, MAX_LISTED, ", "));
-    let remedy = "accept that if all of them are this application's, and otherwise give yours other names";
-    Finding::new(Effect::EndangersData, &format!("Namespace {}", release.plan.namespace), "", &text, remedy)
+    let fact = rules::taken_over(owner, Prose(first_of(&titles, MAX_LISTED, ", "), &titles));
+    fact.about(Effect::EndangersData, Type::NAMESPACE.named(&release.plan.namespace), "")
 }
 
 fn on_claims_of_others(pass: &Pass<'_>, release: &Release, contents: &Contents) -> Vec<Finding> {
@@ -144,11 +138,8 @@ fn on_claims_of_others(pass: &Pass<'_>, release: &Release, contents: &Contents) 
     let mut findings = Vec::new();
     for theirs in pass.all_workloads().filter(runs_for_other).map(|database| Store::of(database, &[], None)) {
         for ours in contents.stores.iter().filter(|ours| ours.is_database && ours.title != theirs.title) {
-            let text = ours
-                .shared_claim(&theirs)
-                .map(|claim| format!("would run on the claim {claim} of a neighbour's {}", theirs.title));
-            let remedy = "give it a claim of its own, or have its owner stop the other";
-            findings.extend(text.map(|text| Finding::new(Effect::Refused, &ours.title, "", &text, remedy)));
+            let fact = ours.shared_claim(&theirs).map(|claim| rules::on_foreign_claim(claim, &theirs.title));
+            findings.extend(fact.map(|fact| fact.about(Effect::Refused, Key::of_workload(&ours.title), "")));
         }
     }
     findings

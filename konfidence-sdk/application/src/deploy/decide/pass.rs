@@ -24,7 +24,7 @@ use crate::deploy::live::{DAEMON_SETS, DEPLOYMENTS, JOBS, PODS, SECRETS, STATEFU
 use crate::deploy::load::View;
 use crate::deploy::record::{Record, Release, Return, Way};
 use crate::deploy::steps::{self, Step};
-use crate::object::{Object, Owner};
+use crate::object::{Object, Owner, Ownership};
 
 /// Minimum and maximum time between two looks at live objects that something waits for. No watch reports most of them.
 const PACE: (SignedDuration, SignedDuration) = (SignedDuration::from_millis(400), SignedDuration::from_secs(2));

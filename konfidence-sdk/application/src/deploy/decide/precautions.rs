@@ -14,8 +14,8 @@ use crate::deploy::live::{CLAIMS, ObjectName};
 use crate::deploy::progress::Progress;
 use crate::deploy::record::{KeptField, Precautions, Release, Return, Way};
 use crate::deploy::serving::{readiness, vector_of};
-use crate::impact::{Store, size_of};
 use crate::object::Object;
+use crate::object::{Store, size_of};
 
 /// A database that cannot read its files may run for this long before it exits.
 const TRIAL: SignedDuration = SignedDuration::from_secs(5);

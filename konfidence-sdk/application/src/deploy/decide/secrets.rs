@@ -11,7 +11,7 @@ use super::pass::{Awaiting, Pass};
 use crate::deploy::live::{Change, ObjectName, SECRETS};
 use crate::deploy::record::Release;
 use crate::object::json::{decoded, fields, text};
-use crate::object::{GENERATED_VALUES, Object, own_name};
+use crate::object::{GENERATED_VALUES, Object, Ownership, own_name};
 
 /// Number of vectors whose values are kept.
 const MAX_SAVED: usize = 10;

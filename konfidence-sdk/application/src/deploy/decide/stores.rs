@@ -5,7 +5,7 @@ use crate::deploy::flux::{Role, Slot};
 use crate::deploy::inspection::belongs_to;
 use crate::deploy::live::{Access, Change, SERVICES};
 use crate::deploy::record::Release;
-use crate::impact::Store;
+use crate::object::Store;
 use crate::object::{Kind, Object, STOPPED};
 
 /// Without the live objects no store can be stopped, so none may take the place of another.

@@ -7,12 +7,11 @@ use serde::Deserialize;
 
 use crate::config::{Config, Stage};
 use crate::deploy::live::{LiveError, LiveObjects, Look, ObjectName, Place, SECRETS, Survey};
-use crate::impact::{Effect, Finding, Rule, StoredStage, has_unknown};
-use crate::object::{Content, Object, Owner};
+use crate::impact::rules::{self, Prose};
+use crate::impact::{Effect, Finding, StoredStage};
+use crate::object::{Content, Key, Object, Owner, Ownership, Type, has_unknown};
 use crate::preflight::{Adoption, compared_objects, objects_of_release};
 use crate::stage::RenderedStage;
-
-const REMEDY: &str = "put into the files what should stay";
 
 /// Returns what the first release of the Stage `name` would lose. `workloads` has the live ones.
 pub(super) async fn losses(
@@ -42,7 +41,7 @@ pub(super) async fn losses(
         if let Some(running) = running {
             adoption.compare_object(&stage, object, running);
         }
-        losses.extend(adoption.losses.iter().map(|loss| finding(&title, loss)));
+        losses.extend(findings(object.key(), "", &adoption));
     }
     let listed = survey.seen.get(&Look::List(SECRETS)).map_or(&[][..], |secrets| secrets).iter();
     let is_release = |secret: &&Object| secret.label("owner") == Some("helm");
@@ -59,8 +58,11 @@ pub(super) async fn losses(
     for release in listed.filter(is_release).filter(|secret| secret.label("status") == Some("deployed")) {
         let mut adoption = Adoption::default();
         if typed(release).is_some_and(|stored| adoption.compare_release(&stage, &stored, &sources).is_ok()) {
-            let title = format!("Helm release {}", release.label("name").unwrap_or_default());
-            losses.extend(adoption.losses.iter().map(|loss| finding(&title, &format!("is taken over, and {loss}"))));
+            losses.extend(findings(
+                Type::RELEASE.named(release.label("name").unwrap_or_default()),
+                "is taken over, and ",
+                &adoption,
+            ));
         }
     }
     Ok(losses)
@@ -83,12 +85,11 @@ async fn of_others_in_release(
     survey.take(port, &Place::of(&wanted.plan), &looks).await?;
     Ok(survey.all().find_map(|object| {
         let Owner::Foreign(owner) = object.owner_in(&wanted.plan) else { return None };
-        let text = format!("exists, and has {}, which belongs to {owner}", object.title());
-        let release = format!("Helm release {}", chart.release);
-        Some(
-            Finding::new(Effect::Refused, &release, "", &text, "write another name into chart.release")
-                .by(Rule::ForeignObject),
-        )
+        Some(rules::release_has_foreign(object.key(), Prose(owner, ())).about(
+            Effect::Refused,
+            Type::RELEASE.named(&chart.release),
+            "",
+        ))
     }))
 }
 
@@ -96,9 +97,11 @@ fn typed(secret: &Object) -> Option<Secret> {
     Secret::deserialize(secret.json()).ok()
 }
 
-fn finding(object: &str, loss: &str) -> Finding {
-    Finding::new(Effect::EndangersData, object, "", loss.strip_prefix(object).unwrap_or(loss).trim_start(), REMEDY)
-        .by(Rule::AdoptionLoss)
+fn findings(object: Key<'_>, beginning: &str, adoption: &Adoption) -> impl Iterator<Item = Finding> {
+    adoption.losses.iter().zip(&adoption.facts).map(move |(loss, facts)| {
+        let words = format!("{beginning}{}", loss.strip_prefix(&object.to_string()).unwrap_or(loss).trim_start());
+        rules::lost_in_adoption(Prose(words, facts)).about(Effect::EndangersData, object, "")
+    })
 }
 
 /// Returns the stage as `push` had it, as far as its stored form shows that.

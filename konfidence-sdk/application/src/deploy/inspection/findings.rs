@@ -37,6 +37,7 @@ pub(super) fn merge(
     // These kinds are not read. The stored ones give the live pods their variables, and stand for the databases of operators.
     let is_read = |object: &Object| object.is_workload() || matches!(object.kind, Kind::Claim | Kind::Service);
     let unread: Vec<_> = running.objects.iter().filter(|object| !is_read(object)).collect();
+    let wanted = &with_default_replicas(running, wanted);
     let of_live = Impact::of(live.iter().chain(&unread).copied(), earlier_plan, wanted, direction).findings;
     let is_decided_live = |finding: &Finding| finding.stops() && OF_LIVE_OBJECTS.contains(&finding.rule);
     // Only the dry run can show that a user has deleted such an object, as the remedy says.
@@ -45,4 +46,18 @@ pub(super) fn merge(
     let mut findings: Vec<_> = of_live.into_iter().filter(|it| is_decided_live(it) && !is_left_to_trial(it)).collect();
     findings.extend(of_stored.into_iter().filter(|finding| !is_decided_live(finding)));
     findings
+}
+
+/// Gives one replica to each StatefulSet whose count the files drop, as the server does. The live object cannot show that.
+fn with_default_replicas(running: &StoredStage, wanted: &StoredStage) -> StoredStage {
+    let mut stage = wanted.clone();
+    for set in stage.objects.iter_mut().filter(|object| object.is(Kind::StatefulSet) && object.pods.replicas.is_none())
+    {
+        let had_count =
+            running.objects.iter().any(|earlier| earlier.key() == set.key() && earlier.pods.replicas.is_some());
+        if had_count && !wanted.objects.iter().any(|autoscaler| autoscaler.scales(set)) {
+            set.edit(|json| _ = json["spec"].as_object_mut().map(|spec| spec.entry("replicas").or_insert(1.into())));
+        }
+    }
+    stage
 }

@@ -25,8 +25,9 @@ use super::live::{
 };
 use super::record::{Contents, Release, id_of_copy};
 use crate::format::{self, Pin, StagePlan};
-use crate::impact::{Direction, Finding, Impact, Store, StoredStage, waive};
-use crate::object::{Kind, Object, Owner};
+use crate::impact::rules::waive;
+use crate::impact::{Direction, Finding, Impact, StoredStage};
+use crate::object::{Kind, Object, Owner, Ownership, Store};
 
 /// An effect of this domain.
 #[derive(Clone, Debug, PartialEq)]

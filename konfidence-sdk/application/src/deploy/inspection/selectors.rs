@@ -3,9 +3,9 @@
 use kube::core::SelectorExt;
 
 use crate::deploy::live::Survey;
-use crate::impact::{Direction, Effect, Finding, Rule, StoredStage};
+use crate::impact::{Direction, Effect, Finding, StoredStage, rules};
 use crate::object::json::selector;
-use crate::object::{Kind, Object};
+use crate::object::{Kind, Object, Ownership};
 
 /// Returns whether a Service, a budget or a network policy covers the pods of `workload`.
 fn covers(object: &Object, workload: &Object) -> bool {
@@ -43,26 +43,15 @@ pub(super) fn findings(
         let title = own.title();
         let was_covered = |workload| before.iter().any(|earlier| earlier.title() == title && covers(earlier, workload));
         if let Some(workload) = theirs.iter().find(|workload| covers(own, workload) && !was_covered(workload)) {
-            let text = format!("also selects the pods of {}, which is a neighbour's", workload.title());
-            findings.push(Finding::new(
-                effect,
-                &title,
-                "",
-                &text,
-                "add a label of this application alone to its selector",
-            ));
+            findings.push(rules::selects_neighbour(workload.key()).about(effect, own.key(), ""));
         }
         for service in theirs.iter().filter(|object| object.is(Kind::Service) && covers(object, own)) {
-            let text = format!("has the labels that a neighbour's {} selects", service.title());
             if wanted.plan.copies(own.kind_name(), own.name()) && direction != Direction::Back {
-                let text = format!("{text}, which would send users to a vector that is not verified");
-                let remedy =
-                    "give its pods other labels, put that Service into your files, or remove it from `sideBySide`";
-                findings.push(Finding::new(Effect::Refused, &title, "", &text, remedy));
+                findings.push(rules::copy_selected_by_neighbour(service.key()).about(Effect::Refused, own.key(), ""));
             } else if !before.iter().any(|earlier| covers(service, earlier)) {
-                findings.push(Finding::new(effect, &title, "", &text, "give its pods other labels"));
+                findings.push(rules::selected_by_neighbour(service.key()).about(effect, own.key(), ""));
             }
         }
     }
-    findings.into_iter().map(|finding| finding.by(Rule::SharedSelector)).collect()
+    findings
 }

@@ -5,18 +5,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
-use serde_json::Value;
+use konfidence_sdk_impact::appliers::Applies;
+use konfidence_sdk_impact::forecast::ForecastError;
+use konfidence_sdk_impact::predict::{Attempt, Cause, DryRun, Outcome, Refusal, Reply, Target};
+use serde_json::{Value, json};
 
-use crate::deploy::live::{LiveError, LiveObjects, LiveVerb, ObjectName, Place};
-use crate::impact::{Direction, Effect, Finding, IS_FIXED, Rule, StoredStage, has_unknown};
-use crate::object::{Kind, Object};
+use crate::deploy::live::{LiveError, LiveObjects, LiveVerb, Marks, ObjectName, Place};
+use crate::impact::{Direction, Effect, Finding, StoredStage, rules};
+use crate::object::{Kind, Object, has_unknown};
 
 /// Maximum number of requests at once.
 const CONCURRENCY: usize = 8;
-/// What the API server says about a right that an account lacks.
-const LACKS_RIGHT: [&str; 3] =
-    ["cannot patch resource", "cannot create resource", "attempting to grant RBAC permissions"];
+
+/// One object of a stage, which is only ever applied on the server.
+struct Applied<'a> {
+    port: &'a dyn LiveObjects,
+    stage: &'a StoredStage,
+    object: &'a Object,
+}
 
 #[derive(Default)]
 pub(super) struct Tried {
@@ -42,27 +50,29 @@ pub(super) async fn run(
         .partition(|object| port.runs_workloads() && can_be_tried(object, wanted, &changed, direction));
 
     let is_chart = wanted.plan.chart.is_some();
-    let manager = if is_chart { "helm-controller" } else { "kustomize-controller" };
+    let applier = &wanted.applier();
     let mut requests = Vec::new();
-    for object in &triable {
-        let mut request =
-            ObjectName::of(object).request(&Place::of(&wanted.plan), LiveVerb::Try(as_applied(object, live), manager));
-        request.is_cluster_wide = object.is_cluster_wide();
-        requests.push(async move { port.send(&request).await });
+    for object in triable.iter().copied() {
+        let present = live.iter().copied().find(|present| present.key() == object.key());
+        let namespace = if object.is_cluster_wide() { "" } else { &wanted.plan.namespace };
+        requests.push(async move {
+            DryRun::new(&Applied { port, stage: wanted, object }, applier, namespace, object, present).run().await
+        });
     }
     let answers: Vec<_> = stream::iter(requests).buffered(CONCURRENCY).collect().await;
 
     let mut tried = Tried::default();
     let mut of_helm = others;
     for (object, answer) in triable.into_iter().zip(answers) {
-        match answer {
-            Ok(applied) => of_helm.extend(Object::new(applied, "").has_fields_of_helm().then_some(object)),
-            // A webhook that is down, or a value of the wrong type, is also answered with 500.
-            Err(error) if error.is_transient() && error.code != 500 => return Err(error),
-            Err(error) => {
-                tried.findings.push(judge(object, &error));
+        match answer.map_err(|error| LiveError::new(0, error.to_string(), Vec::new()))? {
+            Outcome::Stored(result, _) => {
+                of_helm.extend(Object::new(result, "").has_fields_of_helm().then_some(object))
+            }
+            Outcome::Refused(refusal) => {
+                tried.findings.push(judge(object, refusal)?);
                 of_helm.push(object);
             }
+            Outcome::Valid | Outcome::Forced(..) => of_helm.push(object),
         }
     }
     tried.of_helm =
@@ -79,7 +89,7 @@ fn can_be_tried(object: &Object, wanted: &StoredStage, changed: &[&Object], dire
         && !needs_helm(object)
         && !object.is_encrypted()
         && !wanted.plan.copies(object.kind_name(), object.name())
-        && !object.is_replaced_by_force(&wanted.plan)
+        && wanted.applier().force(object, object).is_none()
         && !changed.iter().any(binds_changed_role)
 }
 
@@ -92,37 +102,35 @@ fn needs_helm(object: &Object) -> bool {
     has_unknown(&json)
 }
 
-/// Returns an object without a new strategy `Recreate`, which the deployer sets itself before Flux applies the rest.
-fn as_applied(object: &Object, live: &[&Object]) -> Value {
-    let mut json = object.json().clone();
-    let present = live.iter().find(|present| object.pods.are_recreated && present.title() == object.title());
-    if let Some(present) = present {
-        json["spec"]["strategy"] = present.json()["spec"]["strategy"].clone();
-    }
-    json
+/// Fails if another attempt may succeed.
+fn judge(object: &Object, Refusal { cause, code, field, raw }: Refusal) -> Result<Finding, LiveError> {
+    let error = LiveError::new(code, raw, Vec::new());
+    let (effect, fact) = match cause {
+        // A webhook that is down, or a value of the wrong type, is also answered with 500.
+        _ if error.is_transient() && code != 500 => return Err(error),
+        Cause::Forbidden { verb, .. } if ["create", "patch"].contains(&&*verb) => {
+            (Effect::Refused, rules::forbidden_for_deployer())
+        }
+        Cause::Escalation => (Effect::Refused, rules::forbidden_for_deployer()),
+        Cause::Immutable => (Effect::Refused, rules::immutable()),
+        _ => (Effect::MayFail, rules::refused_with(code)),
+    };
+    Ok(fact.about(effect, object.key(), &field))
 }
 
-fn judge(object: &Object, error: &LiveError) -> Finding {
-    let title = object.title();
-    let field = error.fields.first().map_or("", String::as_str);
-    let has_any = |texts: &[&str]| texts.iter().any(|text| error.message.contains(text));
-    if error.code == 403 && has_any(&LACKS_RIGHT) {
-        let remedy = "run `konfidence init --setup-only`, and have an admin apply the file for this cluster";
-        return Finding::new(
-            Effect::Refused,
-            &title,
-            "",
-            "needs a right that the account konfidence-deployer lacks",
-            remedy,
-        )
-        .by(Rule::MissingRight);
+impl Target for Applied<'_> {
+    fn send(&self, _: Attempt, body: Value) -> BoxFuture<'_, Result<Reply, ForecastError>> {
+        let verb = LiveVerb::Try(body, self.stage.applier().manager());
+        let mut request = ObjectName::of(self.object).request(&Place::of(&self.stage.plan), verb);
+        request.is_cluster_wide = self.object.is_cluster_wide();
+        Box::pin(async move {
+            let (code, body) = match self.port.send(&request).await {
+                Ok(applied) => (200, applied),
+                Err(LiveError { code, message, fields }) => {
+                    (code, json!({"message": message, "details": {"causes": [{"field": fields.first()}]}}))
+                }
+            };
+            Ok(Reply { code, body, warnings: Vec::new() })
+        })
     }
-    if matches!(error.code, 403 | 422) && has_any(&IS_FIXED) {
-        let remedy = "restore it, or give the object another name";
-        return Finding::new(Effect::Refused, &title, field, "changes a field that cannot change", remedy)
-            .by(Rule::FixedField);
-    }
-    let text = format!("is refused in a dry run, with the status {}", error.code);
-    let remedy = "`konfidence render | kubectl apply --server-side --dry-run=server -f -` shows why";
-    Finding::new(Effect::MayFail, &title, field, &text, remedy).by(Rule::DryRun)
 }

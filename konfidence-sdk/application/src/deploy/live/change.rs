@@ -25,23 +25,31 @@ pub struct Change {
     verb: LiveVerb,
 }
 
-impl Object {
-    pub(in crate::deploy) fn is_spared(&self) -> bool {
+/// The marks on a live object.
+pub(in crate::deploy) trait Marks {
+    fn is_spared(&self) -> bool;
+    /// Returns whether it has the `mark` that keeps Flux or Helm from deleting it.
+    fn has_mark(&self, mark: (&str, &str)) -> bool;
+    /// Returns whether its author has given it that mark.
+    fn is_kept_by_author(&self, mark: (&str, &str)) -> bool;
+    /// Returns whether the command `helm` owns some of its fields.
+    fn has_fields_of_helm(&self) -> bool;
+}
+
+impl Marks for Object {
+    fn is_spared(&self) -> bool {
         self.annotation(SPARED).is_some()
     }
 
-    /// Returns whether it has the `mark` that keeps Flux or Helm from deleting it.
-    pub(in crate::deploy) fn has_mark(&self, (name, value): (&str, &str)) -> bool {
+    fn has_mark(&self, (name, value): (&str, &str)) -> bool {
         self.annotation(name).or(self.label(name)) == Some(value)
     }
 
-    /// Returns whether its author has given it that mark.
-    pub(in crate::deploy) fn is_kept_by_author(&self, mark: (&str, &str)) -> bool {
+    fn is_kept_by_author(&self, mark: (&str, &str)) -> bool {
         self.has_mark(mark) && !self.is_spared() && self.annotation(KEPT_BY_US).is_none()
     }
 
-    /// Returns whether the command `helm` owns some of its fields.
-    pub(in crate::deploy) fn has_fields_of_helm(&self) -> bool {
+    fn has_fields_of_helm(&self) -> bool {
         has_manager(self, HELM)
     }
 }

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 pub(super) use self::change::Change;
+pub(super) use self::change::Marks;
 pub(super) use self::port::Place;
 pub use self::port::{LiveError, LiveObjects, LiveRequest, LiveVerb};
 use crate::object::json::items;

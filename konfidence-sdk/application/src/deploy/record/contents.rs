@@ -8,9 +8,11 @@ use serde_json::{Value, json};
 
 use crate::deploy::live::{ObjectName, SECRETS};
 use crate::format::Parts;
-use crate::impact::{Store, StoredStage, has_unknown, lasting_fields, size_of};
+use crate::impact::StoredStage;
 use crate::object::json::find_all;
-use crate::object::{GENERATED, HOOK_DELETION, Kind, Object, Property, REGENERATED};
+use crate::object::stores::lasting_fields;
+use crate::object::{GENERATED, HOOK_DELETION, Kind, Object, Patching, Property, REGENERATED};
+use crate::object::{Store, has_unknown, size_of};
 
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]

@@ -1,6 +1,6 @@
 //! Thirty edits of the impact's corpus, in turn with Helm 3, Helm 4 and `kubectl apply`.
 
-#[path = "../../../../../konfidence-sdk/application/tests/corpus/mod.rs"]
+#[path = "../../../../../konfidence-sdk/impact/tests/corpus/mod.rs"]
 #[allow(dead_code, reason = "the tests of the rules use the rest")]
 mod files;
 

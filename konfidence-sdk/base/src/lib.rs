@@ -1,0 +1,14 @@
+//! What both the core and the impact need. It knows no kind of Kubernetes, so the impact compiles without the core.
+
+mod hash;
+mod lists;
+mod refusal;
+#[cfg(feature = "yaml")]
+pub mod respelling;
+pub mod text;
+#[cfg(feature = "yaml")]
+pub mod yaml;
+
+pub use hash::fnv;
+pub use lists::{first_of, list};
+pub use refusal::RefusalClass;

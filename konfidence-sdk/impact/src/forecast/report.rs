@@ -1,0 +1,216 @@
+//! A forecast, whether it stops the deployment, and its text (F5, F6).
+
+use std::collections::BTreeSet;
+
+use konfidence_sdk_base::first_of;
+use serde::Serialize;
+
+use super::{Applier, Proposal};
+use crate::read::MAX_NAMED;
+use crate::rules::{Effect, Finding, closing_line, hash_of, is_notable};
+
+/// What a deployment would do. It has no value of an object.
+#[derive(Serialize, Clone)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Forecast {
+    /// Who applies the objects.
+    pub applier: Applier,
+    /// The URL of the API server. `None`: two files were compared.
+    pub cluster: Option<String>,
+    /// The name of the Helm release.
+    pub release: Option<String>,
+    /// Whether that release is not installed yet.
+    #[serde(rename = "firstInstallation")]
+    pub is_first_installation: bool,
+    /// By namespace, and in each the most serious first.
+    pub findings: Vec<Located>,
+    /// What could not be seen, each as the end of a sentence.
+    pub unseen: Vec<String>,
+    /// The objects that are new.
+    pub created: Vec<Subject>,
+    /// The objects that change.
+    pub changed: Vec<Subject>,
+    /// The objects that are deleted.
+    pub deleted: Vec<Subject>,
+    /// The objects that are known to stay, although the files no longer have them.
+    pub left: Vec<Subject>,
+    /// The hooks that Helm runs.
+    pub hooks: Vec<Subject>,
+    /// The number of objects that stay as they are.
+    pub unchanged: usize,
+    #[serde(skip)]
+    pub(super) raw_errors: Vec<String>,
+}
+
+/// An object of a deployment.
+#[derive(Serialize, Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Subject {
+    /// Empty if it has none, or if the files name none.
+    pub namespace: String,
+    /// As `KIND NAME`.
+    pub object: String,
+}
+
+/// A finding, with the namespace of its object.
+#[derive(Serialize, Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Located {
+    /// As that of a [`Subject`].
+    pub namespace: String,
+    /// What was found.
+    #[serde(flatten)]
+    pub finding: Finding,
+}
+
+/// A forecast, and whether the deployment may go on.
+#[derive(Serialize, Clone)]
+#[non_exhaustive]
+pub struct Report {
+    /// Whether a finding stops the deployment.
+    pub stops: bool,
+    /// The hash that accepts exactly the findings which would stop it, if there are any.
+    pub hash: Option<String>,
+    /// All that was found.
+    #[serde(flatten)]
+    pub forecast: Forecast,
+    #[serde(skip)]
+    threshold: Effect,
+}
+
+impl Forecast {
+    pub(super) fn new(proposal: &Proposal, cluster: Option<String>) -> Self {
+        Self {
+            applier: proposal.applier().name(),
+            cluster,
+            release: proposal.helm.as_ref().map(|helm| helm.release.clone()),
+            is_first_installation: proposal.helm.as_ref().is_some_and(|helm| helm.is_first),
+            findings: Vec::new(),
+            unseen: proposal.unseen.clone(),
+            created: Vec::new(),
+            changed: Vec::new(),
+            deleted: Vec::new(),
+            left: Vec::new(),
+            hooks: Vec::new(),
+            unchanged: 0,
+
+            raw_errors: Vec::new(),
+        }
+    }
+
+    /// Returns the server's own text for each object that it has refused. **These may quote secrets.**
+    pub fn raw_errors(&self) -> &[String] {
+        &self.raw_errors
+    }
+
+    /// Decides whether the deployment may go on. A finding with the effect `threshold` or a worse one stops it, unless the team
+    /// has waived it, or the hash of all those findings is among the `accepted` ones. [`Effect::Breaks`] is the usual threshold.
+    pub fn report(self, threshold: Effect, accepted: &[String]) -> Report {
+        let covered: Vec<_> = self
+            .findings
+            .iter()
+            .map(|located| &located.finding)
+            .filter(|finding| reaches(finding, threshold))
+            .collect();
+        let hash = (!covered.is_empty()).then(|| hash_of(self.cluster.as_deref().unwrap_or_default(), covered));
+        let stops = hash.as_ref().is_some_and(|hash| !accepted.contains(hash));
+        Report { stops, hash, forecast: self, threshold }
+    }
+}
+
+fn reaches(finding: &Finding, threshold: Effect) -> bool {
+    finding.effect <= threshold && !finding.is_waived
+}
+
+impl Report {
+    /// Returns the result in a few words, such as `2 findings stop it`.
+    pub fn verdict(&self) -> String {
+        let Forecast { findings, unseen, .. } = &self.forecast;
+        match (findings.iter().filter(|located| reaches(&located.finding, self.threshold)).count(), self.stops) {
+            (0, _) if !findings.is_empty() => "no finding stops it".into(),
+            (0, _) if !unseen.is_empty() => "no finding in what could be seen".into(),
+            (0, _) => "nothing was found".into(),
+            (1, true) => "1 finding stops it".into(),
+            (1, false) => "1 finding was accepted".into(),
+            (count, true) => format!("{count} findings stop it"),
+            (count, false) => format!("{count} findings were accepted"),
+        }
+    }
+
+    /// Returns its text for a terminal, in which the findings of nearly every release share a line.
+    ///
+    /// The lines have the names of users' objects, which the caller has to escape.
+    pub fn lines(&self) -> Vec<String> {
+        let Forecast { applier, release, cluster, is_first_installation, .. } = &self.forecast;
+        let what = match release {
+            Some(name) if *is_first_installation => format!("the first installation of the Helm release {name}"),
+            Some(name) => format!("a deployment of the Helm release {name}"),
+            None => format!("a deployment by {applier}"),
+        };
+        let place = cluster.as_ref().map(|url| format!(" on {url}")).unwrap_or_default();
+        let mut lines = vec![format!("impact of {what}{place}: {}", self.verdict())];
+        lines.extend(self.body(false));
+        lines
+    }
+
+    /// Returns its text without the heading, with a line for every finding.
+    pub fn lines_in_full(&self) -> Vec<String> {
+        self.body(true)
+    }
+
+    fn body(&self, is_in_full: bool) -> Vec<String> {
+        let forecast = &self.forecast;
+        let changes = [
+            ("creates", &forecast.created),
+            ("changes", &forecast.changed),
+            ("deletes", &forecast.deleted),
+            ("leaves behind", &forecast.left),
+            ("runs the hooks", &forecast.hooks),
+        ];
+        let of_changes = changes.iter().flat_map(|(_, subjects)| subjects.iter().map(|subject| &subject.namespace));
+        let mut namespaces = Vec::from_iter(
+            forecast.findings.iter().map(|located| &located.namespace).chain(of_changes).collect::<BTreeSet<_>>(),
+        );
+        // A long text may be cut, and then has to begin with what stops the deployment.
+        namespaces.sort_by_cached_key(|namespace| {
+            !self.findings_in(namespace).any(|finding| reaches(finding, self.threshold))
+        });
+
+        let mut lines = Vec::new();
+        for namespace in &namespaces {
+            match namespace.as_str() {
+                "" if namespaces.len() == 1 => {}
+                "" => lines.push("without a namespace:".to_owned()),
+                name => lines.push(format!("in the namespace {name}:")),
+            }
+            let (own, others): (Vec<_>, _) = self
+                .findings_in(namespace)
+                .partition(|finding| is_in_full || is_notable(finding) || reaches(finding, self.threshold));
+
+            lines.extend(own.iter().map(|finding| format!("  {finding}")));
+            lines.extend(closing_line(others).map(|line| format!("  {line}")));
+            for (verb, subjects) in changes {
+                let here: Vec<_> = subjects
+                    .iter()
+                    .filter(|subject| subject.namespace == **namespace)
+                    .map(|subject| &subject.object)
+                    .collect();
+                lines.extend((!here.is_empty()).then(|| format!("  it {verb} {}", first_of(here, MAX_NAMED, ", "))));
+            }
+        }
+        if namespaces.is_empty() {
+            lines.push(format!("no object changes, of the {} that were compared", forecast.unchanged));
+        }
+        lines.extend(forecast.unseen.iter().map(|unseen| format!("not seen: {unseen}")));
+        lines
+    }
+
+    fn findings_in<'a>(&'a self, namespace: &'a str) -> impl Iterator<Item = &'a Finding> {
+        self.forecast
+            .findings
+            .iter()
+            .filter(move |located| located.namespace == namespace)
+            .map(|located| &located.finding)
+    }
+}

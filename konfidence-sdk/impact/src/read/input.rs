@@ -1,0 +1,145 @@
+//! Rendered objects from a text. A text that is empty or still a template is refused, since it would seem harmless (F14).
+
+use konfidence_sdk_base::RefusalClass;
+use konfidence_sdk_base::yaml;
+use serde_json::Value;
+
+use super::ForecastError;
+use super::error::captured;
+use crate::object::Object;
+use crate::object::json::text;
+
+const RENDER: &str = "render it first, for example with `helm template` or `envsubst`";
+/// Maximum size of one object in MiB. An API server takes 3, and comments and indentation do not count there.
+const MAX_OBJECT_MIB: usize = 8;
+
+/// Returns the objects of a text in YAML or JSON. `origin` is its name in messages.
+///
+/// # Errors
+/// If it does not parse, has a document that is no object of Kubernetes, or is not rendered. A text without documents has no objects.
+pub fn read_objects(text: &str, origin: &str) -> Result<Vec<Object>, ForecastError> {
+    let mut objects = parse(text, origin)?;
+    objects.retain(|object| !is_beside_manifests(object));
+    for (index, object) in objects.iter_mut().enumerate() {
+        // Argo CD names its hooks so.
+        if let (None, Some(prefix)) = (field(object, "name"), field(object, "generateName").map(str::to_owned)) {
+            object.edit(|json| json["metadata"]["name"] = prefix.into());
+        }
+        if let Some(fault) = fault_of(object, index + 1) {
+            return Err(unreadable(format!("{origin}: {fault}")));
+        }
+    }
+    Ok(objects)
+}
+
+/// Returns whether a file may have objects of Kubernetes, and is not, say, a file of values beside them.
+pub fn has_objects(text: &str) -> bool {
+    let has_key = |key: &str| {
+        // A file of values may have such a key further down, and SOPS may have encrypted it.
+        let mut lines =
+            text.lines().filter_map(|line| line.trim_start_matches(['\u{feff}', '"', '\'']).strip_prefix(key));
+        lines.any(|rest| !rest.contains("ENC["))
+    };
+    let first = text
+        .lines()
+        .find(|line| !line.trim().is_empty() && !line.trim_start().starts_with(['#', '%']) && line.trim_end() != "---");
+    let is_plain = first.is_some_and(|line| line.starts_with(char::is_alphabetic));
+    text.contains("apiVersion")
+        && text.contains("kind")
+        && (!is_plain || (has_key("apiVersion") && has_key("kind")) || text.contains("\n{"))
+}
+
+/// Returns whether a document configures a tool such as Skaffold, or is what Helm prints after it has pulled a chart.
+fn is_beside_manifests(object: &Object) -> bool {
+    let is_preamble =
+        object.json().as_object().is_some_and(|fields| fields.keys().all(|key| key == "Pulled" || key == "Digest"));
+    is_preamble || (!object.is_manifest() && !object.group().is_empty() && object.group() != "kustomize.config.k8s.io")
+}
+
+/// Returns the documents of a text, whatever they hold.
+pub(super) fn parse(text: &str, origin: &str) -> Result<Vec<Object>, ForecastError> {
+    // A list counts by the number of its objects.
+    let is_huge = |document: &str| {
+        document.len() >> 20 >= MAX_OBJECT_MIB
+            && document.len() >> 20 >= MAX_OBJECT_MIB * document.matches("apiVersion").count()
+    };
+    if text.split("\n---").any(is_huge) {
+        return Err(unreadable(format!(
+            "{origin} has an object of more than {MAX_OBJECT_MIB} MiB, and an API server takes 3: keep its content elsewhere"
+        )));
+    }
+    let documents = yaml::parse_leniently(text).map_err(|why| {
+        if yaml::is_limit(&why) {
+            return unreadable(format!("{origin}: {why}"));
+        }
+        let place = captured(r"line (\d+)", &why).map(|line| format!(" at line {line}")).unwrap_or_default();
+        let fault = if text.contains("{{") && !text.contains("# Source: ") {
+            format!("is no valid YAML{place}, and looks like a template: {RENDER}")
+        } else {
+            format!("is no valid YAML or JSON{place}: correct it, and keep the messages of its generator out of it")
+        };
+        unreadable(format!("{origin} {fault}")).with_raw(&why)
+    })?;
+    Ok(Object::of_documents(documents, origin))
+}
+
+fn unreadable(message: String) -> ForecastError {
+    ForecastError::new(RefusalClass::Unreadable, message)
+}
+
+fn field<'a>(object: &'a Object, name: &str) -> Option<&'a str> {
+    object.json()["metadata"][name].as_str().filter(|value| !value.is_empty())
+}
+
+/// Returns why the object with this number cannot be applied as it is.
+fn fault_of(object: &Object, number: usize) -> Option<String> {
+    let json = object.json();
+    if object.group() == "kustomize.config.k8s.io" {
+        return Some("it is a kustomization: name its folder, or render it with `kubectl kustomize`".into());
+    }
+    if ["apiVersion", "kind"].iter().any(|field| text(&json[field]).is_empty()) {
+        return Some(format!(
+            "document {number} has no apiVersion or no kind, so it is no object of Kubernetes: name rendered manifests only"
+        ));
+    }
+    let kind = object.kind_name();
+    // A misspelt type would pass for that of an operator, about which no rule says anything.
+    if !is_type(object.api_version(), kind) {
+        return Some(format!(
+            "the apiVersion or the kind of document {number} is misspelt: write them as in `apps/v1` and `Deployment`"
+        ));
+    }
+    let Some(name) = field(object, "name") else {
+        return Some(match &json["metadata"]["name"] {
+            Value::Object(_) => format!("the name of the {kind} in document {number} is a template: {RENDER}"),
+            Value::Number(_) | Value::Bool(_) => format!("the name of the {kind} in document {number} needs quotes"),
+            _ => format!("the {kind} in document {number} has no metadata.name: add one"),
+        });
+    };
+    let names = [name, field(object, "namespace").unwrap_or_default()];
+    if names.into_iter().any(has_placeholder) {
+        return Some(format!(
+            "the name or the namespace of the {kind} in document {number} has a placeholder: {RENDER}"
+        ));
+    }
+    // The objects of operators may have templates of their own.
+    let has_pods = !object.pods.containers.is_empty();
+    (has_pods && object.images.iter().any(|image| has_placeholder(image)))
+        .then(|| format!("an image of {} has a placeholder: {RENDER}", object.title()))
+}
+
+fn is_type(api_version: &str, kind: &str) -> bool {
+    let is_lower = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
+    let is_version =
+        api_version.ends_with(is_lower) && api_version.chars().all(|letter| is_lower(letter) || "./-".contains(letter));
+    let is_built_in = ["v1", "apps/v1", "batch/v1", "networking.k8s.io/v1"].contains(&api_version);
+    let is_capitalized = kind.starts_with(char::is_uppercase) && kind.contains(char::is_lowercase);
+    is_version
+        && (is_capitalized || !is_built_in)
+        && kind.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '-')
+}
+
+/// Returns whether a name or an image has a sign that no valid one has, and that templates use.
+fn has_placeholder(name: &str) -> bool {
+    name.contains(['$', '{', '<', '%']) || name.contains(":__") || name.starts_with("__")
+}
