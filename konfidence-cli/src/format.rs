@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::io::{ErrorKind, Write};
 
 use clap::ValueEnum;
+use clap::builder::styling::AnsiColor;
 #[cfg(feature = "full")]
 use comfy_table::{Table, presets};
 use erased_serde::Serialize;
@@ -73,6 +74,34 @@ pub(crate) fn complain(text: impl Display) {
 /// Writes a line of another program to stderr, in its own words.
 pub(crate) fn quote(text: impl Display) {
     let _ = writeln!(std::io::stderr().lock(), "{}", OneLine(text));
+}
+
+/// Escapes the lines of an impact, and on a terminal colors the beginning of each.
+pub(crate) fn diagnostics(lines: &[String], is_terminal: bool) -> String {
+    let has_colors = is_colored(is_terminal, std::env::var_os("NO_COLOR"));
+    let shown = lines.iter().map(|line| OneLine(line).to_string());
+    shown.map(|line| has_colors.then(|| colored(&line)).flatten().unwrap_or(line)).collect::<Vec<_>>().join("\n")
+}
+
+/// Returns the same lines in the words of the command's project, for stdout or for stderr.
+#[cfg(feature = "full")]
+pub(crate) fn project_diagnostics(texts: Vec<String>, stream: &impl std::io::IsTerminal) -> String {
+    diagnostics(&texts.into_iter().flat_map(lines).collect::<Vec<_>>(), stream.is_terminal())
+}
+
+fn colored(line: &str) -> Option<String> {
+    let (label, color) = match line.trim_start().split([' ', '[']).next()? {
+        mark @ ("-->" | "help:") => (mark, AnsiColor::Cyan),
+        "+" => ("+", AnsiColor::Green),
+        "~" => ("~", AnsiColor::Yellow),
+        "-" => ("-", AnsiColor::Red),
+        word => (
+            &line[..=line.find("]: ")?],
+            if ["refused", "endangers", "breaks"].contains(&word) { AnsiColor::Red } else { AnsiColor::Yellow },
+        ),
+    };
+    let style = color.on_default().bold();
+    Some(line.replacen(label, &format!("{style}{label}{style:#}"), 1))
 }
 
 /// Returns a block of at most about `limit` bytes, whose fence no line can close. `command` prints all lines.

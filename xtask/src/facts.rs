@@ -22,6 +22,8 @@ pub(crate) struct Facts {
     pub(crate) permissions: Files,
     /// The names of the domains that the controllers can run.
     pub(crate) domains: Vec<String>,
+    /// The name, the summary and the page of each rule of the impact.
+    pub(crate) rules: Vec<[String; 3]>,
     /// The mistakes in their tables of kinds.
     pub(crate) mistakes: Vec<String>,
 }

@@ -74,7 +74,7 @@ impl<'a> Differences<'a> {
         let direction = if has_run { Direction::Back } else { Direction::Forward };
         let change = self.call.service.registries.applications(self.call, [active, to], &stage.name_any(), direction);
         html! {
-            @if let Some(Ok(change)) = &change { (findings::section(&change.impact.clone().with_changes_by_hand(stage), to, consent)) }
+            @if let Some(Ok(change)) = &change { (findings::section(&change.impact.clone().with_changes_by_hand(stage), &change.summary, to, consent)) }
             (manifests(change.map(|read| read.map(|change| change.lines.clone()))))
         }
     }

@@ -15,13 +15,14 @@ pub(super) enum Consent {
 }
 
 /// Shows the findings of `vector`, the most serious first.
-pub(super) fn section(impact: &Impact, vector: &str, consent: &Consent) -> Markup {
+pub(super) fn section(impact: &Impact, summary: &[String], vector: &str, consent: &Consent) -> Markup {
     html! { section data-key="impact" {
         h3 { "Impact" }
         @if impact.findings.is_empty() { p.dim { "Nothing was found." } }
         @if impact.stops() { p.toned.failed { "The release will be stopped before its first change." } }
         div.findings {
             @for finding in impact.notable() { (item(finding)) }
+            @for line in summary { p { code { (line) } } }
             @if let Some(line) = impact.closing_line() { p.dim { (capital(&line)) } }
         }
         @if impact.stops() { (acceptance(impact.acceptance_hash(vector), consent)) }

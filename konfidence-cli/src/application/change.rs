@@ -1,5 +1,7 @@
 //! What a vector changes in a stage, from the stored vectors alone. That needs no right in the stage's namespace (D107).
 
+use std::io::{Write, stderr, stdout};
+
 use konfidence_api::{difference, remarks};
 use konfidence_sdk::application::RenderedStage;
 use konfidence_sdk::application::format::{self, StagePlan, pin_images, texts};
@@ -12,6 +14,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;
+use crate::format::{data, project_diagnostics, say};
 use crate::vector::Reader;
 
 /// Maximum number of findings that stop nothing, and that a push prints for a stage.
@@ -23,6 +26,8 @@ pub(super) struct Content {
     /// `None`: there is no vector, or it lacks the stage.
     pub(super) plan: Option<StagePlan>,
     pub(super) objects: Vec<Value>,
+    /// The same with the files that they come from, if those are at hand.
+    rendered: Option<StoredStage>,
 }
 
 /// The active vector of a Stage.
@@ -64,7 +69,7 @@ impl Content {
     pub(super) async fn read_application(reader: &Reader, at: &Reference, stage: &str) -> Result<Self, Failure> {
         reader.admit(at)?;
         let (plan, objects) = format::read_objects(&reader.registry, reader, at, stage).await?;
-        Ok(Self { plan, objects })
+        Ok(Self { plan, objects, rendered: None })
     }
 
     /// Returns what a push of the pinned `stage` stores.
@@ -73,11 +78,11 @@ impl Content {
         for object in &mut objects {
             pin_images(object, &stage.plan().images);
         }
-        Self { plan: Some(stage.plan().clone()), objects }
+        Self { plan: Some(stage.plan().clone()), objects, rendered: Some(StoredStage::of(stage)) }
     }
 
     fn as_stored(&self) -> Option<StoredStage> {
-        Some(StoredStage::new(self.plan.clone()?, self.objects.clone()))
+        self.rendered.clone().or_else(|| Some(StoredStage::new(self.plan.clone()?, self.objects.clone())))
     }
 }
 
@@ -134,6 +139,11 @@ impl Change {
         }
     }
 
+    fn summary(&self, limit: usize) -> Vec<String> {
+        let sides = self.wanted.as_stored().zip(self.running.content.as_stored());
+        sides.map(|(wanted, running)| wanted.summary(&running, limit)).unwrap_or_default()
+    }
+
     /// Returns what an approver has to know, and cannot see in the objects.
     pub(super) fn remarks(&self) -> Vec<String> {
         self.wanted.plan.iter().flat_map(|plan| plan.remarks(self.running.content.plan.as_ref())).collect()
@@ -151,15 +161,13 @@ impl Change {
         impact_lines(&self.stage, self, usize::MAX)
     }
 
-    /// Returns the impact, and below it the difference.
-    pub(super) fn in_full(&self) -> Vec<String> {
-        let mut lines = self.impact_in_full();
-        let difference = self.difference();
-        if difference.is_empty() {
-            lines.push(format!("no object of {} differs", self.stage));
+    /// Prints the impact, and below it the difference.
+    pub(super) fn print(&self) -> Result<(), Failure> {
+        data(project_diagnostics(self.impact_in_full(), &stdout()))?;
+        match &self.difference()[..] {
+            [] => say(format!("no object of {} differs", self.stage)),
+            lines => lines.iter().try_for_each(say),
         }
-        lines.extend(difference);
-        lines
     }
 
     pub(super) fn as_data(&self) -> Value {
@@ -168,17 +176,25 @@ impl Change {
     }
 }
 
-/// Returns the impact of all `changes` in few lines. Stages with the same findings share them.
-pub(super) fn in_brief(changes: &[Change]) -> Vec<String> {
+/// Writes the impact of all `changes` to stderr in few lines. Stages with the same findings share them.
+pub(super) fn print_in_brief(changes: &[Change]) {
     let mut groups = Vec::<(&Change, Vec<&str>)>::new();
     for change in changes {
-        match groups.iter_mut().find(|(first, _)| first.impact == change.impact && first.verdict() == change.verdict())
+        match groups
+            .iter_mut()
+            .find(|(first, _)| impact_lines("", first, MAX_BRIEF) == impact_lines("", change, MAX_BRIEF))
         {
             Some((_, stages)) => stages.push(&change.stage),
             None => groups.push((change, vec![&change.stage])),
         }
     }
-    groups.iter().flat_map(|(first, stages)| impact_lines(&stages.join(", "), first, MAX_BRIEF)).collect()
+    for (first, stages) in groups {
+        _ = writeln!(
+            stderr(),
+            "{}",
+            project_diagnostics(impact_lines(&stages.join(", "), first, MAX_BRIEF), &stderr())
+        );
+    }
 }
 
 /// Returns a heading, each finding that stops the release, at most `limit` others, and the closing line.
@@ -187,10 +203,16 @@ fn impact_lines(stages: &str, change: &Change, limit: usize) -> Vec<String> {
     let verdict = change.verdict();
     let (stopping, others): (Vec<&Finding>, Vec<_>) = impact.notable().partition(|finding| finding.stops());
     let mut lines = vec![format!("impact on {stages}:{verdict}")];
-    lines.extend(stopping.iter().chain(others.iter().take(limit)).map(|finding| format!("  {finding}")));
+    lines.extend(
+        stopping
+            .iter()
+            .chain(others.iter().take(limit))
+            .flat_map(|finding| finding.lines())
+            .map(|line| format!("  {line}")),
+    );
     if let more @ 1.. = others.len().saturating_sub(limit) {
         lines.push(format!("  and {more} more, which `konfidence push --dry-run` shows"));
     }
-    lines.extend(impact.closing_line().map(|line| format!("  {line}")));
+    lines.extend(change.summary(limit).into_iter().chain(impact.closing_line()).map(|line| format!("  {line}")));
     lines
 }

@@ -63,7 +63,7 @@ impl Diff {
         let change = Change::new(&name.to_string(), running, to, wanted);
         let origins = super::origins::read(&cluster).await;
         let Some(format) = self.output else {
-            return origins.lines_for(&stage, to).into_iter().chain(change.in_full()).try_for_each(say);
+            return origins.lines_for(&stage, to).into_iter().try_for_each(say).and_then(|()| change.print());
         };
         let mut data = change.as_data();
         data["origin"] = json!(origins.provenance(to, &change.running.vector));

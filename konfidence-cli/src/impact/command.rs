@@ -108,6 +108,13 @@ impl Deployment {
         output_of(command.into(), "the dry run of the command").await
     }
 
+    /// Returns the output of a dry run with other values, unless that fails.
+    pub(super) async fn dry_run_with(&self, values: String) -> Option<String> {
+        let Run { mut command, _inputs } = self.prepare(CommandLine::dry_run_with_values, Stdio::null()).ok()?;
+        command.stdin(in_memory(values.as_bytes()).ok()?);
+        output_of(command.into(), "").await.ok()
+    }
+
     /// Returns the command that `words_of` makes of the line, with its own copy of each kept input.
     fn prepare(&self, words_of: impl Fn(&CommandLine) -> Vec<String>, mut stdin: Stdio) -> Result<Run, Failure> {
         let mut line = self.line.clone();
@@ -141,7 +148,10 @@ impl Deployment {
         if let Some([program, arguments @ .., folder]) = kustomization.as_deref() {
             let mut command = tokio::process::Command::new(program);
             command.args(arguments).arg(folder).stdin(Stdio::null());
-            objects = read_objects(&output_of(command, &format!("`kubectl kustomize {folder}`")).await?, folder)?;
+            objects = read_objects(
+                &output_of(command, &format!("`kubectl kustomize {folder}`")).await?,
+                &format!("{}/", folder.trim_end_matches('/')),
+            )?;
             source = folder;
         }
         for path in self.line.inputs() {

@@ -42,7 +42,7 @@ impl Files {
         for path in paths.iter().filter(|path| *path != Path::new(NOTHING)) {
             let count = files.objects.len();
             if has_kustomization(path) {
-                files.objects.extend(read_objects(&kustomize(path).await?, &name_of(path))?);
+                files.objects.extend(read_objects(&kustomize(path).await?, &name_of(&path.join("")))?);
             } else if path.is_dir() {
                 files.add_folder(path)?;
             } else {

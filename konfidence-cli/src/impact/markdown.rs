@@ -16,6 +16,7 @@ pub(super) fn comment(report: &Report) -> String {
         parts.push(format!(
             "Correct that, or give `konfidence impact` the option `--accept {hash}` to let exactly this pass."
         ));
+        parts.extend(super::waiver_for(report).map(|waiver| format!("Alternatively, {waiver}.")));
     }
     parts.join("\n\n")
 }

@@ -7,25 +7,30 @@
 //! | `files` | reads manifests, folders and overlays |
 //! | `command` | runs the dry runs of the team's command, and at last the command itself |
 //! | `server` | sends the reads and the dry runs |
-//! | `markdown` | writes the comment for a pull request |
+//! | `images` | looks up new images |
+//! | `markdown` `annotations` | write the findings for a pull request |
 
+mod annotations;
 mod command;
 mod files;
+#[cfg(feature = "full")]
+mod images;
 mod markdown;
 mod server;
 
 use std::ffi::OsString;
+use std::io::{IsTerminal, Write, stderr, stdout};
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, ValueHint};
 use konfidence_sdk_impact::forecast::{Applier, Connection, Forecast, ForecastError, Proposal, Report};
-use konfidence_sdk_impact::rules::Effect;
+use konfidence_sdk_impact::rules::{Effect, Rule};
 
 use self::command::Deployment;
 use self::files::Files;
 use self::server::ApiServer;
 use crate::failure::Failure;
-use crate::format::{ObjectFormat, complain, data, say};
+use crate::format::{ObjectFormat, complain, data, diagnostics};
 use crate::input::{self, ClusterArgs};
 
 const EXAMPLES: &str = "\
@@ -74,9 +79,29 @@ pub(crate) struct Impact {
     #[arg(long)]
     show_errors: bool,
 
-    /// Print the impact as data
+    /// Validate custom resources by the CRDs in this file or folder, beside those in FILES; may be repeated
+    #[arg(long, value_name = "PATH", value_parser = input::path, value_hint = ValueHint::AnyPath)]
+    crds: Vec<PathBuf>,
+
+    /// The cluster's version of Kubernetes, such as 1.33; with it, an unknown field can stop a comparison of files
+    #[arg(long, value_name = "VERSION", value_parser = minor_of)]
+    kube_version: Option<u32>,
+
+    /// Look up each new image in its registry, with the credentials of `docker login`
+    #[arg(long)]
+    check_images: bool,
+
+    #[cfg(feature = "full")]
+    #[command(flatten)]
+    registry: crate::vector::RegistryArgs,
+
+    /// Print what a rule finds, with examples
+    #[arg(long, value_name = "RULE", value_parser = rule_named, exclusive = true)]
+    explain: Option<Rule>,
+
+    /// Print the impact as data, or with annotations for a forge
     #[arg(short, long, value_enum)]
-    output: Option<ObjectFormat>,
+    output: Option<Output>,
 
     /// Print it as a comment for a pull request
     #[arg(long, conflicts_with = "output")]
@@ -84,6 +109,18 @@ pub(crate) struct Impact {
 
     #[command(flatten, next_help_heading = "Cluster of FILES")]
     cluster: ClusterArgs,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Output {
+    /// The report as JSON
+    Json,
+    /// The report as YAML
+    Yaml,
+    /// The text, and an annotation of GitHub Actions for each finding
+    Github,
+    /// SARIF 2.1.0, for code scanning
+    Sarif,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -115,7 +152,17 @@ struct Fault {
 
 impl Impact {
     pub(crate) async fn run(self) -> Result<(), Failure> {
+        if let Some(rule) = self.explain {
+            return data(rule.page().trim_end());
+        }
+        if self.check_images && cfg!(not(feature = "full")) {
+            return Err(Failure::Usage(
+                "--check-images needs the whole command: install it without `--no-default-features`".into(),
+            ));
+        }
         let (forecast, deployment) = self.forecast().await.map_err(|fault| self.reveal(fault))?;
+        #[cfg(feature = "full")]
+        let forecast = images::looked_up(forecast, &self.registry).await?;
         if self.show_errors {
             forecast.raw_errors().iter().for_each(complain);
         }
@@ -125,8 +172,9 @@ impl Impact {
             let other =
                 if self.accept.is_empty() { "" } else { ", and the hash of --accept is for other findings or objects" };
             let unrun = if self.run { ", so the command was not run" } else { "" };
+            let waiver = waiver_for(&report).map(|waiver| format!("; {waiver}")).unwrap_or_default();
             return Err(Failure::Refused(format!(
-                "{}{other}{unrun}: correct that, or add `--accept {hash}` to let exactly this pass",
+                "{}{other}{unrun}: correct that, or add `--accept {hash}` to let exactly this pass{waiver}",
                 report.verdict().replace(" it", " the deployment")
             )));
         }
@@ -143,7 +191,9 @@ impl Impact {
         }
         let deployment = Deployment::read(self.command.clone())?;
         let server = deployment.connect().await?;
-        let forecast = deployment.proposal(&server.namespace).await?.on_cluster(&server).await?;
+        let mut proposal = self.with_options(deployment.proposal(&server.namespace).await?).await?;
+        proposal.try_values(&server, &|values| Box::pin(deployment.dry_run_with(values))).await?;
+        let forecast = proposal.on_cluster(&server).await?;
         Ok((forecast, Some(deployment)))
     }
 
@@ -159,7 +209,7 @@ impl Impact {
             let mut proposal =
                 Proposal::of_files(files.objects, applier.unwrap_or(Applier::Kubectl), Some(&server.namespace));
             files.unread.into_iter().chain(files.unseen).for_each(|unseen| proposal.add_unseen(unseen));
-            return Ok(proposal.on_cluster(&server).await?);
+            return Ok(self.with_options(proposal).await?.on_cluster(&server).await?);
         }
         let (before, after) = Files::read_both(&self.from, &self.files).await?;
         let presumed =
@@ -172,19 +222,35 @@ impl Impact {
             .chain(after.unread)
             .chain(after.unseen)
             .for_each(|unseen| proposal.add_unseen(unseen));
-        Ok(proposal.after(before.objects))
+        Ok(self.with_options(proposal).await?.after(before.objects))
+    }
+
+    async fn with_options(&self, mut proposal: Proposal) -> Result<Proposal, Fault> {
+        proposal.add_definitions(Files::read(&self.crds).await?.objects);
+        if let Some(minor) = self.kube_version {
+            proposal.set_kubernetes_minor(minor);
+        }
+        if self.check_images {
+            proposal.check_images();
+        }
+        Ok(proposal)
     }
 
     fn print(&self, report: &Report) -> Result<(), Failure> {
         match self.output {
-            Some(format) => format.print(report),
+            Some(Output::Json) => ObjectFormat::Json.print(report),
+            Some(Output::Yaml) => ObjectFormat::Yaml.print(report),
+            Some(Output::Sarif) => ObjectFormat::Json.print(&annotations::sarif(report)),
+            Some(Output::Github) => {
+                data([vec![diagnostics(&report.lines(), false)], annotations::for_github(report)].concat().join("\n"))
+            }
             None if self.markdown => data(markdown::comment(report)),
             // Another program may read the command's output.
             None if self.run => {
-                report.lines().iter().for_each(complain);
+                _ = writeln!(stderr(), "{}", diagnostics(&report.lines(), stderr().is_terminal()));
                 Ok(())
             }
-            None => report.lines().iter().try_for_each(say),
+            None => data(diagnostics(&report.lines(), stdout().is_terminal())),
         }
     }
 
@@ -197,6 +263,25 @@ impl Impact {
         }
         failure
     }
+}
+
+/// Says how a team waives the first finding that stops it, unless the cluster refuses that.
+fn waiver_for(report: &Report) -> Option<String> {
+    let mut findings = report.forecast.findings.iter().map(|located| &located.finding);
+    let rule = findings.find(|finding| report.is_stopped_by(finding) && finding.effect != Effect::Refused)?.rule;
+    Some(format!("the annotation `konfidence.cloud/waive: {rule} for KIND NAME` on any object waives a rule for good"))
+}
+
+fn minor_of(version: &str) -> Result<u32, String> {
+    let minor =
+        version.trim_start_matches('v').strip_prefix("1.").and_then(|rest| rest.split('.').next()?.parse().ok());
+    minor.ok_or_else(|| "write it as in 1.33".into())
+}
+
+fn rule_named(name: &str) -> Result<Rule, String> {
+    Rule::named(name).ok_or_else(|| {
+        format!("the rules are {}", Rule::ALL.iter().map(|rule| rule.name()).collect::<Vec<_>>().join(", "))
+    })
 }
 
 /// Adds the `--` that a user has left out before `helm upgrade` or `kubectl apply`.

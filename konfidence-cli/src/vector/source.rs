@@ -109,6 +109,10 @@ impl ReadArgs {
 }
 
 impl RegistryArgs {
+    pub(crate) fn is_plain_http(&self, host: &str) -> bool {
+        self.plain_http.iter().flatten().any(|pattern| pattern.matches(host))
+    }
+
     pub(crate) fn ca_files(&self) -> &[PathBuf] {
         &self.ca_file
     }

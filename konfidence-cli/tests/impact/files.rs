@@ -1,4 +1,4 @@
-//! Two renderings, and the recipes of the guide.
+//! Two renderings, and the recipes of the guide. `sarif-2.1.0.json.gz` is the schema that OASIS Open publishes.
 
 use real_apiserver::tools;
 use serde_json::Value;
@@ -9,7 +9,7 @@ const GUIDE: &str = include_str!("../../../docs/application/forecast.md");
 const RENDER: &str =
     "helm template shop chart >main.yaml; helm template shop chart --set claim=false,token=PLANTED-2 >branch.yaml";
 const COMPARE: &str = "konfidence impact --from main.yaml branch.yaml";
-const DROPPED: &str = "endangers data: PersistentVolumeClaim data is deleted";
+const DROPPED: &str = "endangers data[claim-dropped]: PersistentVolumeClaim data is deleted";
 
 /// Returns the first block of code below a heading of the guide.
 fn block_below(heading: &str) -> &'static str {
@@ -35,7 +35,7 @@ fn f5_each_format_has_the_findings_and_the_exit_code() {
     let report: Value = serde_json::from_str(&json.stdout).unwrap();
     let markdown = team.expect(&format!("{COMPARE} --markdown"), 3, &["### Impact of a deployment", DROPPED]);
     let findings = report["findings"].as_array().unwrap();
-    assert_eq!(markdown.lines().filter(|line| line.ends_with(']')).count(), findings.len());
+    assert_eq!(markdown.lines().filter(|line| line.contains("]: ")).count(), findings.len());
     for finding in findings {
         assert!(markdown.contains(&format!("[{}]", finding["rule"].as_str().unwrap())), "{finding}");
     }
@@ -132,4 +132,43 @@ fn the_recipes_for_argo_cd_flux_and_helmfile_run() {
             &[DROPPED],
         );
     }
+}
+
+#[test]
+fn f31_a_forge_gets_each_finding_with_its_place() {
+    let Some(team) = Repository::new() else { return };
+    team.write(
+        "a,b.yaml",
+        "# A comment.\n---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata:\n  token: PLANTED\n  port: 80",
+    );
+    let compare = "konfidence impact --from /dev/null a,b.yaml";
+    team.expect(
+        &format!("{compare} -o github"),
+        3,
+        &["  --> a,b.yaml:8\n", "\n::error title=refused[invalid],file=a%2Cb.yaml,line=8::ConfigMap a is"],
+    );
+    let sarif: Value = serde_json::from_str(&team.bash(&format!("{compare} -o sarif")).stdout).unwrap();
+    assert_eq!(sarif["runs"][0]["results"][0]["locations"][0]["physicalLocation"]["region"]["startLine"], 8);
+    let schema =
+        serde_json::from_reader(flate2::read::GzDecoder::new(&include_bytes!("sarif-2.1.0.json.gz")[..])).unwrap();
+    jsonschema::validate(&schema, &sarif).unwrap();
+    team.expect("konfidence impact --explain invalid", 0, &["## invalid", "+ memory: 400MiB"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn f30_a_new_image_is_looked_up_on_request() {
+    let Some(team) = Repository::new() else { return };
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let host = listener.local_addr().unwrap();
+    let answer = async |uri: http::Uri| {
+        if uri.path().contains("private") { http::StatusCode::FORBIDDEN } else { http::StatusCode::NOT_FOUND }
+    };
+    tokio::spawn(axum::serve(listener, axum::Router::new().fallback(answer)).into_future());
+    team.bash(RENDER).ok();
+    let compare = |name: &str| {
+        format!("sed s,web:1,{host}/{name}:2, main.yaml | konfidence impact --from main.yaml - --plain-http {host}")
+    };
+    team.expect(&compare("web"), 0, &["nothing was found"]);
+    team.expect(&format!("{} --check-images", compare("web")), 3, &["breaks[image]: Deployment web"]);
+    team.expect(&format!("{} --check-images", compare("private")), 0, &["not seen: whether the image", "403"]);
 }

@@ -12,7 +12,7 @@ use crate::support::{eventually, folder};
 
 const POLICY: &str = "---\n{apiVersion: audit.k8s.io/v1, kind: Policy, omitStages: [RequestReceived], rules: [{level: Metadata, users: [approver]}]}";
 const UPGRADE: &str = "konfidence impact -- helm upgrade shop chart";
-const DROPPED: &str = "endangers data: PersistentVolumeClaim data is deleted";
+const DROPPED: &str = "endangers data[claim-dropped]: PersistentVolumeClaim data is deleted";
 
 /// A repository whose scripts run as the team, in a namespace of its own. `admin COMMAND` runs one as the admin.
 struct Team {
@@ -114,7 +114,7 @@ fn f3_an_error_that_quotes_a_value_is_classified() {
             team.expect(&format!("{UPGRADE} {options}"), code, &[part]);
         }
         let invalid = "-- helm upgrade shop chart --set 'app=PLANTED!'";
-        team.expect(&format!("konfidence impact --markdown {invalid}"), 3, &["refused: Deployment web"]);
+        team.expect(&format!("konfidence impact --markdown {invalid}"), 3, &["refused[", "]: Deployment web"]);
         let shown = team.repository.bash(&format!("konfidence impact --show-errors -o json {invalid}"));
         assert!(shown.stderr.contains(PLANTED) && !shown.stdout.contains(PLANTED), "{}", shown.stderr);
     }
@@ -127,7 +127,7 @@ fn f9_a_first_installation_may_use_a_kind_from_its_own_definitions() {
         team.repository
             .write("own/templates/a.yaml", "{apiVersion: own.example/v1, kind: Widget, metadata: {name: a}}");
         let install = "KUBECONFIG=admin konfidence impact -- helm upgrade --install own own --history-max 3";
-        team.expect(install, 3, &["refused: Widget a"]);
+        team.expect(install, 3, &["refused[precondition]: Widget a"]);
         let definition = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: widgets.own.example},
             spec: {group: own.example, scope: Namespaced, names: {kind: Widget, plural: widgets},
               versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}";
@@ -149,7 +149,7 @@ fn a_command_that_cannot_be_judged_is_not_run() {
         ] {
             team.repository
                 .write("invalid.yaml", &format!("extra: '{{apiVersion: v1, metadata: {{name: a}}, {invalid}}}'"));
-            team.expect(&format!("{run} shop chart -f invalid.yaml"), 3, &["refused: ", " a is invalid"]);
+            team.expect(&format!("{run} shop chart -f invalid.yaml"), 3, &["refused[", " a is invalid"]);
         }
         team.expect(&format!("{run} shop ./lost"), 4, &["the chart was not found"]);
         team.expect(&format!("{run} shop chart -n default"), 3, &["may not list secrets", "ask an admin"]);
@@ -234,21 +234,25 @@ fn kubectl_is_asked_only_what_it_prunes() {
     team.expect(
         "konfidence impact -- kubectl apply -k app",
         0,
-        &["it changes ConfigMap web", "not seen: objects that the files no longer have"],
+        &["~ ConfigMap web", "not seen: objects that the files no longer have"],
     );
-    team.expect("konfidence impact app", 0, &["it changes ConfigMap web"]);
+    team.expect("konfidence impact app", 0, &["~ ConfigMap web"]);
     team.expect(&format!("konfidence impact -- kubectl apply -f - {prune} --server-side <app/all.yaml"), 3, &[DROPPED]);
     let invalid = "helm template shop chart --set claim=false,replicas=-1";
     team.expect(
         &format!("konfidence impact -- kubectl apply -f <({invalid}) {prune} --validate=false"),
         3,
-        &[DROPPED, "is invalid (spec.replicas)"],
+        &[DROPPED, "`replicas` is out of range"],
     );
     // The default kinds of --prune include some that this account may not list.
     team.expect("konfidence impact -- kubectl apply -k app --prune --all", 0, &["not seen: what kubectl prunes"]);
 
     team.repository.write("new/a.yaml", "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: new}}");
-    team.expect("admin konfidence impact -- kubectl apply -f new", 3, &["refused: Namespace new does not exist"]);
+    team.expect(
+        "admin konfidence impact -- kubectl apply -f new",
+        3,
+        &["refused[precondition]: Namespace new does not exist"],
+    );
     team.repository.write("new/below/b.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: new}}");
     team.expect(
         "admin konfidence impact -- kubectl apply -Rf new",
@@ -262,7 +266,7 @@ fn f15_the_server_refuses_what_the_command_then_fails_on() {
     let Some(team) = Team::new("trials", 4) else { return };
     team.run("helm template shop chart >all.yaml; admin kubectl apply -f all.yaml; admin kubectl scale deployment web --replicas 3");
     for (edit, options, refusal) in [
-        ("s/image:/imag: a\\n        &/", "", Some("has a field that its kind does not have")),
+        ("s/image:/imag: a\\n        &/", "", Some("unknown field `imag`")),
         ("s/image:/imag: a\\n        &/", "--validate=false", None),
         ("s/app: web/app: other/", "", Some("[fixed-field]")),
         ("s|apps/v1|apps/v1beta1|", "", Some("has a kind that the cluster does not serve")),
@@ -308,5 +312,24 @@ fn the_command_runs_with_its_input_unless_it_is_stopped() {
         let cancelled = "KUBECONFIG=admin konfidence impact --run -- helm upgrade shop chart --wait --timeout 1m &
             until admin helm status shop | grep -q pending-upgrade; do sleep 0.2; done; kill $!; wait $!";
         team.expect(cancelled, 1, &["has been cancelled"]);
+    }
+}
+
+#[test]
+fn f28_a_value_without_effect_gets_the_nearest_key() {
+    for team in Team::with_release("values") {
+        let output = team.expect(
+            &format!("{UPGRADE} --set replica=2 --set token=a,PLANTED=b"),
+            0,
+            &["the value `replica`, which changes nothing", "write `replicas`"],
+        );
+        assert!(!output.contains("`token`"), "{output}");
+        team.expect(&format!("{UPGRADE} --set token="), 3, &["breaks[empty-value]: Secret web"]);
+        team.run("admin kubectl scale deployment web --replicas 5");
+        team.expect(
+            &UPGRADE.replace("--", "--fail-on refused --"),
+            if team.repository.bash("helm version --short").ok().starts_with("v3") { 0 } else { 3 },
+            &["replicas 5 → 1 (undoes a manual edit)"],
+        );
     }
 }

@@ -3,9 +3,11 @@
 //! The rules are those of [`forecast`](crate::forecast), for Konfidence as the applier. A finding never has the value of an
 //! environment variable, a ConfigMap or a Secret.
 
+use std::collections::BTreeMap;
+
 use konfidence_sdk_impact::appliers::Konfidence;
 pub use konfidence_sdk_impact::judge::Direction;
-use konfidence_sdk_impact::judge::{Release, compare};
+use konfidence_sdk_impact::judge::{Release, compare, describe, table};
 pub(crate) use konfidence_sdk_impact::rules;
 pub use konfidence_sdk_impact::rules::{Effect, Finding, Rule};
 use konfidence_types::delivery::condition_type::CHANGED_BY_HAND;
@@ -45,7 +47,28 @@ impl StoredStage {
         for object in &mut objects {
             pin_images(object, &stage.plan.images);
         }
-        Self::new(stage.plan.clone(), objects)
+        let objects =
+            objects.into_iter().zip(&stage.objects).map(|(json, rendered)| Object::new(json, &rendered.origin));
+        Self { plan: stage.plan.clone(), objects: objects.collect() }
+    }
+
+    /// Returns a line for each of the first `limit` objects that differ from those of `running`, with the images, counts and keys that change.
+    pub fn summary(&self, running: &Self, limit: usize) -> Vec<String> {
+        let [before, after] = [running, self]
+            .map(|stage| stage.objects.iter().map(|object| (object.key(), object)).collect::<BTreeMap<_, _>>());
+        let mut rows: Vec<_> = before
+            .keys()
+            .filter(|key| !after.contains_key(key))
+            .map(|key| ('-', key.to_string(), String::new()))
+            .collect();
+        rows.extend(after.iter().filter_map(|(key, wanted)| {
+            match before.get(key) {
+                Some(earlier) => (earlier.json() != wanted.json())
+                    .then(|| ('~', key.to_string(), describe(earlier, wanted, None).join(", "))),
+                None => Some(('+', key.to_string(), String::new())),
+            }
+        }));
+        table(rows.into_iter(), limit)
     }
 
     pub(crate) fn is_hook(&self, object: &Object) -> bool {

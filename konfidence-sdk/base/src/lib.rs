@@ -2,6 +2,8 @@
 
 mod hash;
 mod lists;
+#[cfg(feature = "yaml")]
+pub mod located;
 mod refusal;
 #[cfg(feature = "yaml")]
 pub mod respelling;

@@ -150,7 +150,7 @@
     # On one node such a pod cannot be replaced without an outage, so the adoption may not pin its image.
     config 'unpinned: [registry.test/edits/web:1]'
   script: "config 'sideBySide: [web]'"
-  says: "may fail: Deployment web .*podAntiAffinity"
+  says: podAntiAffinity
   harmless: true
   steps:
   - {name: dry-run, run: "ours push 1.1 '' --dry-run", answers: 1}

@@ -9,6 +9,7 @@ use std::error::Error;
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use konfidence_controllers::domains::{ALL, Context, Flags};
+use konfidence_sdk::application::impact::Rule;
 use konfidence_types::{crds, pipeline};
 use serde_json::json;
 
@@ -33,6 +34,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "specs": crds::including_optional().into_iter().map(|crd| crd.spec).collect::<Vec<_>>(),
         "permissions": rbac::files()?,
         "domains": ALL.iter().map(|entry| entry.name).collect::<Vec<_>>(),
+        "rules": Rule::ALL.iter().map(|rule| (rule.name(), rule.summary(), rule.page())).collect::<Vec<_>>(),
         "mistakes": Flags::default().assemble(ALL.iter().copied(), &Context::default()).mistakes(),
     });
     println!("{facts}");

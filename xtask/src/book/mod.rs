@@ -6,6 +6,7 @@
 mod content;
 mod kinds;
 mod links;
+mod rules;
 mod team;
 
 use std::fs;
@@ -30,9 +31,10 @@ pub(crate) fn run(root: &Path, check: bool) -> TaskResult {
     test(&["--doc", "AddADomain"])
 }
 
-/// Writes `docs/kinds` or with `check` compares it, checks the pages, and builds `target/book`.
+/// Writes `docs/kinds` and `docs/rules` or with `check` compares them, checks the pages, and builds `target/book`.
 pub(crate) fn build(root: &Path, check: bool) -> TaskResult {
     generated::bring_up_to_date(&root.join("docs/kinds"), "book", &|| kinds::files(root), check)?;
+    generated::bring_up_to_date(&root.join("docs/rules"), "book", &|| rules::files(root), check)?;
     let files = read(root)?;
     let checks = [links::broken, links::unlisted, content::uncompiled, content::omitted, team::faults];
     report(&checks.map(|find_faults| find_faults(&files)).concat())?;

@@ -75,7 +75,7 @@ impl<'a> Terminal<'a> {
         if self.push.output.is_some() {
             return self.push.print(&self.push.data(artifacts, changes));
         }
-        changes.iter().flat_map(Change::in_full).try_for_each(say)?;
+        changes.iter().try_for_each(Change::print)?;
         say(format!("{} was not stored", artifacts.vector()))
     }
 
@@ -142,7 +142,7 @@ impl PushHost for Terminal<'_> {
                 complain(format!("warning: in stage {}, {remark}", change.stage));
             }
         }
-        change::in_brief(&changes).into_iter().for_each(complain);
+        change::print_in_brief(&changes);
         if self.push.output.is_some() {
             self.data.replace(self.push.data(&candidate.artifacts, &changes));
         }

@@ -26,7 +26,8 @@ pub(crate) fn edited(edits: &str) -> String {
 
 fn summary(impact: &Impact) -> String {
     let findings =
-        impact.notable().map(|it| format!("{} {} {}", it.effect, it.rule, it.object.split(' ').nth(1).unwrap()));
+        // The objects here have only the fields that the other rules read.
+impact.notable().filter(|it| !["invalid", "unknown-field"].contains(&it.rule.name())).map(|it| format!("{} {} {}", it.effect, it.rule, it.object.split(' ').nth(1).unwrap()));
     findings.collect::<Vec<_>>().join("; ")
 }
 

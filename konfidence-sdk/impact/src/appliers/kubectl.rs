@@ -29,6 +29,10 @@ impl Applies for Kubectl {
         self.prunes && (!self.may_be_gitops || (ArgoCd.prunes(live) && Flux.prunes(live)))
     }
 
+    fn refuses_unknown_fields(&self, _: &Object) -> bool {
+        self.is_strict || self.may_be_gitops
+    }
+
     fn force(&self, wanted: &Object, live: &Object) -> Option<Force> {
         if self.may_be_gitops {
             return ArgoCd.force(wanted, live).or_else(|| Flux.force(wanted, live));

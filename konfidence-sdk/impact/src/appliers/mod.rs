@@ -67,6 +67,11 @@ pub trait Applies: Send + Sync + RefUnwindSafe {
     /// Adds its own labels and annotations to what it sends.
     fn decorate(&self, _body: &mut Value, _live: Option<&Object>) {}
 
+    fn refuses_unknown_fields(&self, wanted: &Object) -> bool {
+        let write = self.write(wanted);
+        write.is_strict || matches!(write.merge, Merge::OnServer { .. })
+    }
+
     /// Returns whether it fails on an object that the files have twice.
     fn refuses_twice(&self, _exists: bool) -> bool {
         false

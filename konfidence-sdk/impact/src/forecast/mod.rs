@@ -19,13 +19,18 @@
 //! # Ok::<(), konfidence_sdk_impact::forecast::ForecastError>(())
 //! ```
 
+mod doubts;
 mod report;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use konfidence_sdk_base::first_of;
+
+pub use self::doubts::ImageAnswer;
 pub use self::report::{Forecast, Located, Report, Subject};
 pub use crate::appliers::Applier;
 use crate::appliers::Role;
+use crate::judge;
 use crate::object::{Object, Type, is_title};
 use crate::predict::{self, Fate, Prediction};
 pub use crate::read::error::ForecastError;
@@ -41,7 +46,9 @@ impl Proposal {
     pub fn after(mut self, before: Vec<Object>) -> Forecast {
         let variants = read::files::read(&mut self, before);
         let predictions: Vec<_> = variants.into_iter().map(|sides| Prediction::of(&self, sides)).collect();
-        self.judged(&predictions, None)
+        let mut forecast = self.judged(&predictions, None);
+        forecast.guess();
+        forecast
     }
 
     /// Compares it with the live objects, and sends each of its applier's requests as a dry run.
@@ -50,24 +57,39 @@ impl Proposal {
     /// If the server does not answer, or does not accept the credentials.
     pub async fn on_cluster(mut self, server: &dyn Server) -> Result<Forecast, ForecastError> {
         let prediction = predict::on_cluster(&mut self, server).await?;
-        Ok(self.judged(&[prediction], Some(server.url())))
+        let mut forecast = self.judged(&[prediction], Some(server.url()));
+        forecast.look_up(server).await?;
+        forecast.guess();
+        Ok(forecast)
     }
 
     fn judged(&self, predictions: &[Prediction], cluster: Option<String>) -> Forecast {
         let mut forecast = Forecast::new(self, cluster);
-        let mut findings = Vec::new();
+        let mut without_schema = BTreeSet::new();
         let mut unchanged = Vec::new();
         for prediction in predictions {
-            findings.extend(crate::judge::deployment::find(self, prediction, forecast.cluster.is_none()));
+            forecast.doubtful.extend(judge::deployment::find(
+                self,
+                prediction,
+                forecast.cluster.is_none(),
+                &mut without_schema,
+            ));
             forecast.raw_errors.extend_from_slice(&prediction.notes.raw_errors);
             forecast.unseen.extend_from_slice(&prediction.notes.unseen);
             for (id, change) in &prediction.changes {
-                let subject = || Subject { namespace: id.namespace.clone(), object: id.key().to_string() };
+                let subject =
+                    || Subject { namespace: id.namespace.clone(), object: id.key().to_string(), changes: Vec::new() };
                 match change.fate {
                     Fate::Pruned | Fate::Renewed { stays: false } => forecast.deleted.push(subject()),
                     _ if matches!(change.role, Role::Hook(_)) => forecast.hooks.push(subject()),
                     Fate::Created if !change.entry.is_unread => forecast.created.push(subject()),
-                    Fate::Created | Fate::Changed | Fate::Forced(_) => forecast.changed.push(subject()),
+                    Fate::Created | Fate::Changed | Fate::Forced(_) => {
+                        let changes = change
+                            .before()
+                            .zip(change.after())
+                            .map(|(before, after)| judge::describe(before, after, change.entry.applied.as_deref()));
+                        forecast.changed.push(Subject { changes: changes.unwrap_or_default(), ..subject() });
+                    }
                     Fate::Unchanged => unchanged.push((id, change.written().map(|object| &object.origin))),
                     Fate::Left
                         if change.entry.wanted.is_none()
@@ -93,20 +115,20 @@ impl Proposal {
         unchanged.sort();
         unchanged.dedup();
         forecast.unchanged = unchanged.len();
-        findings.sort_by(|one, other| {
-            (&one.id.namespace, one.is_waived, one).cmp(&(&other.id.namespace, other.is_waived, other))
-        });
-        findings.dedup();
-        forecast.findings =
-            findings.into_iter().map(|finding| Located { namespace: finding.id.namespace.clone(), finding }).collect();
         forecast.unseen.extend(unrendered(predictions));
+        if !without_schema.is_empty() && forecast.cluster.is_none() {
+            forecast.unseen.push(format!(
+                "whether objects of the kind {} are valid, because no CRD was given",
+                first_of(without_schema, 20, ", ")
+            ));
+        }
         forecast
     }
 }
 
 /// Names the changed objects whose meaning is not in them, and those with a waiver that has no effect.
 fn unrendered(predictions: &[Prediction]) -> Vec<String> {
-    let mut ids = BTreeMap::<_, std::collections::BTreeSet<_>>::new();
+    let mut ids = BTreeMap::<_, BTreeSet<_>>::new();
     for (id, change) in predictions.iter().flat_map(|prediction| &prediction.changes) {
         let Some(object) = change.written() else { continue };
         if object.waivers().any(|(name, title)| Rule::named(name).is_none() || !is_title(&title)) {

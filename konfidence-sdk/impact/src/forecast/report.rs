@@ -1,13 +1,15 @@
 //! A forecast, whether it stops the deployment, and its text (F5, F6).
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use konfidence_sdk_base::first_of;
 use serde::Serialize;
 
 use super::{Applier, Proposal};
-use crate::read::MAX_NAMED;
+use crate::judge::table;
 use crate::rules::{Effect, Finding, closing_line, hash_of, is_notable};
+
+/// Maximum number of objects that the summary of one namespace lists.
+const MAX_LISTED: usize = 40;
 
 /// What a deployment would do. It has no value of an object.
 #[derive(Serialize, Clone)]
@@ -41,6 +43,9 @@ pub struct Forecast {
     pub unchanged: usize,
     #[serde(skip)]
     pub(super) raw_errors: Vec<String>,
+    /// The findings that depend on something which has not been looked up yet.
+    #[serde(skip)]
+    pub(super) doubtful: Vec<Finding>,
 }
 
 /// An object of a deployment.
@@ -51,6 +56,9 @@ pub struct Subject {
     pub namespace: String,
     /// As `KIND NAME`.
     pub object: String,
+    /// What changes in it, such as `image web:1.4 → web:1.5`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<String>,
 }
 
 /// A finding, with the namespace of its object.
@@ -96,6 +104,7 @@ impl Forecast {
             unchanged: 0,
 
             raw_errors: Vec::new(),
+            doubtful: Vec::new(),
         }
     }
 
@@ -124,6 +133,11 @@ fn reaches(finding: &Finding, threshold: Effect) -> bool {
 }
 
 impl Report {
+    /// Returns whether this is one of the findings that stop the deployment.
+    pub fn is_stopped_by(&self, finding: &Finding) -> bool {
+        self.stops && reaches(finding, self.threshold)
+    }
+
     /// Returns the result in a few words, such as `2 findings stop it`.
     pub fn verdict(&self) -> String {
         let Forecast { findings, unseen, .. } = &self.forecast;
@@ -149,7 +163,7 @@ impl Report {
             None => format!("a deployment by {applier}"),
         };
         let place = cluster.as_ref().map(|url| format!(" on {url}")).unwrap_or_default();
-        let mut lines = vec![format!("impact of {what}{place}: {}", self.verdict())];
+        let mut lines = vec![format!("impact of {what}{place}: {}", self.verdict()), String::new()];
         lines.extend(self.body(false));
         lines
     }
@@ -161,56 +175,54 @@ impl Report {
 
     fn body(&self, is_in_full: bool) -> Vec<String> {
         let forecast = &self.forecast;
-        let changes = [
-            ("creates", &forecast.created),
-            ("changes", &forecast.changed),
-            ("deletes", &forecast.deleted),
-            ("leaves behind", &forecast.left),
-            ("runs the hooks", &forecast.hooks),
+        let mut namespaces = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
+        for Located { namespace, finding } in &forecast.findings {
+            namespaces.entry(namespace.as_str()).or_default().0.push(finding);
+        }
+        let groups = [
+            ('-', "", &forecast.deleted),
+            ('~', "", &forecast.changed),
+            ('+', "", &forecast.created),
+            ('+', "runs as a hook", &forecast.hooks),
+            (' ', "stays, although the files no longer have it", &forecast.left),
         ];
-        let of_changes = changes.iter().flat_map(|(_, subjects)| subjects.iter().map(|subject| &subject.namespace));
-        let mut namespaces = Vec::from_iter(
-            forecast.findings.iter().map(|located| &located.namespace).chain(of_changes).collect::<BTreeSet<_>>(),
-        );
+        for (sign, note, subjects) in groups {
+            for subject in subjects {
+                namespaces.entry(&subject.namespace).or_default().1.push((sign, note, subject));
+            }
+        }
         // A long text may be cut, and then has to begin with what stops the deployment.
-        namespaces.sort_by_cached_key(|namespace| {
-            !self.findings_in(namespace).any(|finding| reaches(finding, self.threshold))
-        });
-
-        let mut lines = Vec::new();
-        for namespace in &namespaces {
-            match namespace.as_str() {
+        let mut namespaces = Vec::from_iter(namespaces);
+        namespaces
+            .sort_by_cached_key(|(_, (findings, _))| !findings.iter().any(|finding| reaches(finding, self.threshold)));
+        let mut paragraphs = Vec::new();
+        for (namespace, (findings, subjects)) in &namespaces {
+            match *namespace {
                 "" if namespaces.len() == 1 => {}
-                "" => lines.push("without a namespace:".to_owned()),
-                name => lines.push(format!("in the namespace {name}:")),
+                "" => paragraphs.push(vec!["without a namespace:".to_owned()]),
+                name => paragraphs.push(vec![format!("in the namespace {name}:")]),
             }
-            let (own, others): (Vec<_>, _) = self
-                .findings_in(namespace)
+            let (own, others): (Vec<_>, Vec<_>) = findings
+                .iter()
+                .copied()
                 .partition(|finding| is_in_full || is_notable(finding) || reaches(finding, self.threshold));
-
-            lines.extend(own.iter().map(|finding| format!("  {finding}")));
-            lines.extend(closing_line(others).map(|line| format!("  {line}")));
-            for (verb, subjects) in changes {
-                let here: Vec<_> = subjects
+            paragraphs.extend(own.into_iter().map(Finding::lines));
+            let mut summary = table(
+                subjects
                     .iter()
-                    .filter(|subject| subject.namespace == **namespace)
-                    .map(|subject| &subject.object)
-                    .collect();
-                lines.extend((!here.is_empty()).then(|| format!("  it {verb} {}", first_of(here, MAX_NAMED, ", "))));
-            }
+                    .map(|(sign, note, subject)| (*sign, subject.object.clone(), subject.changes.join(", ") + note)),
+                MAX_LISTED,
+            );
+            summary.extend(closing_line(others));
+            paragraphs.push(summary);
         }
-        if namespaces.is_empty() {
-            lines.push(format!("no object changes, of the {} that were compared", forecast.unchanged));
-        }
-        lines.extend(forecast.unseen.iter().map(|unseen| format!("not seen: {unseen}")));
-        lines
-    }
-
-    fn findings_in<'a>(&'a self, namespace: &'a str) -> impl Iterator<Item = &'a Finding> {
-        self.forecast
-            .findings
-            .iter()
-            .filter(move |located| located.namespace == namespace)
-            .map(|located| &located.finding)
+        let unchanged = namespaces
+            .is_empty()
+            .then(|| format!("no object changes, of the {} that were compared", forecast.unchanged));
+        paragraphs.push(
+            unchanged.into_iter().chain(forecast.unseen.iter().map(|unseen| format!("not seen: {unseen}"))).collect(),
+        );
+        paragraphs.retain(|lines| !lines.is_empty());
+        paragraphs.join(&String::new())
     }
 }

@@ -22,17 +22,21 @@
 //! | `containers` | less memory, less time to start, and fewer privileges |
 //! | `pods` | restarts, older images, config that no pod reads again, and migrations |
 //! | `installers` | what Argo CD and Flux uninstall |
+//! | `validation/` `embedded` `blanks` `references` | invalid objects, broken JSON and YAML, empty values, and names that lead nowhere |
+//! | `summary` | nothing, and says what changes |
 //! | `deployment/` | what only a prediction shows: refusals, deletions, hooks and merges |
 //!
 //! A finding may name an image, a port, a size, a Service or the path of a mount. It never has the value of an environment variable, a
 //! ConfigMap or a Secret, because any may be secret.
 
 mod addresses;
+mod blanks;
 mod capacity;
 mod claims;
 mod containers;
 mod credentials;
 pub(crate) mod deployment;
+mod embedded;
 mod entries;
 mod fixed;
 mod folders;
@@ -44,16 +48,20 @@ mod pods;
 mod policies;
 mod programs;
 mod quorum;
+mod references;
 mod rights;
 mod services;
 mod stores;
+mod summary;
+mod validation;
 
 use std::collections::BTreeSet;
 
 use self::graph::{Runner, Side, Surroundings};
+pub use self::summary::{describe, table};
 use crate::appliers::Applies;
 use crate::object::{KEEP_IN_FLUX, KEEP_IN_HELM, Key, Object, Plan, Type, differs};
-use crate::rules::{Effect, Fact, Finding, Rule, sorted, waive};
+use crate::rules::{Doubt, Effect, Fact, Finding, Rule, sorted, waive};
 
 /// Whether a vector is new in a stage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,6 +94,8 @@ struct Comparison<'a> {
     surroundings: &'a Surroundings<'a>,
     /// Each running object with the wanted one of its identity.
     pairs: Vec<(&'a Object, &'a Object)>,
+    /// The wanted objects that are new or differ, each after the running one.
+    changed: Vec<(Option<&'a Object>, &'a Object)>,
     /// The places of those that run pods, among the runners of each side.
     runners: Vec<(usize, usize)>,
     /// The objects of both sides whose pod template changes.
@@ -99,17 +109,26 @@ struct Report {
     is_protected: bool,
     is_between_files: bool,
     findings: Vec<Finding>,
+    /// The kinds of the changed objects that could not be validated.
+    without_schema: BTreeSet<String>,
 }
 
 /// Returns what a release of the `wanted` objects does to the `running` ones.
 pub fn compare(running: &[&Object], wanted: &[&Object], release: Release<'_>) -> Vec<Finding> {
     let mut surroundings = Surroundings::default();
-    for installer in wanted.iter().filter(|object| object.type_().installs()) {
-        let is_changed = running.iter().all(|earlier| earlier.json() != installer.json());
-        surroundings.add(installer, release.namespace, is_changed);
+    for object in wanted {
+        let is_changed = object.type_().installs() && running.iter().all(|earlier| earlier.json() != object.json());
+        surroundings.add(object, object.namespace().unwrap_or(release.namespace), is_changed);
     }
     let mut report = Report::new(release);
-    Comparison::new(running, wanted, release, &surroundings).judge(&mut report);
+    let comparison = Comparison::new(running, wanted, release, &surroundings);
+    comparison.judge(&mut report);
+    report.findings.retain(|finding| !matches!(finding.doubt.as_deref(), Some(Doubt::Object { is_likely: false, .. })));
+    for finding in &mut report.findings {
+        if let Some(object) = comparison.after.get(finding.id.key()) {
+            finding.locate(object);
+        }
+    }
     waive(&mut report.findings, wanted.iter().copied());
     sorted(report.findings)
 }
@@ -122,10 +141,13 @@ impl<'a> Comparison<'a> {
         surroundings: &'a Surroundings<'a>,
     ) -> Self {
         let [before, after] = [running, wanted].map(|all| Side::new(all, release.namespace, release.applier.is_helm()));
-        let pairs = after.all().filter_map(|wanted| Some((before.get(wanted.key())?, wanted))).collect();
+        let mut changed: Vec<_> = after.all().map(|wanted| (before.get(wanted.key()), wanted)).collect();
+        let pairs = changed.iter().filter_map(|(running, wanted)| Some(((*running)?, *wanted))).collect();
+        changed.retain(|(running, wanted)| running.is_none_or(|running| running.json() != wanted.json()));
         let places = after.runners.iter().enumerate();
         let runners = places.filter_map(|(place, new)| Some((before.place_of(new.object)?, place))).collect();
-        let mut comparison = Self { before, after, release, surroundings, pairs, runners, restarting: BTreeSet::new() };
+        let mut comparison =
+            Self { before, after, release, surroundings, pairs, changed, runners, restarting: BTreeSet::new() };
         let changed = comparison.runners().filter(|(old, new)| differs(old.object, old.template.0, new.template.0));
         comparison.restarting = changed.map(|(_, new)| new.object.key()).collect();
         comparison
@@ -156,10 +178,27 @@ impl<'a> Comparison<'a> {
         for family in of_workloads.into_iter().chain(of_all_kinds.into_iter().filter(|_| has_all_kinds)) {
             family(self, report);
         }
+        if self.before.is_empty() && !self.is_protected() {
+            entries::find(self, report);
+            needs::find(self, report);
+        }
+        // What a rollback brings has run before.
+        if self.is_forward() && (self.before.is_empty() || !self.release.is_partial) {
+            validation::find(self, report);
+            embedded::find(self, report);
+            blanks::find(self, report);
+        }
+        if self.is_forward() && !self.release.is_partial {
+            references::find(self, report);
+        }
     }
 
     fn pairs(&self) -> impl Iterator<Item = (&'a Object, &'a Object)> {
         self.pairs.iter().copied()
+    }
+
+    fn changed(&self) -> impl Iterator<Item = (Option<&'a Object>, &'a Object)> {
+        self.changed.iter().copied()
     }
 
     fn runners(&self) -> impl Iterator<Item = (&Runner<'a>, &Runner<'a>)> {
@@ -233,7 +272,12 @@ impl Report {
             is_protected: release.applier.protects(),
             is_between_files: false,
             findings: Vec::new(),
+            without_schema: BTreeSet::new(),
         }
+    }
+
+    fn add_in_doubt(&mut self, doubt: Doubt, effect: Effect, object: &Object, field: &str, fact: Fact) {
+        self.findings.push(Finding { doubt: Some(Box::new(doubt)), ..fact.about(effect, object.key(), field) });
     }
 
     fn add<'o>(&mut self, mut effect: Effect, object: impl Into<Key<'o>>, field: &str, mut fact: Fact) {

@@ -52,23 +52,13 @@ fn find_new_hooks(comparison: &Comparison<'_>, report: &mut Report) {
 pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
     find_new_hooks(comparison, report);
     let earlier: BTreeSet<_> = comparison.before.runners.iter().flat_map(|runner| &runner.needs).collect();
-    let known: BTreeSet<_> = earlier.iter().map(|need| need.object).collect();
     for new in &comparison.after.runners {
-        let mut outside = BTreeSet::new();
         for need in new.needs.iter().filter(|need| !need.is_optional) {
             let verdict =
                 judge(comparison, new, need, earlier.contains(need)).or_else(|| judge_order(comparison, new, need));
             if let Some((effect, fact)) = verdict {
                 report.add(effect, new.object, &format!("spec.template.spec.{}", need.field), fact);
-            } else if supply(&comparison.after, need) == Supply::Absent
-                && supply(&comparison.before, need) == Supply::Absent
-                && !known.contains(&need.object)
-            {
-                outside.insert(need.object);
             }
-        }
-        if !outside.is_empty() && comparison.is_forward() {
-            report.add(MayFail, new.object, "spec.template.spec", rules::needs_outside(Names::of(outside)));
         }
     }
     for (old, new) in comparison.runners() {

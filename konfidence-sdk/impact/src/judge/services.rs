@@ -4,7 +4,7 @@ use super::Effect::{Breaks, Interrupts, MayFail};
 use super::graph::{Container, Runner, describe_port};
 use super::{Comparison, Report, certain};
 use crate::object::view::{ContainerPort, Map, Port, ServicePort, ServiceSpec};
-use crate::object::{Kind, Object, differs, has_unknown};
+use crate::object::{Kind, Object, Type, differs, has_unknown};
 use crate::rules::{self, Names};
 
 const SELECTOR: &str = "spec.selector";
@@ -33,10 +33,56 @@ pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
             compare_targets((running, &before), (wanted, &after), port, report);
         }
     }
+    for (_, wanted) in comparison
+        .changed()
+        .filter(|(running, wanted)| running.is_none() && wanted.is(Kind::Service) && !comparison.release.is_partial)
+    {
+        judge_new(comparison, wanted, report);
+    }
     for (old, new) in comparison.runners().filter(|(_, new)| comparison.restarts(new.object)) {
         for (earlier, later) in new.successions(old) {
             compare_probes((old, earlier), (new, later), report);
         }
+    }
+}
+
+/// Finds a new Service that misses the workload of its own name, or the port of its pods.
+fn judge_new(comparison: &Comparison<'_>, service: &Object, report: &mut Report) {
+    let servers = comparison.after.servers(service.name());
+    let Some(first) = servers.first() else {
+        let workloads = ["Deployment", "StatefulSet"]
+            .map(|kind| comparison.after.get(Type::new("apps", kind).named(service.name())));
+        let namesake = workloads.into_iter().flatten().find_map(|workload| comparison.after.runner(workload));
+        // Another controller may add a label at run time, such as that of a leader.
+        if let Some(pods) = namesake.filter(|pods| {
+            selector(service).names().all(|name| pods.labels.contains_key(name))
+                && !missing_labels(service, pods).is_empty()
+        }) {
+            report.add(
+                MayFail,
+                service,
+                SELECTOR,
+                rules::selects_nothing(pods.object.key(), missing_labels(service, pods)),
+            );
+        }
+        return;
+    };
+    let ports = service.spec::<ServiceSpec<'_>>().ports();
+    let is_reached = |port: &ServicePort<'_>| {
+        servers.iter().any(|server| {
+            server.declares(port.target()) || server.servers().any(|container| mentions(container, port.target()))
+        })
+    };
+    let misses_all = first.ports().next().is_some()
+        && !ports.clone().any(|port| is_reached(&port))
+        && !service.spec::<ServiceSpec<'_>>().has_any_port();
+    for port in ports.filter(|port| !is_reached(port) && (misses_all || port.target().number().is_none())) {
+        report.add(
+            MayFail,
+            service,
+            "spec.ports",
+            rules::no_target(port.number(), port.target(), first.object.key(), list(first.ports())),
+        );
     }
 }
 

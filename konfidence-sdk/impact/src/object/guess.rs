@@ -325,3 +325,16 @@ pub fn rebuilds_load_balancer(annotation: &str) -> bool {
 pub fn is_key_of_password(key: &str) -> bool {
     key.to_lowercase().ends_with("password")
 }
+
+/// Returns the known name of which `name` looks like a misspelling. Another number, as in `db-2`, is meant.
+pub(crate) fn nearest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let letters = |text: &str| text.to_lowercase().replace(|letter: char| letter.is_ascii_digit(), "");
+    let limit = if name.len() < 10 { 1 } else { 2 };
+    let alike = known.filter(|other| *other != name && other.len().abs_diff(name.len()) <= limit);
+    let distances =
+        alike.map(|other| (strsim::damerau_levenshtein(&name.to_lowercase(), &other.to_lowercase()), other));
+    distances
+        .filter(|(distance, other)| *distance == 0 || (*distance <= limit && letters(name) != letters(other)))
+        .min()
+        .map(|(_, other)| other)
+}

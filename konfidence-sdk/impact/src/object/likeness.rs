@@ -93,7 +93,10 @@ impl Object {
 
     /// Moves the `stringData` of a Secret into its `data`, as the server does.
     pub(crate) fn normalized(mut self) -> Self {
-        if self.is(Kind::Secret) && self.json["stringData"].is_object() && !self.is_encrypted() {
+        // A number stays where it is, so that it is found invalid.
+        let is_valid =
+            |plain: &Value| plain.is_object() && fields(plain).all(|(_, value)| value.is_string() || value.is_null());
+        if self.is(Kind::Secret) && is_valid(&self.json["stringData"]) && !self.is_encrypted() {
             let plain = self.json["stringData"].take();
             remove(&mut self.json, "stringData");
             if !self.json["data"].is_object() {

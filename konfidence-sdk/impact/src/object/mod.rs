@@ -31,6 +31,7 @@ mod owner;
 mod plan;
 mod pods;
 mod privileges;
+mod source;
 mod status;
 mod store;
 pub mod stores;
@@ -40,6 +41,7 @@ pub(crate) mod view;
 mod waivers;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use konfidence_sdk_base::yaml;
 use kube::core::{ApiResource, GroupVersionKind, Selector, SelectorExt};
@@ -58,6 +60,7 @@ pub use self::network::{Routing, Service};
 pub use self::owner::Owner;
 pub use self::plan::Plan;
 pub use self::pods::{Container, Pods, visit_config_names};
+pub(crate) use self::source::Source;
 pub use self::store::{Store, size_of};
 pub use self::waivers::{WAIVE, is_title};
 
@@ -75,6 +78,7 @@ pub struct Object {
     json: Value,
     /// Its group, its kind and its name, which every look-up needs.
     id: Id,
+    pub(crate) source: Option<Arc<Source>>,
     /// The file or the template that it comes from.
     #[doc(hidden)]
     pub origin: String,
@@ -175,6 +179,7 @@ impl Object {
             origin: origin.into(),
             content: Content::Known,
             sample_name: None,
+            source: None,
             is_complete: false,
             kind,
             images,
@@ -274,6 +279,7 @@ impl Object {
         *self = Self {
             content: self.content,
             is_complete: self.is_complete,
+            source: self.source.take(),
             sample_name: self.sample_name.take(),
             ..Self::new(json, &self.origin)
         };

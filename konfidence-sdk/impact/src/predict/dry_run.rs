@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::takeover::without_taken_fields;
 use super::{Cause, Refusal, Reply, merge_patch, strategic};
 use crate::appliers::{Applies, Merge, Takeover};
-use crate::object::json::{fields, mark, remove};
+use crate::object::json::{fields, items, mark, remove};
 use crate::object::{LAST_APPLIED, Object};
 use crate::read::ForecastError;
 use crate::read::openapi::{Document, STRATEGIC};
@@ -170,7 +170,10 @@ impl<'a> DryRun<'a> {
         let manager = self.applier.write(self.wanted).manager;
         let mut outcome = self.send(Attempt::Apply { forces }, self.body()).await?;
         let Some(live) = self.live.filter(|_| takeover != Takeover::None) else { return Ok(outcome) };
-        if takeover == Takeover::OwnUpdates {
+        let mut managers = items(&live.json()["metadata"]["managedFields"]).iter();
+        if takeover == Takeover::OwnUpdates
+            && managers.any(|entry| entry["manager"] == manager && entry["operation"] == "Update")
+        {
             if let Outcome::Refused(Refusal { cause: Cause::Conflict(managers), .. }) = &mut outcome
                 && managers.remove(manager)
                 && managers.is_empty()
@@ -186,6 +189,10 @@ impl<'a> DryRun<'a> {
         let Some(mut pruned) = without_taken_fields(applied, takeover, manager) else { return Ok(outcome) };
         for field in ["managedFields", "resourceVersion", "generation"] {
             pruned["metadata"][field] = live.json()["metadata"][field].clone();
+        }
+        // Nobody owns the keys that `stringData` writes, and each apply writes them again.
+        if let Some(plain) = self.wanted.json().get("stringData") {
+            pruned["stringData"] = plain.clone();
         }
         // The server fills in its defaults again. If it refuses, kubectl only warns, since its first apply has succeeded.
         Ok(match self.send(Attempt::Patch(MERGE), merge_patch::two_way(live.json(), &pruned)).await? {

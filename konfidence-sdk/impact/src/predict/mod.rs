@@ -25,6 +25,7 @@ use std::collections::BTreeMap;
 pub use self::cluster::on_cluster;
 pub use self::dry_run::{Attempt, DryRun, Outcome, Target};
 pub(crate) use self::immutable::changed_immutable_fields;
+pub(crate) use self::refusal::printable;
 pub use self::refusal::{Cause, Refusal};
 pub(crate) use self::warnings::Warning;
 use crate::appliers::{Applies, Role};

@@ -63,11 +63,12 @@ async fn inventory_of(
         (_, Some(helm)) => {
             let revision = inventory::of_release(server, helm).await?;
             if let Merge::OnServer { takeover, .. } = &mut helm.merge
-                && revision.as_ref().is_some_and(|revision| revision.is_on_server)
+                && revision.as_ref().is_some_and(|revision| revision["apply_method"] == "ssa")
             {
                 *takeover = Takeover::None;
             }
-            let objects = revision.map(|revision| revision.objects);
+            let objects = revision
+                .and_then(|revision| super::input::parse(revision["manifest"].as_str().unwrap_or_default(), "").ok());
             objects.ok_or(
                 "what Helm deletes, because its record of the release is in no Secret or ConfigMap that can be read",
             )

@@ -6,14 +6,15 @@ use serde_json::Value;
 
 use super::ForecastError;
 use super::error::captured;
-use crate::object::Object;
 use crate::object::json::text;
+use crate::object::{Object, Source};
 
 const RENDER: &str = "render it first, for example with `helm template` or `envsubst`";
 /// Maximum size of one object in MiB. An API server takes 3, and comments and indentation do not count there.
 const MAX_OBJECT_MIB: usize = 8;
 
-/// Returns the objects of a text in YAML or JSON. `origin` is its name in messages.
+/// Returns the objects of a text in YAML or JSON. `origin` is its name in messages and findings. One that ends with a slash is
+/// the folder of an overlay, whose output has no lines that a user could open.
 ///
 /// # Errors
 /// If it does not parse, has a document that is no object of Kubernetes, or is not rendered. A text without documents has no objects.
@@ -68,7 +69,7 @@ pub(super) fn parse(text: &str, origin: &str) -> Result<Vec<Object>, ForecastErr
             "{origin} has an object of more than {MAX_OBJECT_MIB} MiB, and an API server takes 3: keep its content elsewhere"
         )));
     }
-    let documents = yaml::parse_leniently(text).map_err(|why| {
+    let mut documents = yaml::parse_leniently(text).map_err(|why| {
         if yaml::is_limit(&why) {
             return unreadable(format!("{origin}: {why}"));
         }
@@ -80,7 +81,15 @@ pub(super) fn parse(text: &str, origin: &str) -> Result<Vec<Object>, ForecastErr
         };
         unreadable(format!("{origin} {fault}")).with_raw(&why)
     })?;
-    Ok(Object::of_documents(documents, origin))
+    documents.retain(|document| !document.is_null());
+    let mut objects = Vec::with_capacity(documents.len());
+    for (source, document) in Source::of_each(text, documents.len()).into_iter().zip(documents) {
+        for mut object in Object::of_documents(vec![document], origin) {
+            object.source = Some(source.clone());
+            objects.push(object);
+        }
+    }
+    Ok(objects)
 }
 
 fn unreadable(message: String) -> ForecastError {

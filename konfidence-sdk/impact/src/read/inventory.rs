@@ -8,7 +8,7 @@ use flate2::read::GzDecoder;
 use serde_json::Value;
 
 use super::port::{Request, Server, collection, escaped, send_all};
-use super::{ForecastError, Sides, input};
+use super::{ForecastError, Sides};
 use crate::appliers::Helm;
 use crate::object::json::{decoded, items, text, visit_texts};
 use crate::object::{Id, Kind, Object, Owner, Property, Store};
@@ -21,16 +21,10 @@ const LISTED: [(&str, &str, &str); 4] = [
     ("v1", "Service", "services"),
 ];
 
-/// One revision of a Helm release.
-pub(super) struct Revision {
-    pub(super) objects: Vec<Object>,
-    pub(super) is_on_server: bool,
-}
-
 /// Returns the revision with which Helm compares, or `None` if it cannot be read.
 ///
 /// That is the last deployed one, and only without such a one the last that has failed (F11).
-pub(super) async fn of_release(server: &dyn Server, helm: &Helm) -> Result<Option<Revision>, ForecastError> {
+pub(super) async fn of_release(server: &dyn Server, helm: &Helm) -> Result<Option<Value>, ForecastError> {
     let Some(plural) = helm.records() else { return Ok(None) };
     for status in ["deployed", "failed"] {
         let selector = escaped(&format!("owner=helm,name={},status={status}", helm.release));
@@ -47,11 +41,9 @@ pub(super) async fn of_release(server: &dyn Server, helm: &Helm) -> Result<Optio
     Ok(None)
 }
 
-fn revision_in(packed: &str) -> Option<Revision> {
+fn revision_in(packed: &str) -> Option<Value> {
     let compressed = STANDARD.decode(packed).ok()?;
-    let release: Value = serde_json::from_str(&std::io::read_to_string(GzDecoder::new(&compressed[..])).ok()?).ok()?;
-    let objects = input::parse(text(&release["manifest"]), "the installed release").ok()?;
-    Some(Revision { objects, is_on_server: release["apply_method"] == "ssa" })
+    serde_json::from_str(&std::io::read_to_string(GzDecoder::new(&compressed[..])).ok()?).ok()
 }
 
 /// Adds the live stores whose place a new store takes, with their Services and claims.

@@ -3,6 +3,7 @@
 //! | file | reads |
 //! |---|---|
 //! | `input` `line/` `proposal` | the wanted side, from rendered files or from the dry runs of a command |
+//! | `values` | which values of a Helm command change nothing |
 //! | `files` | the running side from earlier files |
 //! | `cluster` `inventory` | the running side from a cluster, and what the applier knows as its own |
 //! | `port` `openapi` | an API server, and the schemas of its kinds |
@@ -16,6 +17,7 @@ pub(crate) mod line;
 pub(crate) mod openapi;
 pub(crate) mod port;
 pub(crate) mod proposal;
+mod values;
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,12 @@
-//! The schemas of Kubernetes' own kinds, from a server's OpenAPI. They say how each list is merged.
+//! The schemas of Kubernetes' own kinds, from a server's OpenAPI. They say how each list is merged, and what is valid.
+//!
+//! `openapi.json` is an excerpt from the OpenAPI of Kubernetes (Apache-2.0). A test compares it with the pinned server, and writes it.
 
 use std::collections::HashMap;
+use std::sync::{LazyLock, OnceLock};
 
 use serde::Deserialize;
+use serde_json::Value;
 
 use super::ForecastError;
 use super::port::{Request, Server, exchange, root_of};
@@ -14,6 +18,9 @@ pub(crate) struct Document {
     components: Components,
     #[serde(default)]
     paths: HashMap<String, Path>,
+    /// The names of the schemas of each kind.
+    #[serde(skip)]
+    by_kind: OnceLock<HashMap<String, Vec<String>>>,
 }
 
 #[derive(Deserialize, Default)]
@@ -34,7 +41,7 @@ struct Operation {
 
 #[derive(Deserialize)]
 struct Body {
-    content: serde_json::Map<String, serde_json::Value>,
+    content: serde_json::Map<String, Value>,
 }
 
 #[derive(Deserialize, Default)]
@@ -44,6 +51,16 @@ pub(crate) struct Schema {
     reference: String,
     all_of: Vec<Schema>,
     properties: HashMap<String, Schema>,
+    additional_properties: Option<Additional>,
+    #[serde(rename = "type")]
+    pub(crate) type_: String,
+    pub(crate) format: String,
+    #[serde(rename = "enum")]
+    pub(crate) values: Vec<Value>,
+    #[serde(rename = "x-kubernetes-preserve-unknown-fields")]
+    preserves_unknown: bool,
+    #[serde(rename = "x-kubernetes-embedded-resource")]
+    is_embedded: bool,
     items: Option<Box<Schema>>,
     #[serde(rename = "x-kubernetes-patch-strategy")]
     patch_strategy: String,
@@ -51,6 +68,13 @@ pub(crate) struct Schema {
     merge_key: String,
     #[serde(rename = "x-kubernetes-group-version-kind")]
     kinds: Vec<GroupKind>,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Additional {
+    Schema(Box<Schema>),
+    Any(serde::de::IgnoredAny),
 }
 
 #[derive(Deserialize)]
@@ -68,9 +92,26 @@ pub(crate) struct Field<'a> {
     schema: Option<&'a Schema>,
 }
 
+/// The minor version of the Kubernetes whose schemas are shipped.
+pub(crate) const SHIPPED_MINOR: u32 = 36;
 pub(crate) const STRATEGIC: &str = "application/strategic-merge-patch+json";
 
 impl Document {
+    pub(crate) fn shipped() -> &'static Self {
+        static SHIPPED: LazyLock<Document> =
+            LazyLock::new(|| serde_json::from_str(include_str!("openapi.json")).unwrap_or_default());
+        &SHIPPED
+    }
+
+    pub(crate) fn has_group(&self, group: &str) -> bool {
+        self.components.schemas.values().flat_map(|schema| &schema.kinds).any(|kind| kind.group == group)
+    }
+
+    /// Returns the schema of a custom resource, whose metadata this document describes.
+    pub(crate) fn around<'a>(&'a self, schema: &'a Schema) -> Field<'a> {
+        Field { document: self, schema: Some(schema) }
+    }
+
     /// Returns `None` if the server does not describe this `apiVersion`.
     pub(crate) async fn fetch(server: &dyn Server, api_version: &str) -> Result<Option<Self>, ForecastError> {
         let group = api_version.split_once('/').map_or("", |(group, _)| group);
@@ -88,31 +129,68 @@ impl Document {
         self.of(object).filter(|_| bodies.any(|body| body.content.contains_key(STRATEGIC)))
     }
 
-    fn of(&self, object: &Object) -> Option<Field<'_>> {
+    pub(crate) fn of(&self, object: &Object) -> Option<Field<'_>> {
         let version = object.api_version().rsplit('/').next();
         let fits = |kind: &GroupKind| {
             kind.kind == object.kind_name() && kind.group == object.group() && Some(&*kind.version) == version
         };
-        let schema = self.components.schemas.values().find(|schema| schema.kinds.iter().any(fits))?;
+        let by_kind = self.by_kind.get_or_init(|| {
+            let mut by_kind = HashMap::<_, Vec<_>>::new();
+            for (name, schema) in &self.components.schemas {
+                for kind in &schema.kinds {
+                    by_kind.entry(kind.kind.clone()).or_default().push(name.clone());
+                }
+            }
+            by_kind
+        });
+        let schema = by_kind
+            .get(object.kind_name())?
+            .iter()
+            .map(|name| &self.components.schemas[name])
+            .find(|schema| schema.kinds.iter().any(fits))?;
         Some(Field { document: self, schema: Some(schema) })
     }
 }
 
 impl<'a> Field<'a> {
-    fn resolved(self) -> Option<&'a Schema> {
+    /// Returns the schema that it refers to, with the name of that type in Go.
+    pub(crate) fn resolved(self) -> Option<(&'a str, &'a Schema)> {
         let schema = self.schema?;
-        match schema.all_of.first().unwrap_or(schema).reference.rsplit_once('/') {
-            Some((_, name)) => self.document.components.schemas.get(name),
-            None => Some(schema),
+        match schema.all_of.first().unwrap_or(schema).reference.trim_start_matches("#/components/schemas/") {
+            "" => Some(("", schema)),
+            name => Some((name.rsplit('.').next()?, self.document.components.schemas.get(name)?)),
         }
     }
 
+    pub(crate) fn with(self, schema: &'a Schema) -> Self {
+        self.document.around(schema)
+    }
+
+    pub(crate) fn metadata(self) -> Self {
+        Self { schema: self.document.components.schemas.get("io.k8s.api.core.v1.ConfigMap"), ..self }.get("metadata")
+    }
+
+    /// Returns the schema of a member of a map, or `None` if the server drops that member.
+    pub(crate) fn member(self, name: &str) -> Option<Self> {
+        let (_, own) = self.resolved()?;
+        let is_open = own.preserves_unknown || own.is_embedded || own.properties.is_empty();
+        match (own.properties.get(name), &own.additional_properties) {
+            (Some(schema), _) => Some(self.with(schema)),
+            (None, Some(Additional::Schema(schema))) => Some(self.with(schema)),
+            (None, any) => (is_open || any.is_some()).then_some(Self { schema: None, ..self }),
+        }
+    }
+
+    pub(crate) fn names(self) -> impl Iterator<Item = &'a str> {
+        self.resolved().into_iter().flat_map(|(_, schema)| schema.properties.keys()).map(String::as_str)
+    }
+
     pub(crate) fn get(self, name: &str) -> Self {
-        Self { schema: self.resolved().and_then(|schema| schema.properties.get(name)), ..self }
+        Self { schema: self.resolved().and_then(|(_, schema)| schema.properties.get(name)), ..self }
     }
 
     pub(crate) fn item(self) -> Self {
-        Self { schema: self.resolved().and_then(|schema| schema.items.as_deref()), ..self }
+        Self { schema: self.resolved().and_then(|(_, schema)| schema.items.as_deref()), ..self }
     }
 
     pub(crate) fn has_strategy(self, name: &str) -> bool {

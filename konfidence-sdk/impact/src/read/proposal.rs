@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::appliers::{Applier, Applies, Helm};
-use crate::object::{Id, Object};
+use crate::object::{Id, Object, Type};
 
 /// The objects that a deployment would apply.
 #[derive(Clone)]
@@ -24,6 +24,15 @@ pub struct Proposal {
     /// What kubectl's dry run has printed, of which it prunes all that it does not apply.
     pub(super) pruned: Option<Vec<Object>>,
     pub(crate) unseen: Vec<String>,
+    /// What Helm's dry run has printed.
+    pub(super) release: serde_json::Value,
+    /// The values that change nothing, each with the key that was probably meant.
+    pub(crate) unused_values: Vec<(String, Option<String>)>,
+    /// The keys that follow a comma in a `--set`, and so may be the tail of a secret.
+    pub(crate) doubtful_keys: Vec<String>,
+    pub(crate) definitions: Vec<Object>,
+    pub(crate) minor: Option<u32>,
+    pub(crate) checks_images: bool,
 }
 
 impl Proposal {
@@ -38,12 +47,33 @@ impl Proposal {
             is_command: false,
             pruned: None,
             unseen: Vec::new(),
+            release: serde_json::Value::Null,
+            unused_values: Vec::new(),
+            doubtful_keys: Vec::new(),
+            definitions: Vec::new(),
+            minor: None,
+            checks_images: false,
         }
     }
 
     /// Adds something that the caller could not read, as a sentence without a full stop.
     pub fn add_unseen(&mut self, sentence: String) {
         self.unseen.push(sentence);
+    }
+
+    /// Adds CRDs that the cluster has and the files lack, by which custom resources are validated. Other objects are ignored.
+    pub fn add_definitions(&mut self, objects: Vec<Object>) {
+        self.definitions.extend(objects.into_iter().filter(|object| object.type_() == Type::CRD));
+    }
+
+    /// Says that the cluster runs Kubernetes 1.`minor`, so that an unknown field cannot be a newer one.
+    pub fn set_kubernetes_minor(&mut self, minor: u32) {
+        self.minor = Some(minor);
+    }
+
+    /// Has the forecast list its new images, which the caller then looks up.
+    pub fn check_images(&mut self) {
+        self.checks_images = true;
     }
 
     pub(crate) fn applier(&self) -> &dyn Applies {

@@ -47,7 +47,7 @@ declare! {
     fn recreated_with_pods(switch) "is deleted by {switch} and created again, with all its pods at once", "",
         "restore the field, or remove {switch}";
     fn recreated_job(switch) "is deleted by {switch} and created again, so it runs again", "", "make sure that it may run twice";
-    fn deleted_for_good(switch) "is deleted by {switch}, and cannot be created again", "the server refuses the new object too",
+    fn deleted_in_vain(switch) "is deleted by {switch}, and the new object is then refused", "kubectl creates the old one again, without its pods or its data",
         "correct it; --show-errors prints the server's reason";
 
     /// With `--atomic` or `--rollback-on-failure`, Helm uninstalls a first installation that fails, and deletes its PVCs.

@@ -38,7 +38,8 @@ declare! {
     harmless Set("ConfigMap settings", "COLOR: red", "COLOUR: red");
     fn lacks_key(key, config, keys) "reads the key {key} of {config}, which has only {keys}", "", "make the reference and the key agree";
     fn needs_dropped(needed) "needs {needed}, which the files no longer have", "", "put it back, or remove the reference";
-    fn needs_outside(needed) "now needs {needed}, which the files do not have", "", "make sure that the namespace has that before the release";
+    fn needs_outside(needed) "now needs {needed}, which was not found", "", "make sure that the namespace has that before the release";
+    fn needs_near(needed, known) "now needs {needed}, which was not found", "", "write {known}, if you mean that";
     fn variables_lost(names) "no longer gets the environment variable {names}, which it may still read", "",
         "keep the key until the program no longer needs it";
 

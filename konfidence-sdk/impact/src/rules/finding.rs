@@ -36,7 +36,7 @@ pub enum Effect {
 }
 
 /// What a rule has found, before it is tied to an object.
-#[derive(Clone)]
+#[derive(Clone, PartialEq)]
 pub struct Fact {
     pub(crate) rule: Rule,
     /// Its names and numbers, without any wording.
@@ -67,14 +67,36 @@ pub struct Finding {
     /// Whether the team has waived that rule for the object, so that it stops nothing.
     #[serde(rename = "waived")]
     pub is_waived: bool,
-    /// The file or the chart's template that has the object, if that is known.
+    /// The file that has the object, if that is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
+    /// The line of the field in that file, from 1 on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub line: Option<usize>,
+    /// The chart's template that has rendered the object.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub template: Option<String>,
+    /// The length of the beginning of `text` that is its headline.
+    #[serde(skip)]
+    pub(crate) headline: usize,
+    #[serde(skip)]
+    pub(crate) doubt: Option<Box<Doubt>>,
     #[serde(skip)]
     pub(crate) id: Id,
     /// What an acceptance covers beside the rule, the effect and the object.
     #[serde(skip)]
     pub(crate) evidence: String,
+}
+
+/// What has to be missing outside of the files for a finding to be true.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Doubt {
+    /// `is_likely` says whether the files alone suggest that.
+    Object {
+        id: Id,
+        is_likely: bool,
+    },
+    Image(String),
 }
 
 impl Fact {
@@ -105,11 +127,15 @@ impl Fact {
             effect,
             object: object.to_string(),
             field: field.into(),
+            headline: self.headline.len(),
             text: if self.detail.is_empty() { self.headline } else { format!("{}: {}", self.headline, self.detail) },
             remedy: self.help,
             rule: self.rule,
             is_waived: false,
             file: None,
+            line: None,
+            template: None,
+            doubt: None,
             id: object.within(""),
             evidence: self.values,
         }
@@ -120,6 +146,34 @@ impl Finding {
     /// Returns whether it has the release aborted before its first change.
     pub fn stops(&self) -> bool {
         self.effect <= Effect::Breaks && !self.is_waived
+    }
+
+    /// Returns its lines as a compiler would print them (F29). They quote no line of a file, since that may be secret.
+    ///
+    /// They have the names of users' objects, which the caller has to escape.
+    pub fn lines(&self) -> Vec<String> {
+        let (headline, rest) = self.text.split_at_checked(self.headline).unwrap_or((&self.text, ""));
+        let effect = if self.is_waived { "waived".into() } else { self.effect.to_string() };
+        let mut lines = vec![format!("{effect}[{}]: {} {headline}", self.rule, self.object)];
+        let file =
+            self.file.as_ref().map(|file| self.line.map_or_else(|| file.clone(), |line| format!("{file}:{line}")));
+        let field = Some(&self.field).filter(|field| !field.is_empty() && self.line.is_none());
+        let places: Vec<_> = file.iter().chain(&self.template).chain(field).map(String::as_str).collect();
+        lines.extend((!places.is_empty()).then(|| format!("  --> {}", places.join(", "))));
+        let mut detail = rest.trim_start_matches(": ").chars();
+        lines.extend(detail.next().map(|first| format!("  {}{}.", first.to_uppercase(), detail.as_str())));
+        lines.extend((!self.is_waived).then(|| format!("  help: {}", self.remedy)));
+        lines
+    }
+
+    /// Says where its object is written.
+    pub(crate) fn locate(&mut self, object: &Object) {
+        self.file = Some(object.origin.clone()).filter(|origin| !origin.is_empty());
+        let Some(source) = &object.source else { return };
+        self.template = source.template().map(str::to_owned);
+        if is_notable(self) && self.file.as_ref().is_some_and(|file| !file.ends_with('/')) {
+            self.line = source.line_of(object.key(), &self.field);
+        }
     }
 
     /// Returns what the closing line says about one object and about several, if nearly every release has such a finding.

@@ -43,6 +43,7 @@ mod config;
 mod databases;
 mod examples;
 mod finding;
+mod mistakes;
 mod ownership;
 mod server;
 mod traffic;
@@ -60,7 +61,9 @@ pub use self::appliers::*;
 pub use self::config::*;
 pub use self::databases::*;
 pub use self::examples::{Edit, Setting, edited};
+pub(crate) use self::finding::Doubt;
 pub use self::finding::{Effect, Fact, Finding, closing_line, hash_of, is_notable, sorted, waive};
+pub use self::mistakes::*;
 pub use self::ownership::*;
 pub use self::server::*;
 pub use self::traffic::*;
@@ -115,6 +118,7 @@ list! {
     Restriction OlderImage ConfigUnread Migration StoreRestart Recreate NoReadinessProbe FieldConflict HookRecreated
     ForceRecreates StoreLeftRunning FailedInstallation SharedSelector ChangedByHand PodSecurity ServerWarning
     HookLeftOver LostInMerge DuplicateObject ReleaseSize Uninstall
+    Invalid UnknownField Reference EmptyValue Image EmbeddedText UnusedValue
 }
 
 impl Rule {

@@ -150,3 +150,42 @@ fn f14_a_limit_is_named() {
         assert!(message.contains(limit), "{message}");
     }
 }
+
+#[test]
+fn f24_only_a_new_fault_stops_and_an_unknown_field_needs_a_version() {
+    let [invalid, unknown] =
+        [("1Gi", "1GiB"), ("nodeSelector", "nodeSelecter")].map(|(old, new)| Set("Deployment web", old, new));
+    stops(Flux, &[invalid], &[unknown], "");
+    stops(Flux, &[], &[Set("Deployment web", "1Gi", "'${MEMORY}'")], "");
+    for (applier, minor, expected) in [(Flux, 33, true), (Flux, 99, false), (ArgoCd, 33, false)] {
+        let mut proposal =
+            Proposal::of_files(read_objects(&edited([&unknown]).unwrap(), "a.yaml").unwrap(), applier, None);
+        proposal.set_kubernetes_minor(minor);
+        assert_eq!(proposal.after(Vec::new()).findings[0].finding.stops(), expected, "{applier} {minor}");
+    }
+}
+
+/// F25, F27
+#[test]
+fn an_empty_password_and_broken_values_stop() {
+    stops(
+        Helm,
+        &[Set("ConfigMap settings", "//db", "//shop:word@db")],
+        &[Set("ConfigMap settings", ":word@", ":@")],
+        "empty-value",
+    );
+    let application = Add(
+        "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {name: wiki}\nspec: {source: {helm: {values: 'a: [1]'}}}",
+    );
+    stops(ArgoCd, &[application], &[Set("Application wiki", "[1]", "[1")], "embedded-text");
+}
+
+#[test]
+fn f29_the_summary_names_images_counts_and_keys() {
+    let edits =
+        [("1.4", "1.5"), ("replicas: 3", "replicas: 2"), ("env: [", "env: [{name: CACHE, value: a}, "), ("1Gi", "2Gi")]
+            .map(|(old, new)| Set("Deployment web", old, new));
+    let [before, after] = [&[], &edits[..]].map(|edits| read_objects(&edited(edits).unwrap(), "a.yaml").unwrap());
+    let forecast = Proposal::of_files(after, Helm, None).after(before);
+    assert_eq!(forecast.changed[0].changes, ["image web:1.4 → web:1.5", "replicas 3 → 2", "env +CACHE", "resources"]);
+}

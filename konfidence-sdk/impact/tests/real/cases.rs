@@ -87,14 +87,14 @@ spec: {template: {spec: {restartPolicy: Never, containers: [{name: seed, image: 
 
 #[test]
 fn f15_a_policy_that_denies_an_object_stops() {
-    let script = r#"kubectl apply -f - <<END
+    let script = r"kubectl apply -f - <<END
 ---
 {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: few}, spec: {validations: [{expression: object.spec.replicas != 77}],
   matchConstraints: {resourceRules: [{apiGroups: [apps], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [deployments]}]}}}
 ---
 {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: few}, spec: {policyName: few, validationActions: [Deny]}}
 END
-while kubectl create deployment a --image a --replicas 77 --dry-run=server; do sleep 0.2; done"#;
+while kubectl create deployment a --image a --replicas 77 --dry-run=server; do sleep 0.2; done";
     expect("kubectl apply", &[], script, &[Set("Deployment web", "replicas: 3", "replicas: 77")], "refused dry-run");
     expect(
         "kubectl apply",
@@ -107,9 +107,15 @@ while kubectl create deployment a --image a --replicas 77 --dry-run=server; do s
 
 #[test]
 fn f3_the_tail_of_a_secret_is_not_shown_as_a_key() {
-    expect("kubectl apply", &[], "", &[Set("Deployment web", "env: [", "env: [{name: A, value: a,PLANTED}, ")], "refused dry-run");
+    expect(
+        "kubectl apply",
+        &[],
+        "",
+        &[Set("Deployment web", "env: [", "env: [{name: A, value: a,PLANTED}, ")],
+        "refused dry-run",
+    );
     let secret = Add("apiVersion: v1\nkind: Secret\nmetadata: {name: more}\nstringData: {word: a,PLANTED!c}");
-    expect("3/helm upgrade -i", &[], "", &[secret], "refused dry-run");
+    expect("3/helm upgrade -i", &[], "", &[secret], "refused invalid");
 }
 
 #[test]
@@ -124,4 +130,11 @@ fn f4_a_busy_server_is_asked_again_and_then_not_seen() {
             (findings, is_unseen)
         );
     }
+}
+
+#[test]
+fn f26_a_new_reference_is_looked_up() {
+    let edit = [Set("Deployment web", "name: login", "name: outside")];
+    expect("kubectl apply", &[], "kubectl create secret generic outside --from-literal password=a", &edit, "");
+    expect("kubectl apply", &[], "", &edit, "may fail missing-config");
 }

@@ -40,7 +40,7 @@ fn findings(rule: &Declaration, edits: &[Edit]) -> Option<Vec<Finding>> {
                 edits
                     .iter()
                     .filter_map(|edit| if let Edit::Run(script) = edit { Some(script) } else { None })
-                    .for_each(|script| team.ok(script))
+                    .for_each(|script| team.ok(script));
             };
             run(rule.given);
             team.write(&texts[0]);

@@ -116,11 +116,11 @@ fn compare(change: Option<&Change>, before: Option<Value>, after: Option<Value>)
     let uids = [&before, &after].map(|side| side.as_ref().map(|object| &object["metadata"]["uid"]));
     let is_recreated = matches!(uids, [Some(old), Some(new)] if old != new);
     let expected = match change.map(|change| (change.fate, change.refusal.is_some(), &change.result)) {
-        Some((Fate::Forced(_) | Fate::Renewed { stays: true }, false, _)) => {
+        Some((Fate::Forced(_), ..) | (Fate::Renewed { stays: true }, false, _)) => {
             return is_recreated.then_some(()).ok_or("it is not recreated".into());
         }
         _ if is_recreated => return Err("it is recreated".into()),
-        Some((Fate::Forced(_) | Fate::Renewed { .. } | Fate::Pruned | Fate::Passing, ..)) => None,
+        Some((Fate::Renewed { .. } | Fate::Pruned | Fate::Passing, ..)) => None,
         Some((.., Some(result))) => Some(result.json().clone()),
         _ => before,
     };

@@ -6,3 +6,4 @@ mod examples;
 mod generated;
 mod objects;
 mod team;
+mod validation;

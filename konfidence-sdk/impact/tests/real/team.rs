@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
-const CRD: &str = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ovens.test.example},
+pub(crate) const CRD: &str = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ovens.test.example},
   spec: {group: test.example, scope: Namespaced, names: {kind: Oven, plural: ovens}, versions: [{name: v1, served: true, storage: true,
   schema: {openAPIV3Schema: {type: object, properties: {spec: {type: object, properties: {heat: {type: integer, default: 180, maximum: 300},
     racks: {type: array, items: {type: string}}, notes: {type: object, additionalProperties: {type: string}},
@@ -71,7 +71,9 @@ impl Team {
         fs::write(home.join("config"), config.to_string()).unwrap();
         team.request("POST", "/api/v1/namespaces", &json!({"metadata": {"name": team.namespace}})).unwrap();
         HAS_CRD.get_or_init(|| {
-            team.ok(&format!("echo '---\n{CRD}' | kubectl apply -f -; until kubectl explain ovens; do sleep 0.2; done"))
+            team.ok(&format!(
+                "echo '---\n{CRD}' | kubectl apply -f -; until kubectl explain ovens; do sleep 0.2; done"
+            ));
         });
         Some(team)
     }
@@ -120,7 +122,13 @@ impl Team {
 
     pub(crate) fn forecast(&self, command: &str) -> Forecast {
         let server = As(self, line_of(command).connection(|_| None).as_user);
-        self.runtime.block_on(self.proposal(command, true).unwrap().on_cluster(&server)).unwrap()
+        let mut proposal = self.proposal(command, true).unwrap();
+        let render = |values: String| -> BoxFuture<'_, _> {
+            let output = self.run(&format!("echo '{values}' | {}", line_of(command).dry_run_with_values().join(" ")));
+            Box::pin(async { String::from_utf8(output.stdout).ok() })
+        };
+        self.runtime.block_on(proposal.try_values(&server, &render)).unwrap();
+        self.runtime.block_on(proposal.on_cluster(&server)).unwrap()
     }
 
     /// Sends a request as the admin, and returns the object unless that fails.

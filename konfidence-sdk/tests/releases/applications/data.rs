@@ -88,7 +88,7 @@ fn d73_an_acceptance_counts_for_its_findings_and_a_rollback_needs_none() {
     let mut landscape = shop("");
     edit(&mut landscape, &[("name: db}", "name: pg}")]);
     landscape.push(2, MIGRATING);
-    assert_has(&landscape.ready(), "StatefulSet pg replaces StatefulSet db, and shares its claim data");
+    assert_has(&landscape.ready(), "StatefulSet pg replaces StatefulSet db, and shares its PVC data");
     assert!(block_on(landscape.world.policies.retry_accepting(&prod(), None, "bbbbbbbb", "anna")).is_err());
     landscape.cluster.state().objects.get_mut("StatefulSet db").unwrap()["spec"]["template"]["spec"]["containers"][0]
         ["image"] = "postgres:17".into();

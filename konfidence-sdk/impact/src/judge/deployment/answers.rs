@@ -12,12 +12,22 @@ use crate::rules::Effect::{EndangersData, MayFail, NoEffectYet, Refused};
 use crate::rules::{self, Effect, Fact, Names, Rule};
 
 pub(super) fn find(scope: &Scope<'_>, report: &mut Report) {
-    // The server decides what is immutable. Where the rules agree with it, they have the better remedy.
+    // The server decides what is invalid or immutable. Where the rules agree with it, they have the better remedy.
     let mut confirmed = BTreeSet::new();
-    report.findings.retain(|finding| {
-        let is_guess = finding.rule == Rule::ForceRecreates || finding.effect == Refused;
+    report.findings.retain_mut(|finding| {
+        let is_validation = matches!(finding.rule, Rule::Invalid | Rule::UnknownField);
+        let is_guess = is_validation || finding.rule == Rule::ForceRecreates || finding.effect == Refused;
         let Some(change) = is_guess.then(|| scope.change_of(finding)).flatten() else { return true };
         let agrees = match change.fate {
+            _ if is_validation && change.is_tried => {
+                !matches!(change.fate, Fate::Forced(_))
+                    && change.refusal.as_ref().is_some_and(|said| match said.cause {
+                        Cause::Invalid => finding.rule == Rule::Invalid,
+                        Cause::UnknownField => finding.rule == Rule::UnknownField,
+                        _ => false,
+                    })
+            }
+            _ if is_validation => return change.written().is_some(),
             Fate::Forced(_) => finding.rule == Rule::ForceRecreates && change.refusal.is_none(),
             Fate::Renewed { .. } | Fate::Pruned => false,
             _ => {
@@ -26,6 +36,9 @@ pub(super) fn find(scope: &Scope<'_>, report: &mut Report) {
                         && change.refusal.as_ref().is_some_and(|said| said.cause == Cause::Immutable))
             }
         };
+        if is_validation {
+            finding.effect = Refused;
+        }
         confirmed.extend(agrees.then(|| finding.id.key().within(scope.comparison.release.namespace)));
         agrees
     });
@@ -33,7 +46,7 @@ pub(super) fn find(scope: &Scope<'_>, report: &mut Report) {
         let Some(object) = change.written().or(change.entry.live.as_deref()) else { continue };
         match (change.fate, change.refusal.as_deref()) {
             (Fate::Forced(switch), Some(refusal)) => {
-                report.add(Refused, object, &refusal.field, rules::deleted_for_good(switch));
+                report.add(Refused, object, &refusal.field, rules::deleted_in_vain(switch));
             }
             (Fate::Forced(switch), None) => match fixed::describe_recreation(object, switch) {
                 (effect, fact) if change.before().is_none_or(|before| before.is_changed_by(object)) => {

@@ -12,6 +12,8 @@ mod merges;
 mod options;
 mod removals;
 
+use std::collections::BTreeSet;
+
 use konfidence_sdk_base::fnv;
 
 use super::graph::Surroundings;
@@ -30,10 +32,18 @@ struct Scope<'a> {
     is_between_files: bool,
 }
 
-/// Returns the findings by namespace, and in each the most serious first.
-pub(crate) fn find(proposal: &Proposal, prediction: &Prediction, is_between_files: bool) -> Vec<Finding> {
+/// Returns the findings by namespace, and in each the most serious first. Adds the kinds that could not be validated.
+pub(crate) fn find(
+    proposal: &Proposal,
+    prediction: &Prediction,
+    is_between_files: bool,
+    without_schema: &mut BTreeSet<String>,
+) -> Vec<Finding> {
     let changes: Vec<_> = prediction.changes.iter().collect();
     let mut surroundings = Surroundings::default();
+    surroundings.checks_images = proposal.checks_images;
+    surroundings.schemas.minor = proposal.minor;
+    proposal.definitions.iter().for_each(|crd| surroundings.schemas.add(crd));
     for (id, change) in &changes {
         if let Some(object) = change.after() {
             surroundings.add(object, &id.namespace, matches!(change.fate, Fate::Created | Fate::Changed));
@@ -63,7 +73,9 @@ pub(crate) fn find(proposal: &Proposal, prediction: &Prediction, is_between_file
         let after: Vec<_> = staying.filter_map(|(_, change)| change.after()).collect();
         let comparison = Comparison::new(&before, &after, release, &surroundings);
         let scope = Scope { proposal, prediction, changes, comparison, is_between_files };
-        let mut found = scope.findings();
+        let report = scope.report();
+        without_schema.extend(report.without_schema);
+        let mut found = report.findings;
         // An object without a namespace, or one of a namespace that is dropped as a whole, is waived from another.
         if namespace.is_empty() || scope.written().next().is_none() {
             waive(&mut found, waiving.iter().copied());
@@ -85,10 +97,16 @@ impl<'a> Scope<'a> {
         Some(self.changes[place].1)
     }
 
-    fn findings(&self) -> Vec<Finding> {
+    fn report(&self) -> Report {
         let release = self.comparison.release;
         let mut report = Report { is_between_files: self.is_between_files, ..Report::new(release) };
         self.comparison.judge(&mut report);
+        // A patch deletes a key whose value is `null`, so the result does not show that it was meant to have one.
+        for wanted in
+            self.changes.iter().filter(|(_, change)| change.result.is_some()).filter_map(|(_, change)| change.written())
+        {
+            super::blanks::compare_config(&self.comparison, wanted, &mut report);
+        }
         answers::find(self, &mut report);
         if !release.applier.protects() {
             removals::find(self, &mut report);
@@ -102,11 +120,11 @@ impl<'a> Scope<'a> {
             finding.id.namespace = release.namespace.into();
             if let Some(change) = self.change_of(finding) {
                 finding.evidence.push_str(&self.hash_of_content(change));
-                let source = change.entry.wanted.as_ref().or(change.entry.live.as_ref());
-                finding.file = source.map(|object| object.origin.clone()).filter(|origin| !origin.is_empty());
+                let sides = [&change.entry.wanted, &change.entry.applied, &change.entry.live];
+                sides.into_iter().flatten().take(1).for_each(|object| finding.locate(object));
             }
         }
-        report.findings
+        report
     }
 
     /// Returns a hash of both sides of an object. What a chart generates is left out (F6).

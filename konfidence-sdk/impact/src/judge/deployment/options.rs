@@ -6,7 +6,7 @@ use crate::judge::Report;
 use crate::object::{Kind, Object, Owner, Type};
 use crate::predict::{Cause, Change, Fate, Prediction};
 use crate::read::Proposal;
-use crate::rules::Effect::{EndangersData, MayFail, Refused};
+use crate::rules::Effect::{EndangersData, MayFail, NoEffectYet, Refused};
 use crate::rules::{self, Finding, Prose};
 
 /// Maximum size of a Secret or a ConfigMap, in bytes.
@@ -32,6 +32,13 @@ pub(super) fn of_release(proposal: &Proposal, prediction: &Prediction) -> Vec<Fi
     }
     if let Some(Cause::Forbidden { verb, resource }) = prediction.of_record.as_ref().map(|refusal| &refusal.cause) {
         found.push((Refused, rules::forbidden(verb, resource)));
+    }
+    for (key, meant) in &proposal.unused_values {
+        let shown = if proposal.doubtful_keys.contains(key) { "--set …,KEY=" } else { key };
+        found.push((
+            NoEffectYet,
+            meant.as_ref().map_or_else(|| rules::unused(shown), |meant| rules::unused_near(key, meant)),
+        ));
     }
     let release = Type::RELEASE.named(&helm.release);
     found

@@ -29,6 +29,9 @@ pub(super) fn find<'a>(runners: &mut [Runner<'a>], entries: &Entries<'a>, namesp
         let mut found: Vec<(Place, Hosts)> = Vec::new();
         for container in &runner.containers {
             for (name, value) in container.variables.iter().filter_map(|(name, it)| Some((name, it.value.as_ref()?))) {
+                runner.urls.extend(
+                    services_in(value, namespace).map(|(home, service)| (Place::Variable(name.clone()), home, service)),
+                );
                 let mut hosts = hosts(value, &|| guess::is_key_of_address(name), namespace);
                 let port = name.strip_suffix("HOST").and_then(|start| container.value(&format!("{start}PORT")));
                 for (_, own) in &mut hosts {
@@ -36,14 +39,24 @@ pub(super) fn find<'a>(runners: &mut [Runner<'a>], entries: &Entries<'a>, namesp
                 }
                 found.extend((!hosts.is_empty()).then(|| (Place::Variable(name.clone()), hosts)));
             }
-            found.push((Place::Arguments, hosts(&container.command_line(), &|| false, namespace)));
+            let line = container.command_line();
+            runner.urls.extend(services_in(&line, namespace).map(|(home, service)| (Place::Arguments, home, service)));
+            found.push((Place::Arguments, hosts(&line, &|| false, namespace)));
         }
         for need in runner.needs.iter().filter(|need| need.field == "volumes") {
-            let hosts = of_files.entry((need.object, need.key)).or_insert_with(|| {
+            let (hosts, urls) = of_files.entry((need.object, need.key)).or_insert_with(|| {
                 let files = entries.get(&need.object).into_iter().flatten();
                 let read = files.filter(|(key, _)| need.key.is_none_or(|own| own == **key));
-                read.flat_map(|(_, text)| hosts_in_file(text, namespace)).collect::<Hosts>()
+                let lines = read
+                    .clone()
+                    .flat_map(|(_, text)| text.lines())
+                    .filter(|line| line.contains(".svc") && !line.trim_start().starts_with('#'));
+                let urls: Vec<_> = lines.flat_map(|line| services_in(line, namespace)).collect();
+                (read.flat_map(|(_, text)| hosts_in_file(text, namespace)).collect::<Hosts>(), urls)
             });
+            runner.urls.extend(
+                urls.iter().cloned().map(|(home, service)| (Place::File(need.object.to_string()), home, service)),
+            );
             found.push((Place::File(need.object.to_string()), hosts.clone()));
         }
         for (place, hosts) in found {
@@ -53,6 +66,26 @@ pub(super) fn find<'a>(runners: &mut [Runner<'a>], entries: &Entries<'a>, namesp
             }
         }
     }
+}
+
+/// Returns the namespace and the name of each host in `text` that can only be a Service.
+fn services_in<'t>(text: &'t str, namespace: &'t str) -> impl Iterator<Item = (String, String)> + 't {
+    const SCHEMES: [&str; 10] =
+        ["http", "https", "grpc", "postgres", "postgresql", "mysql", "redis", "mongodb", "amqp", "nats"];
+    let text = if text.contains("://") || text.contains(".svc") { text } else { "" };
+    text.split(|letter: char| letter.is_whitespace() || ",;\"'=[]<>|".contains(letter)).filter_map(move |word| {
+        let (scheme, rest) = word.rsplit_once("://").unwrap_or(("", word));
+        let host = rest.rsplit('@').next()?.split(['/', '?', ':']).next()?;
+        let (service, home) = match host.strip_suffix(".svc.cluster.local").or(host.strip_suffix(".svc")) {
+            Some(name) => name.rsplit_once('.').and_then(|(name, home)| Some((name.rsplit('.').next()?, home)))?,
+            None => SCHEMES.contains(&scheme.rsplit(':').next()?).then_some((host, namespace))?,
+        };
+        let is_name = |name: &str| {
+            name.chars().all(|letter| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '-')
+        };
+        (!["", "localhost"].contains(&service) && is_name(service) && is_name(home))
+            .then(|| (home.to_owned(), service.to_owned()))
+    })
 }
 
 fn hosts_in_file(text: &str, namespace: &str) -> Hosts {

@@ -10,6 +10,7 @@
 //! answered from an index, so that the time grows with the number of objects, and not with its square.
 
 mod addresses;
+pub(super) mod references;
 mod routes;
 mod runner;
 mod surroundings;

@@ -7,6 +7,7 @@ use crate::object::view::{
     ConfigRef, ContainerPort, ContainerSpec, Pod, Port, Security, Template, VolumeMount, Workload,
 };
 use crate::object::{ImageRef, Key, Kind, Labels, Object, Type, is_unknown};
+use crate::rules::Place;
 
 /// A workload, a Job, a CronJob, a Pod, or another object with a pod template.
 pub(in crate::judge) struct Runner<'a> {
@@ -21,6 +22,8 @@ pub(in crate::judge) struct Runner<'a> {
     pub(in crate::judge) needs: BTreeSet<Need<'a>>,
     /// The names of the namespace that its variables, arguments and config files have as hosts.
     pub(in crate::judge) addresses: BTreeSet<Address>,
+    /// The namespace and the name of each Service that a URL or a name with `.svc` stands for.
+    pub(in crate::judge) urls: Vec<(Place, String, String)>,
     /// Whether they also have a host elsewhere.
     pub(in crate::judge) calls_outside: bool,
 }
@@ -88,6 +91,7 @@ impl<'a> Runner<'a> {
             containers,
             addresses: BTreeSet::new(),
             calls_outside: false,
+            urls: Vec::new(),
         })
     }
 

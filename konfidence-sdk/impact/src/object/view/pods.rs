@@ -54,6 +54,8 @@ views! {
     ContainerSpec {
         name: &'a str = "name",
         image: ImageRef<'a> = "image",
+        image_reference: &'a str = "image",
+        pull_policy: &'a str = "imagePullPolicy",
         command: List<'a, String> = "command",
         args: List<'a, String> = "args",
         restart_policy: &'a str = "restartPolicy",

@@ -49,6 +49,14 @@ impl CommandLine {
         Ok(proposal)
     }
 
+    /// Returns the words of a dry run of Helm that takes all values from its standard input.
+    pub fn dry_run_with_values(&self) -> Vec<String> {
+        let mut line = self.clone();
+        line.flags
+            .retain(|flag| !flag.name.starts_with("set") && !["values", "dependency-update"].contains(&&*flag.name));
+        [line.dry_run(), vec!["--values=-".into()]].concat()
+    }
+
     /// Returns whether two of its dry runs must not overlap, because each writes the dependencies into the chart.
     pub fn updates_dependencies(&self) -> bool {
         self.is_on("dependency-update")
@@ -95,6 +103,9 @@ impl CommandLine {
             let fate = if is_first { "were not tried" } else { "are not compared, and Helm does not upgrade them" };
             proposal.unseen.push(format!("the definitions in the chart's folder crds {fate}"));
         }
+        let later = self.values("set").chain(self.values("set-string")).flat_map(|entries| entries.split(',').skip(1));
+        proposal.doubtful_keys = later.filter_map(|entry| Some(entry.split_once('=')?.0.to_owned())).collect();
+        proposal.release = release;
         Ok(proposal)
     }
 }
@@ -111,12 +122,23 @@ fn release_in(output: &str) -> Result<Value, ForecastError> {
 }
 
 /// Returns the manifest of a release, and those of its hooks.
-fn texts_of(release: &Value) -> Vec<&str> {
-    [release].into_iter().chain(items(&release["hooks"])).map(|part| text(&part["manifest"])).collect()
+fn texts_of(release: &Value) -> Vec<String> {
+    let hooks = items(&release["hooks"])
+        .iter()
+        .map(|hook| format!("# Source: {}\n{}", text(&hook["path"]), text(&hook["manifest"])));
+    [text(&release["manifest"]).to_owned()].into_iter().chain(hooks).collect()
+}
+
+/// Returns the objects in the output of a dry run.
+pub(in crate::read) fn objects_in(output: &str) -> Option<Vec<Object>> {
+    objects_of(&release_in(output).ok()?).ok()
 }
 
 fn objects_of(release: &Value) -> Result<Vec<Object>, ForecastError> {
-    let objects = input::parse(&texts_of(release).join("\n---\n"), "the rendered chart")?;
+    let mut objects = input::parse(&texts_of(release).join("\n---\n"), "the rendered chart")?;
+    for object in &mut objects {
+        object.origin.clear();
+    }
     if objects.iter().any(|object| !object.json()["metadata"].is_object()) {
         return Err(ForecastError::new(
             RefusalClass::Unreadable,

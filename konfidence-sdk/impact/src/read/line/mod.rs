@@ -12,6 +12,7 @@ use std::fmt;
 
 pub use self::connection::Connection;
 use self::flags::{Flag, Grammar, is_plain, long_name};
+pub(super) use self::helm::objects_in;
 use super::ForecastError;
 
 const ACCEPTED: &str = "`helm upgrade`, `helm install` and `kubectl apply`";

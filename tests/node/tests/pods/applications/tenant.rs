@@ -86,7 +86,7 @@ fn a_folder_gains_nothing_by_an_object_of_flux() {
     ));
     until(
         "konfidence explain stage/dev -n visitor-dev",
-        "gained needs a right that the account konfidence-deployer lacks",
+        "gained needs an RBAC permission that the ServiceAccount konfidence-deployer lacks",
     );
     finish("visitor");
 }
