@@ -163,7 +163,7 @@ fn lint_features(root: &Path) -> TaskResult {
     let installed = ["--package=embedded-tool", "--features=konfidence-sdk/stand-ins"].as_slice();
     let bare = ["--package=konfidence-sdk", "--no-default-features", "--features=k8s-openapi/v1_36"].as_slice();
     let impact_alone = ["--package=konfidence-cli", "--no-default-features"].as_slice();
-for selection in [installed, bare, impact_alone] {
+    for selection in [installed, bare, impact_alone] {
         succeed(program::cargo(root, &["clippy"]).args(selection).args(["--", "--deny", "warnings"]))?;
     }
     Ok(())

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use super::ownership::LAST_APPLIED;
 use super::{Installation, Verb, Write, release};
 use crate::format::StagePlan;
-use crate::object::Object;
 use crate::object::json::{fields, items, remove, text};
+use crate::object::{Object, Patching};
 
 const VECTOR: &str = "registry.test/shop/vector:2";
 const PINNED: &str = "postgres:18@sha256:abc";

@@ -100,7 +100,7 @@ pub(super) fn findings(pass: &Pass<'_>, release: &Release, contents: &Contents) 
             _ if release.plan.is_shared()
                 && (object.is_applied_for(pass.landscape()) || was_taken_over(pass, object)) => {}
             _ if release.plan.is_shared() => {
-                adopted.entry((describe_owner(object), object.helm_release())).or_default().push(title)
+                adopted.entry((describe_owner(object), object.helm_release())).or_default().push(title);
             }
             Owner::Nobody if !is_expected && pass.next.active.is_some() => {
                 findings.push(rules::unowned().about(Effect::EndangersData, object.key(), ""));

@@ -66,7 +66,7 @@ pub(super) async fn run(
     for (object, answer) in triable.into_iter().zip(answers) {
         match answer.map_err(|error| LiveError::new(0, error.to_string(), Vec::new()))? {
             Outcome::Stored(result, _) => {
-                of_helm.extend(Object::new(result, "").has_fields_of_helm().then_some(object))
+                of_helm.extend(Object::new(result, "").has_fields_of_helm().then_some(object));
             }
             Outcome::Refused(refusal) => {
                 tried.findings.push(judge(object, refusal)?);
