@@ -18,6 +18,12 @@ domains:
     registry: []
     # The shared namespaces in which applications run, such as default. The NetworkPolicy lets checks call their Services.
     sharedNamespaces: []
+  git:
+    # Releases by commits that Argo CD or Flux applies: see docs/git/guide.md. It needs an image with git, and also turns on
+    # assembly, delivery, history, landscape, policy and promotion. Its Secrets are in the release's namespace.
+    enabled: false
+    # Where vectors are stored, such as "registry.example/{project}": one prefix, or a list.
+    registry: []
   promotion:
     enabled: true
   landscape:

@@ -82,6 +82,98 @@ spec:
                 required:
                 - type
                 type: object
+              git:
+                description: |-
+                  The repository and the fields through which the Stage is released. It is read only from a target of the type
+                  `konfidence.cloud/git`.
+                properties:
+                  author:
+                    description: The author of the commits, as `Name <address>`.
+                    maxLength: 200
+                    type: string
+                  autoMerge:
+                    description: >-
+                      Whether the host is asked to merge each pull request once its own checks and
+                      reviews allow that.
+                    type: boolean
+                  branch:
+                    description: The branch that Argo CD or Flux follows.
+                    maxLength: 200
+                    minLength: 1
+                    type: string
+                  fields:
+                    description: The values that a promotion changes.
+                    items:
+                      description: One value in a file that holds a component's version.
+                      properties:
+                        component:
+                          description: The component's name in the vector.
+                          type: string
+                        document:
+                          description: "The document in that file, as `KIND/NAME`. Absent: the only one that has the path."
+                          type: string
+                        file:
+                          description: The file, from the root of the repository.
+                          type: string
+                        image:
+                          description: "The image without its tag, by which its pods are recognized. Absent: an image with the component's name."
+                          type: string
+                        path:
+                          description: "The path in the document, such as `images[name=web].newTag`. Absent: the line that ends with `# konfidence: COMPONENT`."
+                          type: string
+                        revert:
+                          description: "Whether a failed release that changed this field is reverted automatically. Absent: yes, except for a chart or a database."
+                          type: boolean
+                        value:
+                          description: "The form of the value, with `{tag}` and `{digest}` for an image, or `{version}` for a chart. Absent: `{tag}`."
+                          type: string
+                      required:
+                      - component
+                      - file
+                      type: object
+                    maxItems: 128
+                    minItems: 1
+                    type: array
+                  message:
+                    description: >-
+                      The first line of a commit's message, in which `{action}`, `{stage}` and
+                      `{versions}` are replaced.
+                    maxLength: 500
+                    type: string
+                  observe:
+                    description: |-
+                      The objects that show what runs, as `KIND/NAMESPACE/NAME`. The kinds are `Application`, `HelmRelease`,
+                      `Kustomization`, `Deployment` and `StatefulSet`.
+                    items:
+                      maxLength: 340
+                      type: string
+                    maxItems: 32
+                    minItems: 1
+                    type: array
+                  pullRequest:
+                    description: Whether each change is a pull request.
+                    type: boolean
+                  timeout:
+                    description: "How long a sync and its rollout may take. Waits for a person do not count. Absent: `10m`."
+                    maxLength: 64
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration such as 90s or 1h30m; the largest unit is h
+                      messageExpression: "self.matches('^[0-9]{1,5}d$') ? 'there is no unit for days; write %dh'.format([int(self.replace('d', '')) * 24]) : 'must be a duration such as 90s or 1h30m; the largest unit is h'"
+                      rule: self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$')
+                    - message: duration must be at most 876000h
+                      rule: "!self.matches('^(0|(([0-9]+([.][0-9]*)?|[.][0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$') || duration(self.replace('µ', 'u').replace('μ', 'u')) <= duration('876000h')"
+                  url:
+                    description: The repository's HTTPS URL, without credentials.
+                    maxLength: 1024
+                    minLength: 1
+                    type: string
+                required:
+                - branch
+                - fields
+                - observe
+                - url
+                type: object
               ingress:
                 description: Where the routes of the landscape's stages attach.
                 properties:
@@ -235,6 +327,9 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              git:
+                description: "The record of the domain `git`, as JSON: the values that git has, and the commit that is under way."
+                type: string
               observedGeneration:
                 description: "`metadata.generation` that the status was computed for."
                 format: int64

@@ -1,10 +1,8 @@
 //! Connection of a command to a cluster, and the identity of its caller.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use clap::{Args, ValueHint};
 use http::{HeaderValue, Uri};
 use k8s_openapi::api::authentication::v1::SelfSubjectReview;
 use konfidence_kube::access::{Access, AccessError, Choice};

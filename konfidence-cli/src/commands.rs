@@ -1,14 +1,11 @@
 //! All commands, and the log of those that run controllers.
 
-use std::ffi::OsString;
 use std::io::IsTerminal;
-use std::process::ExitCode;
-use std::time::Duration;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use konfidence_controllers::text::OneLineFields;
 use konfidence_controllers::usage;
-use tokio::runtime::Runtime;
+
 use tracing::Subscriber;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::{FilterExt, dynamic_filter_fn};
@@ -192,6 +189,7 @@ pub(crate) fn read() -> impl Future<Output = Result<(), Failure>> {
 
 #[cfg(test)]
 mod tests {
+    use std::ffi::OsString;
     use std::io::Write;
     use std::sync::{Arc, Mutex};
 

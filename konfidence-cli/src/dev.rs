@@ -94,11 +94,21 @@ impl Dev {
     pub(crate) fn for_demo(console: ConsoleArgs, prometheus: &str) -> Result<Self, Failure> {
         let line = "dev --listen 127.0.0.1:0 --with-registry 127.0.0.1:0 --warm-up 0 --simulate-deployer --simulate-gateway \
                     --simulate-kratix --simulate-argocd";
+        let dev = Self::of_line(&format!("{line} --check-servers main={prometheus}"))?;
+        Ok(Self { console: console.or_user(bakery::USER, bakery::GROUP), is_demo: true, ..dev })
+    }
+
+    pub(crate) fn for_demo_of_git() -> Result<Self, Failure> {
+        Self::of_line("dev --listen 127.0.0.1:0 --with-registry 127.0.0.1:0 --simulate-git")
+    }
+
+    fn of_line(line: &str) -> Result<Self, Failure> {
         // Variables such as KONFIDENCE_REGISTRIES are meant for the user's own controllers.
         let command = Self::augment_args(Command::new("dev")).mut_args(|argument| argument.env(None::<&'static str>));
-        let matches = command.try_get_matches_from(format!("{line} --check-servers main={prometheus}").split(' '));
-        let dev = matches.and_then(|matches| Self::from_arg_matches(&matches)).map_err(Failure::other)?;
-        Ok(Self { console: console.or_user(bakery::USER, bakery::GROUP), is_demo: true, ..dev })
+        command
+            .try_get_matches_from(line.split(' '))
+            .and_then(|matches| Self::from_arg_matches(&matches))
+            .map_err(Failure::other)
     }
 
     /// Runs the command.

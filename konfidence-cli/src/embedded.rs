@@ -81,7 +81,8 @@ impl Setup<'_> {
     pub(crate) fn server(&self) -> Builder {
         let server = ApiServer::builder().our_kinds();
         let server = if self.runs_pipeline() { server.crds(konfidence_types::pipeline::definitions()) } else { server };
-        let server = if self.simulate_argocd { server.crds(argocd::definitions()) } else { server };
+        let runs_git = self.domains.unwrap_or_default().iter().any(|domain| domain.name == "git");
+        let server = if self.simulate_argocd || runs_git { server.crds(argocd::definitions()) } else { server };
         let server = if self.simulate_gateway { server.crds(gateway::definitions()) } else { server };
         if self.simulate_kratix { server.crds(kratix::definitions()) } else { server }
     }

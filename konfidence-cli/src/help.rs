@@ -21,7 +21,11 @@ What your present deployment would do, with nothing installed:
     konfidence impact -- helm upgrade --install shop ./chart
 
 From nothing to a first release:
-    konfidence install --registry HOST, init PATH --registry HOST/NAME, setup, push --wait, approve NAME";
+    konfidence install --registry registry.example.com
+    konfidence init ./deploy --registry registry.example.com/shop
+    konfidence setup
+    konfidence push --wait
+    konfidence approve to-prod-1 --wait";
 
 /// Returns `root` with a help that lists its commands in those groups.
 pub(crate) fn grouped(root: Command) -> Command {

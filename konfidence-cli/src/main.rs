@@ -46,6 +46,8 @@ mod format;
 #[cfg(feature = "full")]
 mod get;
 #[cfg(feature = "full")]
+mod git;
+#[cfg(feature = "full")]
 mod help;
 #[cfg(feature = "full")]
 mod hints;

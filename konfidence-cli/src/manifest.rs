@@ -33,7 +33,7 @@ use crate::format::complain;
 use crate::name;
 use crate::simulate::gateway;
 pub(crate) use object::Manifest;
-pub(crate) use source::{decode, read as read_text};
+pub(crate) use source::read as read_text;
 
 /// Time of waiting for a namespace before that is reported: a controller creates one in a fraction of it.
 const QUIET_WAIT: Duration = Duration::from_secs(2);

@@ -20,7 +20,7 @@ use crate::outcome::{OutcomeArgs, ResultArgs};
 use crate::policy::{self, Subject};
 use crate::{application, hints, name};
 
-/// Approve a promotion, as the user that the server takes you for
+/// Approve a promotion, as your Kubernetes user
 ///
 /// Where a policy counts votes, this casts yours and says how many are missing.
 ///
@@ -83,7 +83,7 @@ pub(crate) async fn approve(
     }
 }
 
-/// Reject a promotion that has not started, as the user that the server takes you for
+/// Reject a promotion that has not started, as your Kubernetes user
 ///
 /// With preparation/NAME this is `konfidence pipeline reject`.
 #[derive(Args)]

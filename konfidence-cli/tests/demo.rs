@@ -5,7 +5,7 @@ use std::process::Command;
 use crate::support::{Dev, TIMEOUT, eventually, folder, konfidence, run, three_stages};
 
 /// Parts of the output, in their order.
-const STORY: [&str; 20] = [
+const STORY: [&str; 21] = [
     "Simulated: the deployer",
     "takes PostgreSQL from 16.4 to 17.2",
     "/bakery/recipes:2.0.5",
@@ -24,6 +24,7 @@ const STORY: [&str; 20] = [
     "waiting for approval",
     "anna",
     "Completed, 20/20 upgraded",
+    "dev: promote web 1.1.0 dev: promote web 1.2.0-broken dev: revert to web 1.1.0",
     "What to try next",
     " demo --serve",
 ];
@@ -31,7 +32,7 @@ const STORY: [&str; 20] = [
 #[test]
 fn the_demo_shows_every_domain_and_its_hints_work() {
     let work = folder();
-    // Without a PATH no other program is found. The proxy cannot be reached, and no request may go through it.
+    // Without a PATH, only the system's own git is found. The proxy cannot be reached, and no request may go through it.
     let mut demo = konfidence();
     demo.env_clear().env("KONFIDENCE_REGISTRIES", "registry.example");
     let ended = run(demo.env("HTTP_PROXY", "http://127.0.0.1:0").current_dir(&work).args(["demo", "--pace", "0"]));
@@ -41,7 +42,7 @@ fn the_demo_shows_every_domain_and_its_hints_work() {
     STORY.iter().fold(&*words, |rest, part| rest.split_once(part).unwrap_or_else(|| panic!("{part}: {output}")).1);
     let soak = words.split("prod was promoted ").nth(1).and_then(|rest| rest.split(' ').next()?.parse::<u32>().ok());
     assert!(soak >= Some(5), "{output}");
-    assert!(output.lines().count() <= 110, "it no longer fits two screens: {output}");
+    assert!(output.lines().count() <= 130, "it no longer fits two screens: {output}");
     assert_eq!(std::fs::read_dir(&work).expect("a folder").count(), 0);
 
     let hints = output.lines().map(str::trim).filter(|line| line.contains(env!("CARGO_BIN_EXE_konfidence")));

@@ -21,6 +21,8 @@
 
 mod client;
 mod crypto;
+#[cfg(feature = "git")]
+mod git;
 mod helm;
 #[cfg(feature = "docker-login")]
 mod login;
@@ -33,6 +35,8 @@ pub use client::CloudProvider;
 pub use client::tls_config;
 pub use client::{HttpOutgoing, HttpRegistry, NamedServer, Settings, is_link_local};
 pub use crypto::RustCrypto;
+#[cfg(feature = "git")]
+pub use git::GitProgram;
 pub use helm::{HelmError, HelmProgram};
 #[cfg(feature = "docker-login")]
 pub use login::DockerLogin;

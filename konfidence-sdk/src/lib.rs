@@ -46,6 +46,9 @@ pub use konfidence_sdk_core::{helm, yaml};
 #[cfg(feature = "delivery")]
 #[doc(inline)]
 pub use konfidence_sdk_delivery as delivery;
+#[cfg(feature = "git")]
+#[doc(inline)]
+pub use konfidence_sdk_git as git;
 #[cfg(feature = "history")]
 #[doc(inline)]
 pub use konfidence_sdk_history as history;

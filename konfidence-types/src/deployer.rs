@@ -90,6 +90,16 @@ vocabulary! {
         ReturnFailed,
         /// `False`: the migration of an earlier vector still runs.
         WaitingForMigration,
+        /// `False`: the git repository cannot be read or written, or a field is not usable.
+        GitFailed,
+        /// `False`: another writer has changed a version in git, and a person has to adopt or overwrite it.
+        ChangedInGit,
+        /// `False`: the vector's pull request is open.
+        WaitingForMerge,
+        /// `False`: git has the vector, and Argo CD or Flux has not begun to apply it, or is paused.
+        WaitingForSync,
+        /// `False`: git has the vector and all is healthy, but nothing shows the new version.
+        Unconfirmed,
     }
 }
 

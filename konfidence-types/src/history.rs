@@ -139,6 +139,9 @@ pub struct Release {
     /// The last changes that people made to its workloads, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changed_by_hand: Vec<ChangeByHand>,
+    /// The page of its commit or pull request, if it was released through git.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub link: String,
 }
 
 /// How the workloads of a release differed from its vector.

@@ -61,6 +61,7 @@ pub mod deployer;
 pub mod extension;
 #[doc(hidden)]
 pub mod gateway;
+pub mod git;
 pub mod history;
 pub mod kratix;
 pub mod label;

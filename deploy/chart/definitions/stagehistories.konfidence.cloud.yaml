@@ -113,6 +113,9 @@ spec:
                       description: The generation of the Stage, or the sequence of the Preparation.
                       format: int64
                       type: integer
+                    link:
+                      description: The page of its commit or pull request, if it was released through git.
+                      type: string
                     overrides:
                       description: The overrides by which it passed closed gates.
                       items:

@@ -61,6 +61,7 @@ pub(super) fn show(call: &Call, history: &StageHistory, origins: &Origins, wordi
                         @if let Some(time) = &release.served_at { "Served from " (at(time.0)) "." }
                     }
                     @if let Some(push) = origins.provenance(&release.vector, &release.previous) { p { "It was " (super::origins::pushed(&push)) } }
+                    @if release.link.starts_with("https://") { p { a href=(release.link) rel="noreferrer" { "Its commit or pull request" } } }
                     @if !release.reason.is_empty() { p.comment { (quoted(&release.reason)) } }
                     @for it in &release.overrides { p { b { (it.by) " overrode " (it.gates.join(", ")) } ": " (quoted(&it.reason)) } }
                     @for change in &release.changed_by_hand { p { "It was " (change.to_string()) "." } }

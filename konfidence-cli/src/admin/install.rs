@@ -47,6 +47,10 @@ pub(crate) struct Install {
     #[arg(long, value_name = "HOST[/PATH]", value_parser = name::text)]
     registry: Option<String>,
 
+    /// Turn on promotion through git in place of pushed applications. It needs no Flux, and an image that has git
+    #[arg(long, requires_all = ["registry", "image"], conflicts_with = "agent")]
+    git: bool,
+
     /// Log in to that registry with the workload identity of a cloud, and not with a Secret
     #[arg(long, value_name = "CLOUD", value_parser = ["aws", "gcp", "azure"])]
     registry_provider: Option<String>,
@@ -116,7 +120,8 @@ impl Install {
         let helm = self.choose_release(&cluster).await?;
         let installed = helm.status().await?;
         let mut values = self.values(installed.as_ref())?;
-        let installs_flux = !self.without_flux && flux::must_be_installed(&cluster, self.yes).await?;
+        let needs_flux = !self.without_flux && !values.is_for_git();
+        let installs_flux = needs_flux && flux::must_be_installed(&cluster, self.yes).await?;
         let stored = Api::namespaced(cluster.client.clone(), &helm.namespace);
         let access =
             Access { stored, reader: self.access.reader()?, is_agreed: self.yes, replaces: self.replace_login };
@@ -147,7 +152,7 @@ impl Install {
                 return Err(failure);
             }
         }
-        Doctor::of_installation(&cluster, !self.without_flux, self.output).await
+        Doctor::of_installation(&cluster, needs_flux, self.output).await
     }
 
     fn default_release(&self) -> &str {
@@ -222,6 +227,9 @@ impl Install {
     fn values(&self, installed: Option<&Value>) -> Result<Values, Failure> {
         let mut values = Values(json!({}));
         values.merge(installed.map(|release| &release["config"]).filter(|it| it.is_object()).unwrap_or(&json!({})));
+        if self.git && installed.is_none() {
+            values.merge(&json!({"domains": {"upgrade": {"enabled": false}}}));
+        }
         let before = values.image();
         for file in self.agent.iter().chain(&self.values) {
             // The parser's message could quote a line with the agent's token.
@@ -248,7 +256,11 @@ impl Install {
                     "--registry is invalid: write a host without a login, such as registry.example.com".into(),
                 )
             };
-            values.add_registry(registry, &repository_below(registry).ok_or_else(wrong)?);
+            values.add_registry(
+                registry,
+                &repository_below(registry).ok_or_else(wrong)?,
+                if self.git { "git" } else { "application" },
+            );
         } else if installed.is_none() && self.agent.is_none() && values.registries().is_empty() {
             return Err(Failure::Usage(
                 "name the registry of your applications, as in --registry registry.example.com".into(),

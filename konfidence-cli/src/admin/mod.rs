@@ -26,7 +26,7 @@ use crate::cluster::Cluster;
 use crate::failure::Failure;
 
 /// Applies as `kubectl apply --server-side` does, so that an admin can change between that and these commands.
-fn applying() -> PatchParams {
+pub(crate) fn applying() -> PatchParams {
     PatchParams::apply("kubectl").force()
 }
 

@@ -9,6 +9,7 @@ use konfidence_sdk::application::config::{FILE, SETUP_FILE};
 use konfidence_sdk::application::setup::TEMPLATE;
 use konfidence_sdk::application::setup::{LOGIN, fit_pod_security, other_policies, require_own_namespace, summary};
 use konfidence_sdk::application::{Config, Object};
+use konfidence_sdk::git::project::Project;
 use konfidence_types::deployer::APPLICATION_ACCOUNT;
 use konfidence_types::policy::StagePolicy;
 use kube::Api;
@@ -24,12 +25,14 @@ use crate::cluster::{Cluster, ClusterArgs};
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
 use crate::vector::RegistryArgs;
-use crate::{manifest, name};
+use crate::{git, manifest, name};
 
 /// Set a project up, as an admin: show what its setup.yaml grants, apply that, and give Flux its login in each stage
 ///
 /// It asks before it changes anything. The login is yours, from Docker's config, and a stage keeps one that works. A namespace
 /// that exists keeps its level of Pod Security. Flux also gets the authority of --ca-file. Run it again after `konfidence init --setup-only`.
+///
+/// For a project in git it reads konfidence.yaml, and takes the token for the repository from `$KONFIDENCE_GIT_TOKEN`.
 #[derive(Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Setup {
@@ -53,6 +56,10 @@ pub(crate) struct Setup {
     #[arg(long)]
     replace_login: bool,
 
+    /// For a project in git: let the controllers refresh its Applications, and end a sync that blocks a revert
+    #[arg(long)]
+    allow_refresh: bool,
+
     /// Print the result as data
     #[arg(short, long, value_enum)]
     output: Option<ObjectFormat>,
@@ -67,6 +74,9 @@ pub(crate) struct Setup {
 impl Setup {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
+        if let Some(project) = git::project_in(&self.file.with_file_name(FILE))? {
+            return self.run_for_git(&project).await;
+        }
         let shown = self.file.display().to_string();
         if !self.file.exists() {
             return Err(Failure::NotFound(format!(
@@ -122,6 +132,19 @@ impl Setup {
             self.report(&format!("{changes}; next: {}", first_commands(&file.config, &objects)))?;
         }
         self.output.map_or(Ok(()), |format| format.print(&json!({"summary": lines, "applied": is_applied})))
+    }
+
+    async fn run_for_git(&self, project: &Project) -> Result<(), Failure> {
+        let cluster = ClusterArgs { namespace: Some(project.name.clone()), ..self.cluster.clone() }.connect().await?;
+        let plan = git::setup::Plan::new(&cluster, project, self.registry.ca_files(), self.allow_refresh).await?;
+        plan.summary.iter().try_for_each(|line| self.report(line))?;
+        if !self.dry_run {
+            if !ask("Apply it?", self.yes, "--yes")? {
+                return Err(Failure::Refused("nothing was changed".into()));
+            }
+            plan.apply().await?.iter().try_for_each(|line| self.report(line))?;
+        }
+        self.output.map_or(Ok(()), |format| format.print(&json!({"summary": plan.summary, "applied": !self.dry_run})))
     }
 
     fn report(&self, line: &str) -> Result<(), Failure> {

@@ -55,21 +55,36 @@ impl Values {
             let is_plain = self.list("/registries/plainHttp").contains(&repository.host().into());
             if is_plain { format!("http://{}", repository.repository()).parse().ok() } else { Some(repository) }
         };
-        self.list("/domains/application/registry").iter().filter_map(below).collect()
+        [self.list("/domains/application/registry"), self.list("/domains/git/registry")]
+            .iter()
+            .flatten()
+            .filter_map(below)
+            .collect()
+    }
+
+    /// Returns whether teams release through git alone, which needs no Flux.
+    pub(super) fn is_for_git(&self) -> bool {
+        self.0["domains"]["git"]["enabled"] == true && self.0["domains"]["application"]["enabled"] != true
     }
 
     pub(super) fn is_set(&self, pointer: &str) -> bool {
         self.0.pointer(pointer).and_then(Value::as_str).is_some_and(|text| !text.is_empty())
     }
 
-    /// Turns the domains for applications on, and lets each project read below its own name in `registry`.
-    pub(super) fn add_registry(&mut self, registry: &str, repository: &Reference) {
+    /// Turns `domain` on, and lets each project read below its own name in `registry`.
+    pub(super) fn add_registry(&mut self, registry: &str, repository: &Reference, domain: &str) {
         let path = registry.trim_start_matches("http://").trim_start_matches("https://").trim_end_matches('/');
         let prefix =
             if path.contains(PROJECT) || path.contains('=') { path.to_owned() } else { format!("{path}/{PROJECT}") };
-        self.merge(&json!({"domains": {"application": {"enabled": true}}}));
-        if let Some(prefixes) = self.with_entry("/domains/application/registry", &[], prefix.into()) {
-            self.merge(&json!({"domains": {"application": {"registry": prefixes}}}));
+        self.merge(&json!({"domains": {domain: {"enabled": true}}}));
+        // For git it is assembly that reads the images and pushes the vectors.
+        for verb in ["pull", "push"].into_iter().filter(|_| domain == "git") {
+            if let Some(prefixes) = self.with_entry(&format!("/registries/{verb}"), &[], prefix.clone().into()) {
+                self.merge(&json!({"registries": {verb: prefixes}}));
+            }
+        }
+        if let Some(prefixes) = self.with_entry(&format!("/domains/{domain}/registry"), &[], prefix.into()) {
+            self.merge(&json!({"domains": {domain: {"registry": prefixes}}}));
         }
         let host = repository.host();
         let port = host.rsplit_once(':').and_then(|(_, port)| port.parse().ok()).unwrap_or(if repository.is_http() {

@@ -58,6 +58,16 @@ impl Diff {
         let name = StageName::target_of(&promotion);
         let stage = cluster.policies().stage(&name).await?;
         let to = &promotion.spec.vector;
+        if let Some(target) =
+            crate::git::target_in(&cluster, stage.metadata.namespace.as_deref().unwrap_or_default()).await
+        {
+            let lines = crate::git::diff(&reader, &target, to).await?;
+            return match self.output {
+                Some(format) => format.print(&json!({"to": to, "lines": lines})),
+                None if lines.is_empty() => say("git has these versions already"),
+                None => lines.iter().try_for_each(say),
+            };
+        }
         let (running, wanted) =
             tokio::try_join!(Running::read(&reader, &stage), Content::read(&reader, to, &name.name))?;
         let change = Change::new(&name.to_string(), running, to, wanted);

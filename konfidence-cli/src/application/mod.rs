@@ -48,7 +48,7 @@ pub(crate) use self::preview::Preview;
 pub(crate) use self::push::Push;
 pub(crate) use self::render::Render;
 pub(crate) use self::secrets::Secrets;
-pub(crate) use self::source::{has_kustomization, render};
+pub(crate) use self::source::render;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 

@@ -4,6 +4,7 @@
 //! their commands. With `--serve` there is no story: the bakery is filled with more objects, for the console.
 
 pub(crate) mod bakery;
+mod git;
 mod narrator;
 mod prometheus;
 mod story;

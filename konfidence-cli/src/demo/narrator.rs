@@ -38,6 +38,20 @@ impl Narrator {
         self.show(arguments, 0, |command| _ = command.args(["--server", &self.server])).await
     }
 
+    /// Returns a narrator whose commands go to another server.
+    pub(super) fn at(&self, server: String) -> Self {
+        Self { server, ..*self }
+    }
+
+    /// Runs a command that may need git in `folder`, and expects the exit `code`.
+    pub(super) async fn run_in(&self, folder: &std::path::Path, arguments: &str, code: i32) -> Result<(), Failure> {
+        let path = std::env::var_os("PATH").map(|path| ("PATH", path));
+        self.show(arguments, code, |command| {
+            _ = command.current_dir(folder).envs(path).args(["--server", &self.server])
+        })
+        .await
+    }
+
     /// Does the same in a folder with these `files`, for a command that needs no server and is to exit with `code`.
     pub(super) async fn run_on(&self, files: &[(&str, &str)], arguments: &str, code: i32) -> Result<(), Failure> {
         let folder = tempfile::tempdir().map_err(Failure::other)?;
@@ -64,7 +78,7 @@ impl Narrator {
 
 /// Prints an empty line and a title, which is bold on a terminal.
 pub(super) fn heading(title: impl Display) -> Result<(), Failure> {
-    if crate::is_colored(std::io::stdout().is_terminal(), std::env::var_os("NO_COLOR")) {
+    if crate::format::is_colored(std::io::stdout().is_terminal(), std::env::var_os("NO_COLOR")) {
         return data(format!("\n\u{1b}[1m{title}\u{1b}[0m"));
     }
     say_lines(&format!("\n{title}"))

@@ -40,6 +40,7 @@ pub(super) async fn play(embedded: &Embedded, pace: Duration) -> Result<(), Fail
     story.catch(&second).await?;
     story.soak().await?;
     story.upgrade().await?;
+    Box::pin(super::git::play(&mut story.narrator)).await?;
     what_next()
 }
 

@@ -10,7 +10,7 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use konfidence_sdk_impact::forecast::{CommandLine, Connection, ForecastError, Program, Proposal, read_objects};
+use konfidence_sdk_impact::forecast::{CommandLine, ForecastError, Program, Proposal, read_objects};
 use konfidence_sdk_impact::object::Object;
 use rustix::io::{FdFlags, fcntl_setfd};
 

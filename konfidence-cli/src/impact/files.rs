@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use konfidence_sdk_impact::forecast::{has_objects, read_objects};
+use konfidence_sdk_impact::forecast::{Applier, has_objects, read_objects, read_objects_for};
 use konfidence_sdk_impact::object::Object;
 use tokio::process::Command;
 use walkdir::{DirEntry, WalkDir};
@@ -37,16 +37,16 @@ pub(super) struct Files {
 
 impl Files {
     /// Reads the paths that a user has given to `konfidence impact`.
-    pub(super) async fn read(paths: &[PathBuf]) -> Result<Self, Fault> {
+    pub(super) async fn read(paths: &[PathBuf], applier: Option<Applier>) -> Result<Self, Fault> {
         let mut files = Self::default();
         for path in paths.iter().filter(|path| *path != Path::new(NOTHING)) {
             let count = files.objects.len();
             if has_kustomization(path) {
-                files.objects.extend(read_objects(&kustomize(path).await?, &name_of(&path.join("")))?);
+                files.objects.extend(read_objects_for(&kustomize(path).await?, &name_of(&path.join("")), applier)?);
             } else if path.is_dir() {
-                files.add_folder(path)?;
+                files.add_folder(path, applier)?;
             } else {
-                files.objects.extend(objects_in(&bytes_of(path)?, path)?);
+                files.objects.extend(read_objects_for(&text_of(&bytes_of(path)?, path)?, &name_of(path), applier)?);
             }
             if files.objects.len() == count {
                 return Err(empty(path)
@@ -58,19 +58,23 @@ impl Files {
     }
 
     /// Reads two sides at the same time, because parsing is half the work of their comparison.
-    pub(super) async fn read_both(before: &[PathBuf], after: &[PathBuf]) -> Result<(Self, Self), Fault> {
+    pub(super) async fn read_both(
+        before: &[PathBuf],
+        after: &[PathBuf],
+        applier: Option<Applier>,
+    ) -> Result<(Self, Self), Fault> {
         // A stream may be named on both sides, or never end after the other side has failed.
         let is_stored = |path: &PathBuf| path != Path::new(STDIN) && (path.is_file() || path.is_dir());
         if !before.iter().chain(after).all(is_stored) {
-            return Ok((Self::read(before).await?, Self::read(after).await?));
+            return Ok((Self::read(before, applier).await?, Self::read(after, applier).await?));
         }
         let paths = after.to_vec();
-        let after = tokio::spawn(async move { Self::read(&paths).await });
-        Ok((Self::read(before).await?, after.await.map_err(Failure::other)??))
+        let after = tokio::spawn(async move { Self::read(&paths, applier).await });
+        Ok((Self::read(before, applier).await?, after.await.map_err(Failure::other)??))
     }
 
     /// Reads all manifests below a folder, since `helm template --output-dir` writes them into folders of their own.
-    fn add_folder(&mut self, folder: &Path) -> Result<(), Fault> {
+    fn add_folder(&mut self, folder: &Path, applier: Option<Applier>) -> Result<(), Fault> {
         let mut others = Vec::new();
         let is_read = |entry: &DirEntry| entry.depth() == 0 || !entry.file_name().as_encoded_bytes().starts_with(b".");
         let mut seen = BTreeSet::new();
@@ -102,7 +106,7 @@ impl Files {
             }
             let text = text_of(&bytes, &file)?;
             if has_objects(&text) {
-                self.objects.extend(read_objects(&text, &name_of(&file))?);
+                self.objects.extend(read_objects_for(&text, &name_of(&file), applier)?);
             } else if !text.trim().is_empty() {
                 others.push(name_of(&file));
             }

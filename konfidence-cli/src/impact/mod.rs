@@ -41,7 +41,7 @@ Examples:
   konfidence impact --from main.yaml branch.yaml --markdown
 
 It only reads and makes dry runs, and prints no value of a variable, a ConfigMap or a Secret. It exits with 3 if a finding
-stops the deployment.";
+stops the deployment, with 2 for a wrong command line, and with 1 or 4 if something cannot be read or found.";
 
 /// Say what your own helm or kubectl command would break or delete; needs nothing in the cluster
 #[derive(Args)]
@@ -166,7 +166,8 @@ impl Impact {
         if self.show_errors {
             forecast.raw_errors().iter().for_each(complain);
         }
-        let report = forecast.report(self.fail_on.into(), &self.accept);
+        let mut report = forecast.report(self.fail_on.into(), &self.accept);
+        locate_templates(&mut report, &self.command);
         self.print(&report)?;
         if let Some(hash) = report.hash.as_ref().filter(|_| report.stops) {
             let other =
@@ -204,14 +205,14 @@ impl Impact {
         }
         let applier = self.applied_by.map(Applier::from);
         if self.from.is_empty() {
-            let files = Files::read(&self.files).await?;
+            let files = Files::read(&self.files, applier).await?;
             let server = ApiServer::connect(connection_of(&self.cluster)).await?;
             let mut proposal =
                 Proposal::of_files(files.objects, applier.unwrap_or(Applier::Kubectl), Some(&server.namespace));
             files.unread.into_iter().chain(files.unseen).for_each(|unseen| proposal.add_unseen(unseen));
             return Ok(self.with_options(proposal).await?.on_cluster(&server).await?);
         }
-        let (before, after) = Files::read_both(&self.from, &self.files).await?;
+        let (before, after) = Files::read_both(&self.from, &self.files, applier).await?;
         let presumed =
             || Applier::presumed_for(if after.objects.is_empty() { &before.objects } else { &after.objects });
         let applier = applier.unwrap_or_else(presumed);
@@ -226,7 +227,7 @@ impl Impact {
     }
 
     async fn with_options(&self, mut proposal: Proposal) -> Result<Proposal, Fault> {
-        proposal.add_definitions(Files::read(&self.crds).await?.objects);
+        proposal.add_definitions(Files::read(&self.crds, None).await?.objects);
         if let Some(minor) = self.kube_version {
             proposal.set_kubernetes_minor(minor);
         }
@@ -262,6 +263,16 @@ impl Impact {
                 .within(|message| format!("{message}; --show-errors prints the full error, which may quote secrets"));
         }
         failure
+    }
+}
+
+/// Helm begins a template's path with the chart's name. An editor or a forge needs the chart's folder there.
+fn locate_templates(report: &mut Report, command: &[String]) {
+    for template in report.forecast.findings.iter_mut().filter_map(|located| located.finding.template.as_mut()) {
+        let Some((_, inside)) = template.split_once('/') else { continue };
+        if let Some(path) = command.iter().map(|word| PathBuf::from(word).join(inside)).find(|path| path.is_file()) {
+            *template = path.strip_prefix(".").unwrap_or(&path).display().to_string();
+        }
     }
 }
 

@@ -6,6 +6,7 @@
 mod deployer;
 mod flux;
 pub(crate) mod gateway;
+mod git;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,6 +34,7 @@ const MANAGER: &str = "konfidence-simulator";
 
 // No doc comment: clap would take it for the description of the command.
 #[derive(Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Simulators {
     /// Deploy each vector as a small web server on a loopback port
     ///
@@ -54,13 +56,20 @@ pub(crate) struct Simulators {
     /// `simulated.konfidence.cloud/health: "3s healthy; 2m degraded"`.
     #[arg(long = "simulate-argocd")]
     pub(crate) argocd: bool,
+
+    /// Promote through git, with a simulated Argo CD that reports what the repository has
+    ///
+    /// Nothing is deployed. The sync of a version with `broken` in it fails.
+    #[arg(long = "simulate-git", conflicts_with = "argocd", requires = "with_registry")]
+    pub(crate) git: bool,
 }
 
 impl Simulators {
     /// Returns the domains to run: the `named` ones, and those that a chosen simulator is for.
     pub(crate) fn domains(&self, named: &[Entry]) -> Vec<Entry> {
         let mut chosen = named.to_vec();
-        chosen.extend(domains::named("delivery").filter(|_| self.deployer || self.gateway));
+        chosen.extend(domains::named("delivery").filter(|_| self.deployer || self.gateway || self.git));
+        chosen.extend(domains::named("git").filter(|_| self.git));
         chosen.extend(domains::named("application").filter(|_| self.deployer));
         chosen.extend(domains::named("pipeline").filter(|_| self.argocd));
         chosen
@@ -91,7 +100,8 @@ impl Simulators {
                 cluster.follow(&flux::watched(), async || flux::pass(&cluster).await).await;
             }
         };
-        tokio::join!(deploying, programming, applying);
+        let syncing = futures::future::OptionFuture::from(self.git.then(|| git::run(&cluster)));
+        tokio::join!(deploying, programming, applying, syncing);
         std::future::pending().await
     }
 }

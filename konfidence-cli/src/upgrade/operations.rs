@@ -50,7 +50,7 @@ impl SuspensionArgs {
     }
 }
 
-/// Approve a group of a run, as the user that the server takes you for
+/// Approve a group of a run, as your Kubernetes user
 #[derive(Args)]
 pub(super) struct Approve {
     /// The run

@@ -23,6 +23,7 @@ mod cluster;
 mod delivery;
 mod deployer;
 mod entry;
+mod git;
 mod history;
 mod landscape;
 mod notification;
@@ -52,6 +53,7 @@ pub const ALL: &[Entry] = &[
     application::ENTRY,
     cluster::ENTRY,
     agent::ENTRY,
+    git::ENTRY,
 ];
 
 /// Returns the domains that `konfidence-controllers` runs without `--domains`.

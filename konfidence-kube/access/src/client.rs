@@ -11,7 +11,7 @@ use http::HeaderValue;
 use http::header::USER_AGENT;
 use kube::client::{AuthError, ClientBuilder};
 use kube::{Client, Config};
-use tower::BoxError;
+
 use tower::util::MapFutureLayer;
 
 use crate::within;

@@ -39,6 +39,7 @@ mod hint;
 mod keys;
 mod load;
 mod memory;
+mod named;
 mod operations;
 mod push;
 mod record;

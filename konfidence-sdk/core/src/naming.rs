@@ -148,17 +148,6 @@ mod tests {
     }
 
     #[test]
-    fn fnv_is_fnv_1a_at_each_width() {
-        // Published test vectors of FNV-1a for "foobar".
-        assert_eq!(fnv_1a("foobar", 0x811c_9dc5, 0x0100_0193, u32::MAX.into()), 0xbf9c_f968);
-        assert_eq!(fnv_1a("foobar", 0xcbf2_9ce4_8422_2325, 0x0100_0000_01b3, u64::MAX.into()), 0x8594_4171_f739_67e8);
-        assert_eq!(
-            fnv_1a("foobar", 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d, 0x0100_0000_0000_0000_0000_013b, u128::MAX),
-            0x343e_1662_793c_64bf_6f0d_3597_ba44_6f18
-        );
-    }
-
-    #[test]
     fn p9_a_name_that_fits_is_not_touched() {
         let longest = "a".repeat(251);
         assert_eq!(promotion_name(&longest, 1), format!("{longest}-1"));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::stages::application_target;
+use konfidence_sdk_core::internal::stages::{application_target, git_target};
 use konfidence_sdk_core::internal::{VECTOR_ID_HASH, split_vector_id};
 use konfidence_sdk_core::kernel::{Reader, Seen, controller_of};
 use konfidence_sdk_core::store::{Index, Key, Listed, Object, ObjectStore, Query, StoreError};
@@ -162,7 +162,11 @@ fn shared_namespace(view: &StageView, current: Option<&String>) -> Option<String
     if let Some(record) = view.record() {
         return record.application_namespace.clone();
     }
-    let deployment = view.deployments.get(current?)?.found().filter(|_| application_target(&view.targets).is_some())?;
+    let deployment = view
+        .deployments
+        .get(current?)?
+        .found()
+        .filter(|_| application_target(&view.targets).or(git_target(&view.targets)).is_some())?;
     deployment.status.as_ref()?.application_namespace.clone()
 }
 

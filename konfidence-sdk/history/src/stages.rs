@@ -16,6 +16,7 @@ use konfidence_sdk_core::internal::vector_version::Version;
 use konfidence_sdk_core::kernel::Seen;
 use konfidence_sdk_core::store::{Index, Key, Query, StoreError};
 use konfidence_types::delivery::condition_type::CHANGED_BY_HAND;
+use konfidence_types::git::COMMIT;
 use konfidence_types::history::{ChangeByHand, Release, StageHistorySpec};
 use konfidence_types::{
     ActiveRecord, Condition, Stage, StageReason, Time, VectorPromotion, annotation, condition, condition_type,
@@ -121,6 +122,10 @@ impl StageFacts {
         }
         self.note_present(releases, now.clone());
         self.note_change_by_hand(&mut releases[0], now);
+        if let Some(commit) = self.reported(COMMIT).filter(|it| it.observed_generation == Some(releases[0].generation))
+        {
+            releases[0].link = foreign(&commit.message);
+        }
     }
 
     /// Notes when a change by hand begins and ends, on the release that is the newest then (D282).

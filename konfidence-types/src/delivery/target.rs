@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::GatewayRef;
+use crate::git::GitTarget;
 use crate::{Condition, schema};
 
 /// Name of the Gateway in a landscape's namespace that routes attach to by default (R20).
@@ -86,6 +87,11 @@ pub struct DeploymentTargetSpec {
     #[serde(rename = "applicationNamespace", default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63), regex(pattern = DNS_LABEL))]
     pub application_namespace: Option<String>,
+
+    /// The repository and the fields through which the Stage is released. It is read only from a target of the type
+    /// `konfidence.cloud/git`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub git: Option<GitTarget>,
 }
 
 /// A login to a cloud's registry by workload identity, which does not expire.
@@ -144,6 +150,7 @@ impl DeploymentTargetSpec {
             registry_login: None,
             sops_secret: None,
             application_namespace: None,
+            git: None,
         }
     }
 }
@@ -268,4 +275,8 @@ pub struct DeploymentTargetStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
+
+    /// The record of the domain `git`, as JSON: the values that git has, and the commit that is under way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub git: Option<String>,
 }

@@ -66,6 +66,8 @@ pub(crate) enum Part {
     Incidents,
     /// `konfidence impact` with Helm 3, Helm 4 and kubectl on a real API server, and its predictions on a real node
     Forecast,
+    /// Promotion through Gitea with the real Argo CD and the real Flux, and the impact's rules about both, on a real node
+    Git,
     /// The comparison of the simulated Flux with the real one, on a real node
     Flux,
     /// Pipelines with the real Argo CD, without pods

@@ -63,6 +63,7 @@ pub(super) const PLACES: &[Row] = {
         // The other tests of its module run it as their child process.
         row("konfidence-registry", "registry", "cloud::pod", Elsewhere),
 
+        row("konfidence-sdk-impact", "real", "cases::", In(Forecast)),
         // It reads histories that docs/verification.md says how to render.
         row("konfidence-sdk-application", "impact_corpus", "history::", Elsewhere),
         row("edit-sequences", "simulated", "the_invariants_hold_in_many", In(Simulations)),
@@ -130,6 +131,7 @@ pub(super) const PLACES: &[Row] = {
         row("real-node", "pods", "applications_share_a_namespace_on_real_pods", In(Neighbours)),
         row("real-node", "pods", "incidents_end_on_real_pods", In(Incidents)),
         row("real-node", "pods", "predictions_come_true_on_real_pods", In(Forecast)),
+        row("real-node", "pods", "commits_reach_real_pods", In(Git)),
         row("real-node", "pods", "the_stand_in_behaves_as_flux", In(Flux)),
         row("real-node", "pods", "the_image_runs_on_real_pods", In(Image)),
         row("real-node", "pods", "rollouts_survive_kills_on_real_pods", In(Kills)),

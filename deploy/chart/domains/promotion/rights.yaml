@@ -232,7 +232,7 @@ policies:
   stage-marks:
     resources: [stages]
     operations: [CREATE, UPDATE]
-    admits: [application, cluster, policy]
+    admits: [application, cluster, git, policy]
     admitsAgents: true
     variables:
     - {name: abort, expression: "variables.new.metadata.?annotations[?'konfidence.cloud/aborted'].orValue('')"}

@@ -78,6 +78,18 @@ impl Detach {
         let place = self.locate().await?;
         let name = place.key.name();
         let namespace = place.key.namespace();
+        if let Some(target) = crate::git::target_in(&place.hub, namespace).await {
+            if !self.dry_run {
+                crate::git::detach(&place.hub, &target, name).await?;
+            }
+            let note = "git, any open pull request and the pods stay as they are";
+            let data =
+                json!({"stage": name, "namespace": namespace, "notes": [note], "steps": [], "detached": !self.dry_run});
+            let verb = if self.dry_run { "would be" } else { "is" };
+            return self
+                .output
+                .map_or_else(|| say(format!("{name} {verb} detached; {note}")), |format| format.print(&data));
+        }
         let mut installation = Installation::new(namespace, name, place.remote.is_some());
         if let Some(target) = &place.target {
             installation = installation.with_target(target);

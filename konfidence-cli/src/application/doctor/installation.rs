@@ -160,7 +160,11 @@ impl Installation {
                 .flat_map(|name| self.flux(name)),
         );
         for domain in if is_agent { &["agent"][..] } else { &DOMAINS } {
-            findings.push(runs(cluster, domain).await);
+            let mut finding = runs(cluster, domain).await;
+            if *domain == "application" && finding.state == State::Missing && !needs_flux {
+                finding = Some(runs(cluster, "git").await).filter(|git| git.state == State::Ok).unwrap_or(finding);
+            }
+            findings.push(finding);
         }
         findings
     }

@@ -66,6 +66,11 @@ impl Doctor {
             let findings = self.gateway.examine(&self.cluster.connect().await?, self.registry.ca_files()).await?;
             return self.report(&findings);
         }
+        if let Some(project) = crate::git::project_in(&self.file.path())? {
+            let findings = crate::git::examine(&self.cluster.connect().await?, &project).await?.into_iter();
+            return self
+                .report(&Vec::from_iter(findings.map(|it| Finding::unless(it.clone().err(), it.unwrap_or_default()))));
+        }
         let has_file = !self.file.is_absent() || self.values.is_given();
         let file = if has_file { Some(self.values.apply(self.file.load()?).await?) } else { None };
         let config = file.as_ref().map(|file| &file.config);

@@ -39,6 +39,14 @@ pub(crate) struct Init {
     #[arg(value_name = "PATH", value_parser = name::text, value_hint = ValueHint::AnyPath)]
     paths: Vec<String>,
 
+    /// Promote through this git checkout: the folder or file with a stage's versions; repeat it for each stage, in their order
+    #[arg(long, value_name = "STAGE=PATH", value_parser = for_stage, conflicts_with_all = ["paths", "stages", "setup_only", "ci", "values", "set", "overlay", "from", "namespace", "cluster", "installation"])]
+    git: Vec<(String, String)>,
+
+    /// With --git: an Application as NAMESPACE/NAME, or another object as KIND/NAMESPACE/NAME [default: argocd/PROJECT-STAGE]
+    #[arg(long, value_name = "STAGE=OBJECT", value_parser = for_stage, requires = "git")]
+    observe: Vec<(String, String)>,
+
     /// Where vectors are stored, such as registry.example/shop
     #[arg(long, value_name = "HOST/PATH", value_parser = name::text, required_unless_present = "setup_only")]
     registry: Option<String>,
@@ -204,6 +212,9 @@ impl Init {
         if let Some(file) = existing.filter(|_| !self.force) {
             let remedy = format!("--force replaces it, and --setup-only writes {SETUP_FILE} again from {FILE}");
             return Err(Failure::Refused(format!("{file} exists already: {remedy}")));
+        }
+        if let Some(registry) = self.registry.as_ref().filter(|_| !self.git.is_empty()) {
+            return crate::git::init::run(&self.git, &self.observe, self.project.as_deref(), registry);
         }
         let authority = match &self.ca_file {
             Some(file) => Some(logins::read_certificates(file)?),

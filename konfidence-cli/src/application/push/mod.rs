@@ -7,6 +7,7 @@ mod origin;
 use clap::Args;
 use konfidence_sdk::application::services::Composition;
 use konfidence_sdk::application::{Artifacts, Config, RenderedStage, shared_hosts, warnings};
+use konfidence_sdk::git::project::Project;
 use konfidence_sdk::project::operations::{Candidate, PushOutcome, PushRequest, Pushed};
 use konfidence_sdk::promotion::split_vector;
 use kube::ResourceExt;
@@ -117,9 +118,36 @@ pub(crate) struct Push {
 }
 
 impl Push {
+    async fn run_for_git(mut self, project: &Project, reader: &Reader) -> Result<(), Failure> {
+        let names_more = [&self.version, &self.stage, &self.hotfix].iter().any(|option| option.is_some())
+            || !self.forget_image.is_empty();
+        if names_more
+            || self.dry_run
+            || self.no_publish
+            || self.no_pin
+            || self.values.is_given()
+            || !self.images.is_given()
+        {
+            return Err(Failure::Usage(
+                "this project is released through git: give only --image COMPONENT=TAG, and --wait".into(),
+            ));
+        }
+        self.cluster.namespace = Some(project.name.clone());
+        let cluster = self.cluster.connect().await?;
+        let vector =
+            crate::git::push::run(&cluster, reader, project, self.images.replacements(), self.wait.limit()).await?;
+        self.output
+            .map_or_else(|| crate::format::say(&vector), |format| format.print(&serde_json::json!({"vector": vector})))
+    }
+
     /// Runs the command.
     pub(crate) async fn run(mut self) -> Result<(), Failure> {
         let reader = self.registry.reader()?;
+        if self.project.is_none()
+            && let Some(project) = crate::git::project_in(&self.file.path())?
+        {
+            return self.run_for_git(&project, &reader).await;
+        }
         let files = self.files(&reader).await?;
         if let Some((file, line)) = files.as_ref().filter(|_| self.no_publish) {
             return self.only_store(line, render(file, line).await?, &reader).await;

@@ -1,7 +1,7 @@
 //! Folders that Kustomize builds.
 
 use std::io::{self, ErrorKind, Read, Seek};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use konfidence_sdk::application::Object;

@@ -1,6 +1,6 @@
 //! Single edits of one application, each with exactly its findings.
 
-use konfidence_sdk_application::impact::{Direction, Impact, Rule};
+use konfidence_sdk_application::impact::{Direction, Impact};
 use serde_json::json;
 
 use crate::{impact, plan, stored};

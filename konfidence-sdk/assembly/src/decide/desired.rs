@@ -12,6 +12,7 @@ use crate::checks::{Answer, Held, Question};
 use crate::fault::Fault;
 use crate::keys::Keys;
 use crate::load::{Base, MAX_CHAIN};
+use crate::named;
 use crate::push::Desired;
 use crate::wanted::{self, Wanted, WantedComponent};
 
@@ -74,7 +75,7 @@ impl<'a> Decider<'a> {
             let message = format!("signature {:?}: a plain vector can be signed only with cosign", signature.name);
             return Err(Fault::new(Reason::SigningFailed, message).into());
         }
-        let config = self.template.spec.vector_config.as_ref().map(Config::new).transpose();
+        let config = named::spec_of(self.template).vector_config.as_ref().map(Config::new).transpose();
         let config = config.map_err(|why| Fault::new(Reason::VectorCreationFailed, why))?;
         let (components, sources) = all.into_values().unzip();
         let content = Content::new(format, components, config.flatten());
@@ -85,7 +86,7 @@ impl<'a> Decider<'a> {
     fn own(&mut self, wanted: &WantedComponent<'_>, keys: &Keys) -> Result<Sourced, Stop> {
         let question = Question::component(&keys.keyring, &wanted.reference);
         let last = self.using(&question).and_then(|checked| checked.answer.as_ref());
-        let Some(Answer::Component(found, ..)) = last else { return self.answer(&question).and(Err(Stop::Wait)) };
+        let Some(Answer::Component(found, tag, _)) = last else { return self.answer(&question).and(Err(Stop::Wait)) };
         let manifest = found.manifest.unwrap_or(found.digest);
         // The verification stays in use while the tag's check fails, or it would be repeated afterwards.
         let verified = keys.artifacts.as_ref().map(|policy| {
@@ -97,6 +98,9 @@ impl<'a> Decider<'a> {
         verified.transpose()?;
         let mut component = Component::clone(found);
         (component.name, component.requested) = (wanted.name.clone(), wanted.as_written.to_owned());
+        if let Some(tag) = tag.as_ref().filter(|_| named::records_tags(self.template)) {
+            component.version.clone_from(tag);
+        }
         Ok((component, wanted.reference.unversioned().with_digest(manifest)))
     }
 

@@ -28,6 +28,7 @@ use konfidence_types::VectorTemplateReason as Reason;
 use super::checks::{Answer, Asking, Checked, Question};
 use super::fault::Fault;
 use super::memory::requests;
+use super::named;
 use super::record::Record;
 use super::steps::{Requests, Work};
 use super::wanted::{self, Wanted};
@@ -95,7 +96,8 @@ impl<'a> Decider<'a> {
         if spec.suspend == Some(true) {
             return Err(Fault::new(Reason::Suspended, "suspended").into());
         }
-        let wanted = Wanted::parse(spec, &snapshot.settings.hosts)?;
+        let spec = named::spec_of(self.template);
+        let wanted = Wanted::parse(&spec, &snapshot.settings.hosts)?;
         if let Some(writer) = &snapshot.writer {
             let message = format!("uploadTarget is written by template {writer:?}");
             return Err(Fault::new(Reason::UploadTargetConflict, message).into());

@@ -7,9 +7,9 @@ const PREFIX: &str = "konfidence.cloud/";
 /// The names behind [`PREFIX`].
 const KNOWN: &str = "aborted accepted activated active-checks adoptable-by adopted allow-no-routes allowance \
     allowed-hosts application assemble assembly attempt attended automatic clearance cleared cluster \
-    config-generation corrections delete-when-lifted deployment-result drain-period drift-correction rerun failures fenced gated guarded \
+    config-generation corrections delete-when-lifted deployment-result drain-period drift-correction rerun failures fenced gated git-access guarded \
     hosts ingress ingress-path ingress-port ingress-rewrite journal keep kept lifted-by mark mode outdated overrules \
-    promoted-by promotions provenance reason recalled refresh released remove-from requested-by \
+    promoted-by promotions provenance reason recalled record-tags refresh released remove-from requested-by \
     require-source-active require-source-rollout requires-approval resume resume-with retries returned rollback \
     rolled-back rollout route-written-at served services source-active source-version taken-back test unproven vector \
     vector-ref verified written";

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use konfidence_types::cluster::CLUSTER;
 use konfidence_types::delivery::condition_type::SHARED_NAMESPACE;
 use konfidence_types::delivery::{APPLICATION_TYPE, ASSISTED_TYPE, DeploymentTarget};
+use konfidence_types::git::GIT_TYPE;
 use konfidence_types::{Landscape, ServingReason, Stage, condition, condition_type, label};
 use kube::ResourceExt;
 
@@ -38,6 +39,16 @@ pub fn application_target(targets: &Listed<DeploymentTarget>) -> Option<&Deploym
     };
     let oldest = of_type(APPLICATION_TYPE).min_by_key(|target| (target.creation_timestamp(), target.name_any()))?;
     (oldest.is_local() && of_type(ASSISTED_TYPE).next().is_none()).then_some(&**oldest)
+}
+
+/// Returns the target that has the Stage of its namespace released by commits. Beside a target of another deployer it does not count.
+#[allow(dead_code, reason = "all domains that use it are features")]
+pub fn git_target(targets: &Listed<DeploymentTarget>) -> Option<&DeploymentTarget> {
+    let present = || targets.items.iter().filter(|target| target.metadata.deletion_timestamp.is_none());
+    let oldest =
+        present().filter(|it| it.spec.type_ == GIT_TYPE).min_by_key(|it| (it.creation_timestamp(), it.name_any()))?;
+    let has_rival = present().any(|target| [APPLICATION_TYPE, ASSISTED_TYPE].contains(&&*target.spec.type_));
+    (oldest.is_local() && !has_rival).then_some(&**oldest)
 }
 
 /// The active vector of a Stage that is ready.

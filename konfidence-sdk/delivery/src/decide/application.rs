@@ -1,7 +1,7 @@
 //! A Stage with a pushed application. Without a route, its deployer's reports say what serves (D40).
 
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::stages::application_target;
+use konfidence_sdk_core::internal::stages::{application_target, git_target};
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::ServingReason::{
     self, BackendNotReady, CheckFailing, InPlace, NeverActivated, ReturnFailed, SideBySide, Updating,
@@ -12,6 +12,7 @@ use konfidence_types::delivery::condition_type::{
 };
 use konfidence_types::delivery::{ActiveVector, ReturnReason};
 use konfidence_types::deployer::DeployerReason;
+use konfidence_types::git::COMMIT;
 
 use super::Rules;
 use super::side_by_side::step_of;
@@ -19,7 +20,7 @@ use crate::snapshot::{Generation, reported};
 
 impl Rules<'_> {
     pub(super) fn has_application(&self) -> bool {
-        application_target(&self.view.targets).is_some()
+        application_target(&self.view.targets).or(git_target(&self.view.targets)).is_some()
     }
 
     /// Returns how messages name the vector with this id. A team knows the vectors of its application by their versions.
@@ -71,6 +72,7 @@ impl Rules<'_> {
         // The impact of the active vector is past once another one is on its way.
         let repeated = [
             (IMPACT, None),
+            (COMMIT, None),
             (HOOK_FAILED, None),
             (RETURN_INCOMPLETE, active),
             (CHANGED_BY_HAND, active),

@@ -1,9 +1,11 @@
 //! The condition `Ready` of the DeploymentTargets of a namespace (R23).
 
+use konfidence_sdk_core::internal::stages::git_target;
 use konfidence_sdk_core::kernel::{Facts, Notes, Plan};
 use konfidence_sdk_core::store::Listed;
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::{APPLICATION_TYPE, ASSISTED_TYPE, DeploymentTarget, TargetReason};
+use konfidence_types::git::GIT_TYPE;
 use kube::core::ResourceExt;
 
 use super::Reference;
@@ -38,6 +40,9 @@ pub(crate) fn judge(target: &DeploymentTarget, targets: &Listed<DeploymentTarget
         let message =
             format!("a target of the type {ASSISTED_TYPE} deploys this landscape already; delete one of them");
         (TargetReason::DuplicateType, message)
+    } else if target.spec.type_ == GIT_TYPE && git_target(targets).is_none() {
+        let message = "a target for git needs the connection local, and no target of another deployer beside it; correct or delete it";
+        (TargetReason::DuplicateType, message.into())
     } else if !target.is_local() && target.cluster().is_none() {
         let message = "the connection has to have the type local, or the type agent and a cluster; no vector of this \
                        landscape is activated meanwhile";

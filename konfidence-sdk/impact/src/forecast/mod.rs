@@ -34,6 +34,8 @@ use crate::judge;
 use crate::object::{Object, Type, is_title};
 use crate::predict::{self, Fate, Prediction};
 pub use crate::read::error::ForecastError;
+#[doc(hidden)]
+pub use crate::read::input::read_objects_for;
 pub use crate::read::input::{has_objects, read_objects};
 pub use crate::read::line::{CommandLine, Connection, Program};
 pub use crate::read::port::{Request, Response, Server};

@@ -1,10 +1,13 @@
 //! What an unset variable of CI leaves behind: an empty secret, or an image without its tag (F25).
 
+use serde_json::Value;
+
 use super::Effect::{Breaks, MayFail};
 use super::validation::syntax::is_image;
 use super::{Comparison, Effect, Report};
+use crate::object::json::items;
 use crate::object::view::ContainerSpec;
-use crate::object::{Kind, Object, guess, is_unknown};
+use crate::object::{ImageRef, Kind, Object, Type, guess, is_unknown};
 use crate::rules::{self, Doubt};
 
 const IMAGE: &str = "spec.template.spec.containers.image";
@@ -12,8 +15,33 @@ const IMAGE: &str = "spec.template.spec.containers.image";
 pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
     for (running, wanted) in comparison.changed() {
         compare_config(comparison, wanted, report);
+        if [Type::HELM_RELEASE, Type::APPLICATION].contains(&wanted.type_()) {
+            let before = running.map(|running| images_in(running.json())).unwrap_or_default();
+            for image in images_in(wanted.json())
+                .iter()
+                .filter(|image| !before.contains(image) && !is_image(ImageRef::parse(image)))
+            {
+                report.add(MayFail, wanted, "spec", rules::invalid_image(image));
+            }
+        }
         let Some(new) = comparison.after.runner(wanted) else { continue };
         for container in new.containers.iter().map(|container| container.spec) {
+            let is_tiny = |container: ContainerSpec<'_>| {
+                container.memory_limit().is_some_and(|limit| limit.amount > 0.0 && limit.amount < 1e6)
+            };
+            if let Some(limit) = container.memory_limit().filter(|_| is_tiny(container))
+                && !comparison
+                    .before
+                    .runner(wanted)
+                    .is_some_and(|old| old.containers.iter().any(|earlier| is_tiny(earlier.spec)))
+            {
+                report.add(
+                    Breaks,
+                    wanted,
+                    "spec.template.spec.containers.resources",
+                    rules::no_memory(container.name(), limit),
+                );
+            }
             if running.is_none_or(|running| !running.images.contains(container.image_reference())) {
                 judge_image(comparison, wanted, container, report);
             }
@@ -27,6 +55,17 @@ pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
             }
         }
     }
+}
+
+/// Returns what looks like an image in the values of a chart that is not rendered here.
+fn images_in(values: &Value) -> Vec<String> {
+    let tagged = values["repository"].as_str().zip(values["tag"].as_str().filter(|tag| !tag.is_empty()));
+    let own =
+        values["image"].as_str().map(str::to_owned).or(tagged.map(|(repository, tag)| format!("{repository}:{tag}")));
+    let own =
+        own.filter(|image| image.contains(':') && !image.contains(['$', '{', '<', ' ']) && !image.contains("://"));
+    let inner = values.as_object().into_iter().flat_map(|members| members.values()).chain(items(values));
+    own.into_iter().chain(inner.flat_map(images_in)).collect()
 }
 
 /// Finds the entries of a ConfigMap or a Secret that a pod reads, and that become empty.

@@ -123,7 +123,8 @@ fn find_lack_of_nodes(comparison: &Comparison<'_>, old: &Runner<'_>, new: &Runne
     let mut add = |field: &str, fact| report.add(MayFail, wanted, &format!("spec.template.spec.{field}"), fact);
     if waits && wanted.pods.node.has_port && old.object.pods.node.has_port {
         add("containers.ports", rules::port_held());
-    } else if waits && (repelled || repels) {
+    } else if waits && (repelled != repels || (repels && pods > 2)) {
+        // One or two pods that have always had this rule leave a node free in most clusters.
         add("affinity.podAntiAffinity", rules::needs_spare_node());
     } else if repels && !repelled && pods > 1 {
         add("affinity.podAntiAffinity", rules::needs_nodes(pods));

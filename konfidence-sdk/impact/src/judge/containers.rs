@@ -14,7 +14,7 @@ pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
                 report.add(MayFail, new.object, &format!("spec.template.spec.containers.{field}"), fact);
             };
             let limits = earlier.spec.memory_limit().zip(later.spec.memory_limit());
-            if let Some((from, to)) = limits.filter(|(from, to)| to.amount * 2.0 <= from.amount) {
+            if let Some((from, to)) = limits.filter(|(from, to)| to.amount * 2.0 <= from.amount && to.amount >= 1e6) {
                 add("resources", rules::less_memory(later.name(), from, to));
             }
             if let Some((from, to)) =

@@ -6,8 +6,8 @@ use super::Effect::{Breaks, Interrupts, MayFail};
 use super::graph::{Route, Side, list_ports};
 use super::{Comparison, Report, certain};
 use crate::object::view::{Ingress, IngressRule, IngressTls, ServicePort, ServiceSpec};
-use crate::object::{Kind, Object, Property, guess};
-use crate::rules::{self, Names};
+use crate::object::{Kind, Object, Property, Type, guess};
+use crate::rules::{self, Doubt, Names};
 
 pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
     find_broken_routes(comparison, report);
@@ -55,7 +55,11 @@ fn find_broken_routes(comparison: &Comparison<'_>, report: &mut Report) {
         } else if comparison.is_gone(service) {
             report.add(comparison.effect_of_absence(), object, "", rules::no_such_backend(route.address(), service));
         } else if has_worked && after.maker(service).is_none() && before.service(service).is_none() {
-            report.add(MayFail, object, "", rules::no_such_backend(route.address(), service));
+            let doubt = Doubt::Object {
+                id: Type::SERVICE.named(service).within(comparison.release.namespace),
+                is_likely: true,
+            };
+            report.add_in_doubt(doubt, MayFail, object, "", rules::no_such_backend(route.address(), service));
         }
     }
 }

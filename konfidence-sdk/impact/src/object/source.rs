@@ -13,15 +13,18 @@ pub(crate) struct Source {
     text: Arc<str>,
     range: Range<usize>,
     lines_before: usize,
+    /// Whether the whole file has no key twice.
+    is_strict: bool,
     nodes: OnceLock<Vec<Node>>,
 }
 
 impl Source {
     /// Returns one for each of the `count` documents of a text that are not empty.
-    pub(crate) fn of_each(text: &str, count: usize) -> Vec<Arc<Self>> {
+    pub(crate) fn of_each(text: &str, count: usize, is_strict: bool) -> Vec<Arc<Self>> {
         let shared: Arc<str> = text.into();
-        let source =
-            |range, lines_before| Arc::new(Self { text: shared.clone(), range, lines_before, nodes: OnceLock::new() });
+        let source = |range, lines_before| {
+            Arc::new(Self { text: shared.clone(), range, lines_before, is_strict, nodes: OnceLock::new() })
+        };
         let (mut sources, mut start, mut lines) = (Vec::new(), 0, 0);
         for end in text.match_indices("\n---").map(|(at, _)| at + 1).chain([text.len()]) {
             let document = &text[start..end];
@@ -45,9 +48,27 @@ impl Source {
             .filter(|_| !document.contains("\n---"))
     }
 
+    fn documents(&self) -> &[Node] {
+        self.nodes.get_or_init(|| located::parse(&self.text[self.range.clone()]).unwrap_or_default())
+    }
+
+    /// Returns the path of the first key that `object` has twice in one map.
+    pub(crate) fn repeated_key(&self, object: Key<'_>) -> Option<String> {
+        fn find(node: &Node) -> Option<String> {
+            let mut seen = std::collections::BTreeSet::new();
+            let own =
+                node.entries().iter().filter_map(|[key, _]| key.text()).find(|key| *key != "<<" && !seen.insert(*key));
+            let below =
+                || node.entries().iter().find_map(|[key, value]| Some(format!("{}.{}", key.text()?, find(value)?)));
+            own.map(str::to_owned).or_else(below).or_else(|| node.items().iter().find_map(find))
+        }
+        let documents = if self.is_strict { &[] } else { self.documents() };
+        find(documents.iter().find(|node| node.is_object(object.type_.kind, object.name))?)
+    }
+
     /// Returns the line of a field, or of the nearest one above it that the text has.
     pub(crate) fn line_of(&self, object: Key<'_>, mut path: &str) -> Option<usize> {
-        let documents = self.nodes.get_or_init(|| located::parse(&self.text[self.range.clone()]).unwrap_or_default());
+        let documents = self.documents();
         let listed = documents.iter().flat_map(|document| document.get("items").unwrap_or(document).items());
         let mut node = documents.iter().chain(listed).find(|node| node.is_object(object.type_.kind, object.name))?;
         let mut line = node.line;

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::ForecastError;
 use super::error::captured;
+use crate::appliers::Applier;
 use crate::object::json::text;
 use crate::object::{Object, Source};
 
@@ -19,6 +20,12 @@ const MAX_OBJECT_MIB: usize = 8;
 /// # Errors
 /// If it does not parse, has a document that is no object of Kubernetes, or is not rendered. A text without documents has no objects.
 pub fn read_objects(text: &str, origin: &str) -> Result<Vec<Object>, ForecastError> {
+    read_objects_for(text, origin, None)
+}
+
+/// Like [`read_objects`]. For Flux it accepts `${NAME}`, which `postBuild` substitutes.
+#[doc(hidden)]
+pub fn read_objects_for(text: &str, origin: &str, applier: Option<Applier>) -> Result<Vec<Object>, ForecastError> {
     let mut objects = parse(text, origin)?;
     objects.retain(|object| !is_beside_manifests(object));
     for (index, object) in objects.iter_mut().enumerate() {
@@ -26,7 +33,7 @@ pub fn read_objects(text: &str, origin: &str) -> Result<Vec<Object>, ForecastErr
         if let (None, Some(prefix)) = (field(object, "name"), field(object, "generateName").map(str::to_owned)) {
             object.edit(|json| json["metadata"]["name"] = prefix.into());
         }
-        if let Some(fault) = fault_of(object, index + 1) {
+        if let Some(fault) = fault_of(object, index + 1, applier == Some(Applier::Flux)) {
             return Err(unreadable(format!("{origin}: {fault}")));
         }
     }
@@ -69,7 +76,7 @@ pub(super) fn parse(text: &str, origin: &str) -> Result<Vec<Object>, ForecastErr
             "{origin} has an object of more than {MAX_OBJECT_MIB} MiB, and an API server takes 3: keep its content elsewhere"
         )));
     }
-    let mut documents = yaml::parse_leniently(text).map_err(|why| {
+    let (mut documents, is_strict) = yaml::parse_each(&[text]).and_then(|mut all| all.remove(0)).map_err(|why| {
         if yaml::is_limit(&why) {
             return unreadable(format!("{origin}: {why}"));
         }
@@ -83,7 +90,7 @@ pub(super) fn parse(text: &str, origin: &str) -> Result<Vec<Object>, ForecastErr
     })?;
     documents.retain(|document| !document.is_null());
     let mut objects = Vec::with_capacity(documents.len());
-    for (source, document) in Source::of_each(text, documents.len()).into_iter().zip(documents) {
+    for (source, document) in Source::of_each(text, documents.len(), is_strict).into_iter().zip(documents) {
         for mut object in Object::of_documents(vec![document], origin) {
             object.source = Some(source.clone());
             objects.push(object);
@@ -101,7 +108,8 @@ fn field<'a>(object: &'a Object, name: &str) -> Option<&'a str> {
 }
 
 /// Returns why the object with this number cannot be applied as it is.
-fn fault_of(object: &Object, number: usize) -> Option<String> {
+fn fault_of(object: &Object, number: usize, substitutes: bool) -> Option<String> {
+    let has_placeholder = |text: &str| has_placeholder(text) && !(substitutes && text.contains("${"));
     let json = object.json();
     if object.group() == "kustomize.config.k8s.io" {
         return Some("it is a kustomization: name its folder, or render it with `kubectl kustomize`".into());

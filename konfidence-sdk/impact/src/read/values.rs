@@ -99,7 +99,7 @@ fn suspects<'a>(earlier: &Value, release: &'a Value) -> Vec<(Vec<&'a str>, Value
         let old = in_force(earlier, &keys)
             .or_else(|| value_at(&release["config"], &keys).and(value_at(&chart["values"], &keys)).cloned());
         let is_off = |depth: usize| {
-            keys[depth] != "enabled"
+            strsim::damerau_levenshtein(keys[depth], "enabled") > 2
                 && in_force(release, &[&keys[..depth], &["enabled"]].concat()) == Some(false.into())
         };
         let names = |list: &Value| items(&list["dependencies"]).iter().any(|dependency| dependency["name"] == keys[0]);

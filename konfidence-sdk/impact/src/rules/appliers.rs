@@ -63,9 +63,9 @@ declare! {
     harmful Set("Service web", "targetPort: http}", "targetPort: http}, {name: quic, port: 80, protocol: UDP}");
     harmless Set("Service web", "targetPort: http}", "targetPort: http}, {name: quic, port: 81, protocol: UDP}");
     fn entry_lost(entry, key) "would not have {entry} as the files do", "the patch confuses entries that have the same `{key}`",
-        "apply this object once with `kubectl replace`, or use server-side apply";
+        "remove a duplicate that you do not need, and apply this object once with `kubectl replace`";
     fn entry_may_be_lost(entry, key) "may lose {entry}", "a client-side patch confuses entries that have the same `{key}`",
-        "apply this object once with `kubectl replace`, or use server-side apply";
+        "remove a duplicate that you do not need, and apply this object once with `kubectl replace`";
 
     /// The files have one object twice. Flux refuses that, and so does Helm when it has to create the object without server-side apply.
     /// Otherwise the later one overwrites the earlier.

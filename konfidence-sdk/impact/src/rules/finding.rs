@@ -118,7 +118,7 @@ impl Fact {
 
     /// Adds that a value may only seem to change, because each of two renderings has generated its own (F13).
     pub(crate) fn between_files(mut self) -> Self {
-        self.help.push_str("; between two files, a value that the chart generates cannot be told from an edited one");
+        self.help.push_str("; between two files, a generated value cannot be told from an edited one");
         self
     }
 

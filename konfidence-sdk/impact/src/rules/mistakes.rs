@@ -16,7 +16,7 @@ declare! {
     fn no_quantity(field) "is invalid", "`{field}` is no quantity", "write it as in 400Mi, 2Gi, 500m or 0.5";
     fn no_base64(field) "is invalid", "`{field}` is not Base64", "encode it, or put the text into `stringData`";
     fn bad_name(field, limit) "is invalid", "`{field}` is too long, or has a character that it may not have",
-        "use at most {limit} lower-case letters, digits and dashes";
+        "use at most {limit} lower-case letters, digits and dashes, and dots in a host";
     fn bad_label(field) "is invalid", "a key or a value of `{field}` is not allowed",
         "use at most 63 letters, digits, dashes, dots and underscores, with a letter or a digit at both ends";
     fn bad_key(field) "is invalid", "a key of `{field}` is not allowed", "use only letters, digits, dashes, dots and underscores";
@@ -26,8 +26,9 @@ declare! {
     fn exceeds(field, limit) "is invalid", "`{field}` is greater than `{limit}`", "lower the first, or raise the second";
     fn no_such_volume(name) "is invalid", "it mounts the volume {name}, which its pod does not have", "add that volume, or correct the name";
     fn selector_mismatch() "is invalid", "its selector does not match the labels of its pod template", "make the two agree";
+    fn decimal_mode() "is invalid", "`defaultMode` is above 0777", "write it with a leading zero, as in 0644";
     fn relative_path() "is invalid", "a path does not begin with a slash", "add one";
-    fn no_schedule() "is invalid", "its schedule is no cron expression", "write five fields, from the minute to the day of the week (0 to 6)";
+    fn no_schedule() "is invalid", "its schedule is no cron expression", "write the minute (0-59), the hour (0-23), the day (1-31), the month (1-12) and the day of the week (0-6)";
     fn violates(field, keyword) "is invalid", "`{field}` violates the `{keyword}` of its CRD", "`kubectl explain` shows what is allowed";
     fn no_such_kind(version, release) "has a kind that Kubernetes {release} does not serve in {version}", "", "correct its kind or its apiVersion";
 
@@ -39,6 +40,14 @@ declare! {
     fn unknown(field) "has the unknown field `{field}`", "", "correct its name or its indentation";
     fn misspelt(field, known) "has the unknown field `{field}`", "", "write `{known}`";
     fn misplaced(field, parent) "has the unknown field `{field}`", "", "move it into `{parent}`";
+
+    /// One map has a key twice, so the earlier value is lost. A forgotten `---` loses a whole object that way.
+    DuplicateKey "duplicate-key" [MayFail, Breaks] Files("helm");
+    harmful Set("ConfigMap settings", "COLOR: red", "COLOR: red, COLOR: blue");
+    harmless Set("ConfigMap settings", "COLOR: red", "COLOR: red, TINT: blue");
+    fn key_twice(field) "has the key `{field}` twice", "only the later one counts, and Kustomize refuses the file",
+        "merge the two, or add a missing `---`";
+    fn documents_merged() "shares its document with another object, which is lost", "", "put a line `---` between the two";
 
     /// A new reference names an object that does not exist, such as a secret store, a middleware, a role or the Service in a URL. With a cluster, the
     /// object is looked up. Between two files it is reported only if its name looks misspelt, or if the files have all others of its kind.
@@ -59,10 +68,10 @@ declare! {
     fn emptied_variable(name) "gets an empty value for the environment variable {name}", "", "check that the variables of your CI job are set";
 
     /// A new image is no valid reference, or with `--check-images` does not exist. The pod would end in `InvalidImageName` or `ImagePullBackOff`.
-    Image "image" [Breaks] Files("helm");
+    Image "image" [Breaks, MayFail] Files("helm");
     harmful Set("Deployment web", "image: web:1.4", "image: 'web:'");
     harmless Set("Deployment web", "image: web:1.4", "image: registry.example.com:5000/web:1.5");
-    fn invalid_image(image) "gets the image \"{image}\", which is no valid reference", "", "check that the variable with its tag is set";
+    fn invalid_image(image) "gets the image \"{image}\", which is no valid reference", "", "check that the variables with its repository and its tag are set";
     fn no_such_image(image) "gets the image {image}, which its registry does not have", "", "correct the tag, or push the image first";
 
     /// JSON or YAML inside a field no longer parses: a file in a ConfigMap, an argument, an annotation, or the values of an Application.

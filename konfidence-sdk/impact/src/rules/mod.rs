@@ -118,7 +118,7 @@ list! {
     Restriction OlderImage ConfigUnread Migration StoreRestart Recreate NoReadinessProbe FieldConflict HookRecreated
     ForceRecreates StoreLeftRunning FailedInstallation SharedSelector ChangedByHand PodSecurity ServerWarning
     HookLeftOver LostInMerge DuplicateObject ReleaseSize Uninstall
-    Invalid UnknownField Reference EmptyValue Image EmbeddedText UnusedValue
+    Invalid UnknownField Reference EmptyValue Image EmbeddedText UnusedValue DuplicateKey
 }
 
 impl Rule {

@@ -39,9 +39,11 @@ declare! {
         "have as many free nodes as it has replicas, or make the rule a preferred one in a release before this one";
 
     /// A container's memory limit falls to a half or less, so that it may be `OOMKilled`.
-    MemoryLimit "memory-limit" [MayFail] Files("helm");
+    MemoryLimit "memory-limit" [MayFail, Breaks] Files("helm");
     harmful Set("Deployment web", "memory: 1Gi", "memory: 256Mi");
     harmless Set("Deployment web", "memory: 1Gi", "memory: 900Mi");
+    fn no_memory(container, limit) "gives its container {container} the memory limit {limit}", "no container starts with less than a megabyte",
+        "write the unit Mi or Gi; `m` is a thousandth of a byte";
     fn less_memory(container, from, to) "lowers the memory limit of its container {container} from {from} to {to}", "",
         "compare that with what it uses, since it is OOMKilled above that";
 

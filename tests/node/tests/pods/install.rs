@@ -61,7 +61,13 @@ fn the_readme_reaches_prod_and_a_mistake_changes_nothing() {
     refuses(&format!("DOCKER_CONFIG=$PWD/none {install}"), &["the image needs a login"]);
     assert_eq!(run("kubectl get namespace konfidence-system --ignore-not-found"), "");
 
-    let commands = README.split("```sh\n").nth(2).unwrap().split("```").next().unwrap();
+    let commands = README
+        .split("```sh\n")
+        .find(|block| block.starts_with("konfidence install"))
+        .unwrap()
+        .split("```")
+        .next()
+        .unwrap();
     assert_eq!(commands.lines().count(), 5);
     let printed = user(&format!(
         "{APPLICATION}{}",

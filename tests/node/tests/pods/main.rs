@@ -10,6 +10,7 @@ mod clusters;
 mod edits;
 mod flux;
 mod forecast;
+mod git;
 mod guide;
 mod hosts;
 mod image;
@@ -96,6 +97,9 @@ scenarios! {
     #[ignore = "needs root; `cargo xtask test --only forecast` runs it"]
     predictions_come_true_on_real_pods: ["forecast::appliers::", "forecast::corpus::"];
 
+    #[ignore = "needs root; `cargo xtask test --only git` runs it"]
+    commits_reach_real_pods: ["git::"];
+
     #[ignore = "needs root; `cargo xtask test --only flux` runs it"]
     the_stand_in_behaves_as_flux: ["stand_in::"];
 
@@ -151,6 +155,10 @@ fn every_test_of_a_module_is_in_a_scenario() {
 /// Runs the tests that each filter selects, side by side, and checks that the node leaves the machine as it was.
 fn on_a_node(filters: &[&str]) {
     let (folder, before) = (node_folder(), settings_of_the_machine());
+    if filters.contains(&"git::") {
+        // The node cannot fetch them.
+        git::programs();
+    }
     let node = Node::up(&folder, Lifetime::Supervised).unwrap();
     let this = env::current_exe().unwrap();
     node.equip(this.ancestors().nth(2).unwrap(), &[]).unwrap();

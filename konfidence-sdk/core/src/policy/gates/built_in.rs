@@ -1,6 +1,8 @@
 //! The gates that every Stage with a policy has (G23, G31, G45), and the withdrawal of a vector that is on its way (G56).
 
-use konfidence_types::{SucceededReason, VectorPromotion, annotation, condition_type};
+use konfidence_types::deployer::DeployerReason::WaitingForMerge;
+use konfidence_types::git::COMMIT;
+use konfidence_types::{SucceededReason, VectorPromotion, annotation, condition, condition_type};
 use kube::ResourceExt;
 
 use super::served::has_gone_back;
@@ -95,7 +97,12 @@ impl Gates<'_> {
         let attempt = view.attempt().map(|progress| progress.rollout);
         let is_running = attempt.is_some() || view.awaits_return() || (view.is_changing() && view.rollout().is_some());
         let is_stuck = view.stage.status.as_ref().is_some_and(|it| is_rollback_stuck(&*view.stage, &it.conditions));
-        if is_running && !is_stuck && !view.has_failed() && !self.is_rollback(promotion) {
+        // A vector whose pull request is open has not begun, so a newer one replaces it (V11).
+        let commit = view.stage.status.as_ref().and_then(|status| condition(&status.conditions, COMMIT));
+        let is_unmerged = commit.is_some_and(|it| {
+            it.reason == WaitingForMerge.as_str() && it.observed_generation == view.stage.metadata.generation
+        });
+        if is_running && !is_stuck && !is_unmerged && !view.has_failed() && !self.is_rollback(promotion) {
             let state = GateState::built_in(
                 "rollout",
                 "RolloutRunning",

@@ -1,7 +1,7 @@
 //! What hooks and the options of a command do (F11, F12).
 
 use super::Scope;
-use crate::appliers::{Applies, Merge, Role};
+use crate::appliers::{Applier, Applies, Merge, Role};
 use crate::judge::Report;
 use crate::object::{Kind, Object, Owner, Type};
 use crate::predict::{Cause, Change, Fate, Prediction};
@@ -89,8 +89,9 @@ fn judge_ordinary(scope: &Scope<'_>, change: &Change, wanted: &Object, report: &
     let Some(live) = live else { return };
     // Only a cluster shows whether the earlier Job still exists, and there the dry run decides.
     if scope.is_between_files && wanted.is(Kind::Job) && live.template() != wanted.template() {
-        let is_recreated =
-            applier.force(wanted, live).is_some() || wanted.annotation("argocd.argoproj.io/hook").is_some();
+        // Released commands name Helm or kubectl for what Argo CD applies.
+        let is_recreated = applier.force(wanted, live).is_some()
+            || (applier.name() != Applier::Flux && wanted.annotation("argocd.argoproj.io/hook").is_some());
         if !is_recreated {
             report.add(MayFail, wanted, "spec.template", rules::changed_job());
         }

@@ -29,6 +29,9 @@ pub(super) fn of_object(walk: &mut Walk<'_>) {
         Kind::Service | Kind::Namespace | Kind::StatefulSet => check.name("metadata.name", 63, syntax::is_dns_label),
         _ => check.name("metadata.name", 253, syntax::is_subdomain),
     }
+    if matches!(object.kind, Kind::Deployment | Kind::StatefulSet | Kind::Job | Kind::CronJob) {
+        check.requires(&["spec"]);
+    }
     if matches!(object.kind, Kind::ConfigMap | Kind::Secret) {
         let is_key = |key: &str| key.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.${}".contains(letter));
         check.that(fields(&object.json()["data"]).all(|(key, _)| is_key(key)), "data", || rules::bad_key("data"));
@@ -67,6 +70,9 @@ pub(super) fn of_type<'a>(walk: &mut Walk<'a>, name: &str, value: &'a Value) {
             check.at_most_one(["value", "valueFrom"]);
         }
         "SecretKeySelector" | "ConfigMapKeySelector" => check.requires(&["name", "key"]),
+        "ConfigMapVolumeSource" | "SecretVolumeSource" | "ProjectedVolumeSource" => {
+            check.that(value["defaultMode"].as_i64() <= Some(0o777), "defaultMode", rules::decimal_mode);
+        }
         "VolumeMount" => check.requires(&["name", "mountPath"]),
         "Volume" => {
             check.name("name", 63, syntax::is_dns_label);
@@ -144,7 +150,13 @@ impl<'a> Check<'_, 'a> {
 
     fn name(&mut self, field: &str, limit: usize, is_valid: fn(&str) -> bool) {
         let name = text(self.at(field));
-        self.that(name.is_empty() || (name.len() <= limit && is_valid(name)), field, || rules::bad_name(field, limit));
+        self.that(name.is_empty() || (name.len() <= limit && is_valid(name)), field, || {
+            if name.parse::<u16>().is_ok() {
+                rules::wrong_type(field, "string", "integer")
+            } else {
+                rules::bad_name(field, limit)
+            }
+        });
     }
 
     fn range(&mut self, field: &str, least: i64, most: i64) {
@@ -229,6 +241,10 @@ impl<'a> Check<'_, 'a> {
         self.name("name", 63, syntax::is_dns_label);
         self.unique("ports", "name");
         self.unique("volumeMounts", "mountPath");
+        let mut names = std::collections::BTreeSet::new();
+        if !items(self.at("env")).iter().all(|variable| names.insert(text(&variable["name"]))) {
+            self.walk.add("env", Weight::RepeatedEntry, rules::repeated("env", "name"));
+        }
         self.range("livenessProbe.successThreshold", 0, 1);
         self.range("startupProbe.successThreshold", 0, 1);
     }

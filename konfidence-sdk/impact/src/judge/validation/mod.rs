@@ -15,8 +15,9 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use self::structure::{Fault, Walk, Weight, is_placeholder};
-use super::Effect::{MayFail, Refused};
+use super::Effect::{Breaks, MayFail, Refused};
 use super::{Comparison, Report};
+use crate::appliers::Merge;
 use crate::object::json::{fields, items, pointer_of, spelling, text};
 use crate::object::view::Definition;
 use crate::object::{Object, Type};
@@ -43,6 +44,21 @@ pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
     let schemas = &comparison.surroundings.schemas;
     for (running, wanted) in comparison.changed().filter(|(_, wanted)| !wanted.is_complete() && !wanted.is_encrypted())
     {
+        let [earlier, repeated] =
+            [running, Some(wanted)].map(|object| object?.source.as_ref()?.repeated_key(wanted.key()));
+        if let Some(field) =
+            repeated.filter(|field| earlier.as_ref() != Some(field)).map(|field| printable(&field, wanted.json()))
+        {
+            let (effect, fact) = if ["apiVersion", "kind"].contains(&&*field)
+                && !wanted.json()["spec"].is_null()
+                && running.is_some_and(|it| it.json()["spec"].is_null())
+            {
+                (Breaks, rules::documents_merged())
+            } else {
+                (MayFail, rules::key_twice(&field))
+            };
+            report.add(effect, wanted, &field, fact);
+        }
         let Some(faults) = schemas.faults_of(wanted) else {
             report.without_schema.insert(wanted.kind_name().to_owned());
             continue;
@@ -55,6 +71,17 @@ pub(super) fn find(comparison: &Comparison<'_>, report: &mut Report) {
             let is_certain = match weight {
                 Weight::Certain => true,
                 Weight::Doubtful => false,
+                Weight::UnknownKind => {
+                    schemas.minor == Some(SHIPPED_MINOR)
+                        && !wanted.api_version().contains("alpha")
+                        && !wanted.api_version().contains(".k8s.io/v1beta")
+                }
+                Weight::RepeatedEntry
+                    if matches!(comparison.release.applier.write(wanted).merge, Merge::OnServer { .. }) =>
+                {
+                    true
+                }
+                Weight::RepeatedEntry => continue,
                 Weight::Missing => running
                     .is_some_and(|running| !running.is_live() && running.json().pointer(&pointer_of(&field)).is_some()),
                 Weight::UnknownValue => schemas.minor <= Some(SHIPPED_MINOR),
@@ -88,14 +115,23 @@ impl<'a> Schemas<'a> {
         let mut walk = Walk::new(object);
         if let Some(schema) = shipped.of(object) {
             walk.object(schema);
-        } else if shipped.has_group(object.type_().group) {
+        } else if shipped.has_group(object.type_().group) || !object.group().contains('.') {
             walk.add(
                 "apiVersion",
-                Weight::Doubtful,
+                Weight::UnknownKind,
                 rules::no_such_kind(object.api_version(), format!("1.{SHIPPED_MINOR}")),
             );
         } else {
-            let custom = self.custom.get(&(object.type_(), object.api_version().rsplit('/').next()?))?;
+            let Some(custom) = self.custom.get(&(object.type_(), object.api_version().rsplit('/').next()?)) else {
+                let versions: Vec<_> = self
+                    .custom
+                    .keys()
+                    .filter(|(type_, _)| *type_ == object.type_())
+                    .map(|(_, version)| *version)
+                    .collect();
+                walk.add("apiVersion", Weight::Doubtful, rules::not_one_of("apiVersion", versions.join(", ")));
+                return (!versions.is_empty()).then_some(walk.faults);
+            };
             let (schema, validator) = custom.compiled.get_or_init(|| {
                 let options = jsonschema::options().with_draft(Draft::Draft4).should_validate_formats(false);
                 (Schema::deserialize(custom.json).unwrap_or_default(), options.build(custom.json).ok())
@@ -107,7 +143,7 @@ impl<'a> Schemas<'a> {
                 validator
                     .iter()
                     .flat_map(|validator| validator.iter_errors(&stored))
-                    .filter_map(|error| fault_of(&error)),
+                    .filter_map(|error| fault_of(&error, custom.json)),
             );
         }
         Some(walk.faults)
@@ -133,7 +169,7 @@ fn fill_in(value: &mut Value, schema: &Value) {
     }
 }
 
-fn fault_of(error: &jsonschema::ValidationError<'_>) -> Option<Fault> {
+fn fault_of(error: &jsonschema::ValidationError<'_>, schema: &Value) -> Option<Fault> {
     let steps: Vec<_> = error.instance_path().as_str().split('/').skip(1).map(|step| step.replace("~1", "/")).collect();
     if steps.first().is_some_and(|first| first == "status") || is_placeholder(error.instance()) {
         return None;
@@ -151,7 +187,12 @@ fn fault_of(error: &jsonschema::ValidationError<'_>) -> Option<Fault> {
         ValidationErrorKind::Required { property } => (Weight::Doubtful, rules::required(spelling(property))),
         _ => {
             let keyword = error.schema_path().as_str().rsplit('/').next()?;
-            (if keyword.ends_with("Of") { Weight::Doubtful } else { Weight::Certain }, rules::violates(name, keyword))
+            let bound =
+                schema.pointer(error.schema_path().as_str()).filter(|bound| bound.is_number() || bound.is_string());
+            (
+                if keyword.ends_with("Of") { Weight::Doubtful } else { Weight::Certain },
+                rules::violates(name, bound.map_or(keyword.into(), |bound| format!("{keyword}: {}", spelling(bound)))),
+            )
         }
     };
     Some(Fault { field: path.trim_start_matches('.').into(), fact, weight })

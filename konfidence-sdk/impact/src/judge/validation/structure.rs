@@ -27,6 +27,9 @@ pub(super) enum Weight {
     /// A later Kubernetes may have it.
     UnknownValue,
     UnknownField,
+    UnknownKind,
+    /// Only a server-side apply refuses it.
+    RepeatedEntry,
 }
 
 pub(super) struct Walk<'a> {

@@ -1,0 +1,30 @@
+roles:
+  viewer:
+  - {resources: [deploymenttargets], verbs: [get, list, watch]}
+
+policies:
+  # The record says what is pushed next.
+  git-record:
+    resources: [deploymenttargets/status]
+    operations: [UPDATE]
+    rules:
+    - reserved: the record of a DeploymentTarget (status.git)
+      when: "object.?status.?git != oldObject.?status.?git"
+
+  # A patch could point an Application at another repository (V16).
+  git-applications:
+    group: argoproj.io
+    resources: [applications]
+    operations: [UPDATE]
+    limitsControllers: true
+    leavesTo:
+      deployer: "'konfidence.cloud/managed-by' in oldObject.metadata.?labels.orValue({})"
+      pipeline: "true"
+    rules:
+    - expression: >-
+        object.spec == oldObject.spec && object.?operation == oldObject.?operation
+        && object.?status.?operationState.?operation == oldObject.?status.?operationState.?operation
+        && object.metadata.?labels == oldObject.metadata.?labels
+        && object.metadata.?finalizers == oldObject.metadata.?finalizers
+        && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
+      message: the Konfidence controllers may only refresh a team's Application, and end its sync

@@ -1,0 +1,110 @@
+//! What `init`, `setup`, `push`, `diff`, `doctor` and `detach` do for a project that is released through git.
+
+pub(crate) mod init;
+pub(crate) mod push;
+pub(crate) mod setup;
+
+use std::path::Path;
+
+use k8s_openapi::api::core::v1::{Namespace, Secret};
+use konfidence_registry::GitProgram;
+use konfidence_sdk::git::Remote;
+use konfidence_sdk::git::project::{self, Checkout, Project, Versions};
+use konfidence_sdk::registry::vector;
+use konfidence_types::Stage;
+use konfidence_types::delivery::DeploymentTarget;
+use konfidence_types::git::{GIT_ACCESS, GIT_TYPE, GitTarget};
+use kube::api::{DeleteParams, ListParams};
+use kube::{Api, ResourceExt};
+
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use crate::manifest;
+use crate::vector::Reader;
+
+/// Returns the project of a `konfidence.yaml`, if that exists and has the key `git`.
+pub(crate) fn project_in(path: &Path) -> Result<Option<Project>, Failure> {
+    let parsed = path.is_file().then(|| Project::parse(&manifest::read_text(path).ok()?)).flatten();
+    parsed.transpose().map_err(|why| Failure::Other(format!("{}: {why}", path.display())))
+}
+
+pub(crate) fn program() -> GitProgram {
+    GitProgram::default().allowing_plain(true)
+}
+
+/// Returns the DeploymentTarget through which the Stage in `namespace` is released by commits.
+pub(crate) async fn target_in(cluster: &Cluster, namespace: &str) -> Option<DeploymentTarget> {
+    let targets =
+        Api::<DeploymentTarget>::namespaced(cluster.client.clone(), namespace).list(&ListParams::default()).await;
+    targets.ok()?.into_iter().find(|target| target.spec.type_ == GIT_TYPE)
+}
+
+async fn versions(reader: &Reader, vector: &str) -> Result<Versions, Failure> {
+    if let Some(versions) = project::versions_in_name(vector) {
+        return Ok(versions);
+    }
+    let reference = vector.parse().map_err(Failure::other)?;
+    reader.admit(&reference)?;
+    Ok(project::versions_in_content(&vector::read(&reader.registry, reader, &reference).await?.vector.content))
+}
+
+/// Returns the fields that a promotion of `vector` would change. The record has their values, so an approver needs no token.
+pub(crate) async fn diff(reader: &Reader, target: &DeploymentTarget, vector: &str) -> Result<Vec<String>, Failure> {
+    project::diff(target, &versions(reader, vector).await?).map_err(Failure::Refused)
+}
+
+/// Ends the releases of a stage. The target goes first, so that nothing is committed afterwards.
+pub(crate) async fn detach(cluster: &Cluster, target: &DeploymentTarget, stage: &str) -> Result<(), Failure> {
+    let namespace = target.namespace().unwrap_or_default();
+    Api::<DeploymentTarget>::namespaced(cluster.client.clone(), &namespace)
+        .delete(&target.name_any(), &DeleteParams::default())
+        .await?;
+    Ok(Api::<Stage>::namespaced(cluster.client.clone(), &namespace)
+        .delete(stage, &DeleteParams::default())
+        .await
+        .map(drop)?)
+}
+
+/// Reads a stage's versions, and proves that they could be pushed.
+async fn prove(git: &GitProgram, secret: Option<&Secret>, target: &GitTarget) -> Result<Versions, String> {
+    let mut remote = Remote::new(&target.url, &target.branch);
+    remote.credentials =
+        secret.map(|secret| project::credentials(secret, &target.url)).transpose()?.unwrap_or_default();
+    let versions = Checkout::read(git, &remote, target).await?.versions()?;
+    git.try_push(&remote).await.map_err(|error| error.to_string())?;
+    if target.pull_request {
+        konfidence_sdk::git::Git::pull_request(git, &remote, "konfidence/dry-run", None)
+            .await
+            .map_err(|error| error.to_string())?;
+    }
+    Ok(versions)
+}
+
+/// Returns what `doctor` finds with the controllers' own credentials: what holds, and what is missing.
+pub(crate) async fn examine(cluster: &Cluster, project: &Project) -> Result<Vec<Result<String, String>>, Failure> {
+    let namespace = Api::<Namespace>::all(cluster.client.clone()).get_opt(&project.name).await?.unwrap_or_default();
+    let allowed = GIT_ACCESS.read(&namespace.metadata).transpose().map_err(Failure::other)?.unwrap_or_default();
+    let secrets = Api::<Secret>::namespaced(cluster.client.clone(), &project.installation.0);
+    let git = program();
+    let mut findings = Vec::new();
+    for stage in &project.stages {
+        let name = &stage.name;
+        let proof = match project::secret_for(&stage.target, &allowed, &project.name) {
+            Ok(Some(secret)) => prove(&git, Some(&secrets.get(&secret).await?), &stage.target).await,
+            Ok(None) => prove(&git, None, &stage.target).await,
+            Err(why) => Err(why),
+        };
+        let proof =
+            proof.map(|versions| format!("{name} may push, and its fields have {}", project::vector_of(&versions)));
+        findings.push(proof.map_err(|why| format!("{name}: {why}")));
+        if target_in(cluster, &project.namespace_of(stage)).await.and_then(|it| it.spec.git).as_ref()
+            != Some(&stage.target)
+        {
+            findings.push(Err(format!(
+                "the cluster does not have {name} as konfidence.yaml describes it: run `konfidence setup`"
+            )));
+        }
+        findings.extend(project::examine(&cluster.store, &stage.target).await?);
+    }
+    Ok(findings)
+}

@@ -1,0 +1,183 @@
+//! `konfidence setup`: the project begins with what git says, and nothing is deployed (V1).
+
+use std::path::PathBuf;
+
+use k8s_openapi::ByteString;
+use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk::git::project::{self, Project, Versions, flow_to, vector_of};
+use konfidence_sdk::store::Key;
+use konfidence_types::{Stage, StageSpec, VectorPromotionConfig, condition};
+use kube::api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PostParams};
+use kube::{Api, ResourceExt};
+use serde_json::{Value, json};
+
+use super::push::{self, PATIENCE, until};
+use crate::admin::applying;
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use crate::logins::read_certificates;
+
+/// The label of a flow that is not held yet, and needs an approval until it is. A second run goes on from there.
+const UNFINISHED: &str = "konfidence.cloud/setting-up";
+
+/// A set-up whose checks have passed.
+pub(crate) struct Plan<'a> {
+    cluster: &'a Cluster,
+    project: &'a Project,
+    secret: Secret,
+    /// What git has for each stage.
+    versions: Vec<Versions>,
+    grants: Vec<Value>,
+    pub(crate) summary: Vec<String>,
+}
+
+/// Returns the stored Secret, with what the environment and the file say over it.
+async fn secret(cluster: &Cluster, project: &Project, ca_files: &[PathBuf]) -> Result<Secret, Failure> {
+    let namespace = &project.installation.0;
+    let stored = Api::<Secret>::namespaced(cluster.client.clone(), namespace).get_opt(&project.secret()).await;
+    let mut data = stored.map_err(|error| cluster.failure(error))?.and_then(|secret| secret.data).unwrap_or_default();
+    let [username, password] =
+        ["KONFIDENCE_GIT_USER", "KONFIDENCE_GIT_TOKEN"].map(|name| std::env::var(name).unwrap_or_default());
+    // A stored token stays bound to its host, whatever the team has written into the file since.
+    let url = if password.is_empty() && ["password", "githubAppID"].iter().any(|key| data.contains_key(*key)) {
+        String::new()
+    } else {
+        project.stages[0].target.url.clone()
+    };
+    let ca = ca_files.iter().map(|file| read_certificates(file)).collect::<Result<Vec<_>, _>>()?.join("\n");
+    let entries = [
+        ("url", url),
+        ("username", username),
+        ("password", password),
+        ("ca.crt", ca),
+        ("provider", project.provider.clone()),
+    ];
+    data.extend(
+        entries
+            .into_iter()
+            .filter(|(_, value)| !value.is_empty())
+            .map(|(key, value)| (key.into(), ByteString(value.into()))),
+    );
+    serde_json::from_value(json!({"metadata": {"namespace": namespace, "name": project.secret()}, "data": data}))
+        .map_err(Failure::other)
+}
+
+impl<'a> Plan<'a> {
+    pub(crate) async fn new(
+        cluster: &'a Cluster,
+        project: &'a Project,
+        ca_files: &[PathBuf],
+        may_refresh: bool,
+    ) -> Result<Self, Failure> {
+        let secret = secret(cluster, project, ca_files).await?;
+        let grants = if may_refresh { project.optional_grants() } else { Vec::new() };
+        let mut plan = Self { cluster, project, secret, versions: Vec::new(), grants, summary: Vec::new() };
+        let git = super::program();
+        for stage in &project.stages {
+            let target = &stage.target;
+            let versions = super::prove(&git, Some(&plan.secret), target).await;
+            let versions = versions
+                .map_err(|why| Failure::Refused(format!("stage {}: {why}; nothing was changed", stage.name)))?;
+            let files = std::collections::BTreeSet::from_iter(target.fields.iter().map(|field| &*field.file));
+            plan.summary.push(format!(
+                "{} has {} on the branch {} of {}",
+                stage.name,
+                vector_of(&versions),
+                target.branch,
+                target.url
+            ));
+            plan.summary.push(format!(
+                "  it may write {}, and observe {}",
+                Vec::from_iter(files).join(", "),
+                target.observe.join(", ")
+            ));
+            let unready = project::examine(&cluster.store, target).await?.into_iter().filter_map(Result::err);
+            plan.summary.extend(unready.map(|why| format!("  warning: {why}")));
+            plan.versions.push(versions);
+        }
+        plan.summary.extend(
+            (!plan.grants.is_empty())
+                .then(|| "the controllers may refresh those Applications, and end their syncs".into()),
+        );
+        Ok(plan)
+    }
+
+    async fn write(&self, object: &Value) -> Result<(), Failure> {
+        let parsed: DynamicObject = serde_json::from_value(object.clone()).map_err(Failure::other)?;
+        let kind = ApiResource::from_gvk(
+            &GroupVersionKind::try_from(parsed.types.clone().unwrap_or_default()).map_err(Failure::other)?,
+        );
+        let client = self.cluster.client.clone();
+        let api: Api<DynamicObject> = match parsed.namespace() {
+            Some(namespace) => Api::namespaced_with(client, &namespace, &kind),
+            None => Api::all_with(client, &kind),
+        };
+        api.patch(&parsed.name_any(), &applying(), &Patch::Apply(object)).await.map(drop).map_err(|error| {
+            self.cluster.failure(error).within(|why| {
+                format!("{} {} is refused: {why}; correct that, and run this again", kind.kind, parsed.name_any())
+            })
+        })
+    }
+
+    /// Writes all objects, and returns a line for each flow that it has held.
+    pub(crate) async fn apply(&self) -> Result<Vec<String>, Failure> {
+        let Self { cluster, project, .. } = *self;
+        for object in [json!(self.secret)].iter().chain(&project.objects()).chain(&self.grants) {
+            self.write(object).await?;
+        }
+        push::name(cluster, |named| {
+            for (component, version) in self.versions[0].iter().filter(|(component, _)| project.is_named(component)) {
+                named.entry(component.clone()).or_insert_with(|| version.to_string());
+            }
+        })
+        .await?;
+        push::assembled(cluster, async |_| Ok(true)).await?;
+        let mut held = Vec::new();
+        for (stage, versions) in project.stages.iter().zip(&self.versions) {
+            let stages = Api::<Stage>::namespaced(cluster.client.clone(), &project.namespace_of(stage));
+            let name = flow_to(&stage.name);
+            let stored = stages.get_opt(&stage.name).await?;
+            let flow = cluster.api::<VectorPromotionConfig>().get_opt(&name).await?;
+            if stored.is_none() || flow.is_none_or(|flow| flow.labels().contains_key(UNFINISHED)) {
+                let mut unfinished = project.flow(stage);
+                unfinished["spec"]["requireApproval"] = true.into();
+                unfinished["metadata"]["labels"][UNFINISHED] = "true".into();
+                self.write(&unfinished).await?;
+                let stored = match stored {
+                    Some(stored) => stored,
+                    None => {
+                        stages
+                            .create(
+                                &PostParams::default(),
+                                &Stage::new(&stage.name, StageSpec { vector: vector_of(versions) }),
+                            )
+                            .await?
+                    }
+                };
+                self.hold(&name, &stored.spec.vector).await?;
+                held.push(format!("{} keeps what git has until its source gets a new vector", stage.name));
+            }
+            self.write(&project.flow(stage)).await?;
+        }
+        Ok(held)
+    }
+
+    /// Promotes the vector that the Stage has, which holds its flow against the source's present one (P52).
+    async fn hold(&self, flow: &str, vector: &str) -> Result<(), Failure> {
+        until(PATIENCE, async || {
+            let status = self.cluster.api::<VectorPromotionConfig>().get(flow).await?.status.unwrap_or_default();
+            let ready = condition(&status.conditions, "Ready");
+            let why = ready.map_or("check that the controllers run", |ready| &ready.message);
+            Ok(ready
+                .filter(|ready| ready.status == "True")
+                .map(drop)
+                .ok_or_else(|| format!("the flow {flow} is not ready: {why}")))
+        })
+        .await?;
+        let holding = self.cluster.operate(async |caller, promotions| {
+            let promotion = promotions.promote(&Key::new(&self.project.name, flow), vector, caller).await?;
+            promotions.approve(&Key::of(&*promotion), caller).await
+        });
+        holding.await.map(drop)
+    }
+}

@@ -1,0 +1,37 @@
+//! The domain `git`.
+
+use std::sync::Arc;
+
+use konfidence_kube::process::Controller;
+use konfidence_registry::GitProgram;
+use konfidence_sdk::git::{GitReleases, Settings};
+
+use super::deployer::vectors;
+use super::{Assemble, Context, Entry, Parts};
+use crate::arguments::namespace_name;
+
+pub(super) const ENTRY: Entry = Entry::new::<Flags>("git", "Releases vectors by commits that Argo CD or Flux applies");
+
+#[derive(clap::Args, Debug, Default)]
+struct Flags {
+    /// Git: namespace of the Secrets with credentials [default: that of the controllers, else konfidence-system]
+    #[arg(long, env = "KONFIDENCE_GIT_NAMESPACE", value_name = "NAME", value_parser = namespace_name)]
+    git_namespace: Option<String>,
+
+    /// Git: also accept repositories without TLS and on this machine, as `konfidence dev --with-registry` does
+    #[arg(long, env = "KONFIDENCE_GIT_PLAIN")]
+    git_plain: bool,
+}
+
+impl Assemble for Flags {
+    fn assemble(&self, context: &Context, parts: &mut Parts) {
+        let mut settings = Settings::default();
+        if let Some(namespace) = self.git_namespace.as_ref().or(context.namespace.as_ref()) {
+            settings.namespace.clone_from(namespace);
+        }
+        let git = Arc::new(GitProgram::default().allowing_plain(self.git_plain || context.embedded_registry.is_some()));
+        parts.run(Controller::new(
+            vectors(context).into_iter().fold(GitReleases::new(git, settings), GitReleases::with_vectors),
+        ));
+    }
+}

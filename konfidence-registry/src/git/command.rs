@@ -1,0 +1,109 @@
+//! One run of `git`, and what its failure means.
+
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use konfidence_sdk::git::{GitError, Remote};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::process::Command;
+
+const TIMEOUT: Duration = Duration::from_mins(2);
+/// Maximum size of an output, and so of a file with a field.
+const MAX_OUTPUT: u64 = 4 << 20;
+const INHERITED: [&str; 6] = ["PATH", "https_proxy", "HTTPS_PROXY", "no_proxy", "NO_PROXY", "TMPDIR"];
+
+const CREDENTIALS: &str = "the host does not accept the credentials; give the Secret a token that may read and push";
+/// What git says about a request that has had no effect, and the remedy.
+const REFUSALS: [(&str, &str); 10] = [
+    ("Authentication failed", CREDENTIALS),
+    ("could not read Username", CREDENTIALS),
+    ("error: 403", CREDENTIALS),
+    ("error: 30", "the URL redirects; write the one that the host shows for cloning, with .git"),
+    ("couldn't find remote ref", "the branch does not exist; push it, or correct its name"),
+    ("' not found", "the repository does not exist, or the token may not see it"),
+    ("not appear to be a git repository", "the repository does not exist; correct its URL"),
+    ("certificate", "the host's certificate is not trusted; add its CA to the Secret as ca.crt"),
+    ("[rejected]", "the branch has moved"),
+    (
+        "[remote rejected]",
+        "the host rejects the commit; follow its rules, or set `pullRequest: true` for a protected branch",
+    ),
+];
+
+/// Returns the configuration. It is passed in the environment, because arguments are visible to other users.
+fn settings(remote: &Remote, folder: &Path) -> Vec<(String, String)> {
+    let credentials = &remote.credentials;
+    let fixed = "remote.origin.promisor=true remote.origin.partialclonefilter=blob:none http.followRedirects=false gc.auto=0 \
+                 maintenance.auto=false core.fsync=none gpg.format=ssh";
+    let mut settings: Vec<_> =
+        fixed.split(' ').filter_map(|it| it.split_once('=')).map(|(key, value)| (key.into(), value.into())).collect();
+    settings.push(("remote.origin.url".into(), remote.url.clone()));
+    if !credentials.password.is_empty() {
+        let user = if credentials.username.is_empty() { "git" } else { &credentials.username };
+        let header = format!("Authorization: Basic {}", STANDARD.encode(format!("{user}:{}", credentials.password)));
+        settings.push(("http.extraHeader".into(), header));
+    }
+    let own = (!credentials.ca.is_empty()).then(|| folder.join("ca.crt").display().to_string());
+    settings.extend(own.or(std::env::var("SSL_CERT_FILE").ok()).map(|file| ("http.sslCAInfo".into(), file)));
+    settings
+}
+
+async fn drain(pipe: Option<impl AsyncRead + Unpin>) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    if let Some(pipe) = pipe {
+        _ = pipe.take(MAX_OUTPUT).read_to_end(&mut bytes).await;
+    }
+    bytes
+}
+
+/// Returns the output, or git's own failure. The outer error means that git was not run to its end.
+pub(super) async fn run(
+    remote: &Remote,
+    folder: &Path,
+    arguments: &[&str],
+    input: &str,
+) -> Result<Result<String, GitError>, GitError> {
+    let mut command = Command::new("git");
+    command.args(arguments).current_dir(folder).env_clear().kill_on_drop(true);
+    command.envs(INHERITED.iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
+    command.envs([
+        ("GIT_DIR", "."),
+        ("GIT_CONFIG_NOSYSTEM", "1"),
+        ("GIT_TERMINAL_PROMPT", "0"),
+        ("GIT_LITERAL_PATHSPECS", "1"),
+    ]);
+    for (index, (key, value)) in settings(remote, folder).into_iter().enumerate() {
+        command.env(format!("GIT_CONFIG_KEY_{index}"), key).env(format!("GIT_CONFIG_VALUE_{index}"), value);
+        command.env("GIT_CONFIG_COUNT", (index + 1).to_string());
+    }
+    let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+    let mut child = child.map_err(|why| {
+        GitError::Refused(format!("the program git cannot be run ({why}); install it, or use an image that has it"))
+    })?;
+    let stdin = child.stdin.take();
+    let feeding = async move { stdin?.write_all(input.as_bytes()).await.ok() };
+    let running = async { tokio::join!(feeding, drain(child.stdout.take()), drain(child.stderr.take()), child.wait()) };
+    let late = |_| GitError::Unavailable(format!("{} has not answered within two minutes", remote.url));
+    let (_, output, errors, status) = tokio::time::timeout(TIMEOUT, running).await.map_err(late)?;
+    if output.len() as u64 == MAX_OUTPUT {
+        return Ok(Err(GitError::Refused("it has 4 MiB or more; move the version to a smaller file".into())));
+    }
+    if status.is_ok_and(|status| status.success()) {
+        return Ok(String::from_utf8(output).map_err(|_| GitError::Refused("it is not UTF-8; save it so".into())));
+    }
+    let said =
+        without_token(&String::from_utf8_lossy(&errors).split_whitespace().collect::<Vec<_>>().join(" "), remote);
+    Ok(Err(match REFUSALS.iter().find(|(sign, _)| said.contains(sign)) {
+        Some((_, remedy)) => GitError::Refused(format!("{}: {remedy} ({said})", remote.url)),
+        None => GitError::Unavailable(format!("{} is not available: {said}", remote.url)),
+    }))
+}
+
+/// A host may repeat what it was sent.
+pub(super) fn without_token(text: &str, remote: &Remote) -> String {
+    let token = &remote.credentials.password;
+    if token.is_empty() { text.into() } else { text.replace(token, "***") }
+}

@@ -1,0 +1,193 @@
+//! Pull requests and commit statuses on GitHub, GitLab, and Gitea or Forgejo.
+
+use std::time::Duration;
+
+use konfidence_sdk::git::{GitError, PullRequest, PullRequestState, Remote};
+use reqwest::{Client, Method, RequestBuilder, Url, redirect};
+use serde_json::{Value, json};
+
+use super::command::without_token;
+use crate::tls_config;
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Provider {
+    GitHub,
+    GitLab,
+    Gitea,
+}
+
+pub(super) struct Host<'a> {
+    remote: &'a Remote,
+    provider: Provider,
+    owner: String,
+    /// The URL of the repository in the API.
+    base: String,
+    client: Client,
+}
+
+impl<'a> Host<'a> {
+    pub(super) fn of(remote: &'a Remote) -> Result<Self, GitError> {
+        let refused = |why: &dyn std::fmt::Display| GitError::Refused(format!("{}: {why}", remote.url));
+        let url = Url::parse(&remote.url).map_err(|why| refused(&why))?;
+        let origin = url.origin().ascii_serialization();
+        let path = url.path().trim_matches('/').trim_end_matches(".git");
+        let (provider, base) = match (&*remote.credentials.provider, url.host_str()) {
+            (_, Some("github.com")) => (Provider::GitHub, format!("https://api.github.com/repos/{path}")),
+            ("github", _) => (Provider::GitHub, format!("{origin}/api/v3/repos/{path}")),
+            ("gitlab", _) | (_, Some("gitlab.com")) => {
+                (Provider::GitLab, format!("{origin}/api/v4/projects/{}", path.replace('/', "%2F")))
+            }
+            ("gitea" | "forgejo", _) => (Provider::Gitea, format!("{origin}/api/v1/repos/{path}")),
+            _ => return Err(refused(&"pull requests need the host's API; set `provider` to github, gitlab or gitea")),
+        };
+        let roots = Vec::from_iter(Some(remote.credentials.ca.as_bytes().to_vec()).filter(|ca| !ca.is_empty()));
+        let client =
+            Client::builder().tls_backend_preconfigured(tls_config(&roots, true).map_err(|why| refused(&why))?);
+        let client = client.user_agent("konfidence").redirect(redirect::Policy::none()).timeout(TIMEOUT).build();
+        let owner = path.split('/').next().unwrap_or_default().into();
+        Ok(Self { remote, provider, owner, base, client: client.map_err(|why| refused(&why))? })
+    }
+
+    fn pulls(&self) -> String {
+        format!("{}/{}", self.base, if self.provider == Provider::GitLab { "merge_requests" } else { "pulls" })
+    }
+
+    async fn send(&self, request: RequestBuilder) -> Result<Value, GitError> {
+        let unavailable = |why: reqwest::Error| {
+            GitError::Unavailable(format!("the API of {} is not available: {why}", self.remote.url))
+        };
+        let response = request.bearer_auth(&self.remote.credentials.password).send().await.map_err(unavailable)?;
+        let status = response.status();
+        match serde_json::from_slice::<Value>(&response.bytes().await.map_err(unavailable)?) {
+            body if status.is_success() => Ok(body.unwrap_or_default()),
+            body => {
+                let said = without_token(&body.unwrap_or_default()["message"].to_string(), self.remote);
+                let text = format!(
+                    "the API of {} answers {status} ({said}); check that the token may write pull requests",
+                    self.remote.url
+                );
+                Err(if status.is_client_error() { GitError::Refused(text) } else { GitError::Unavailable(text) })
+            }
+        }
+    }
+
+    async fn write(&self, method: Method, url: String, body: Value) -> Result<Value, GitError> {
+        self.send(self.client.request(method, url).header("content-type", "application/json").body(body.to_string()))
+            .await
+    }
+
+    fn parse(&self, request: &Value) -> Result<PullRequest, GitError> {
+        let (number, url, head) = match self.provider {
+            Provider::GitLab => (&request["iid"], &request["web_url"], &request["sha"]),
+            _ => (&request["number"], &request["html_url"], &request["head"]["sha"]),
+        };
+        let state = match request["state"].as_str() {
+            Some("merged") => PullRequestState::Merged,
+            Some("closed") if request["merged_at"].is_string() => PullRequestState::Merged,
+            Some("closed") => PullRequestState::Closed,
+            _ if request["mergeable"] == false || request["has_conflicts"] == true => PullRequestState::Conflicting,
+            _ => PullRequestState::Open,
+        };
+        let number = number.as_u64().ok_or_else(|| {
+            GitError::Refused(format!("{} answers with no pull request; check `provider`", self.base))
+        })?;
+        Ok(PullRequest::new(number, url.as_str().unwrap_or_default(), head.as_str().unwrap_or_default(), state))
+    }
+
+    pub(super) async fn find(&self, branch: &str, number: Option<u64>) -> Result<Option<PullRequest>, GitError> {
+        if let Some(number) = number {
+            return self.parse(&self.send(self.client.get(format!("{}/{number}", self.pulls()))).await?).map(Some);
+        }
+        let filter = match self.provider {
+            Provider::GitHub => ("head", format!("{}:{branch}", self.owner)),
+            Provider::GitLab => ("source_branch", branch.into()),
+            // Gitea lists the newest first, and one whose number is not recorded yet has just been opened.
+            Provider::Gitea => ("limit", "50".into()),
+        };
+        let listed = self.send(self.client.get(self.pulls()).query(&[filter, ("state", "all".into())])).await?;
+        // A fork can have a branch of the same name.
+        let is_ours = |request: &&Value| match self.provider {
+            Provider::GitLab => request["source_project_id"] == request["target_project_id"],
+            _ => request["head"]["ref"] == branch && request["head"]["repo"]["id"] == request["base"]["repo"]["id"],
+        };
+        listed.as_array().into_iter().flatten().find(is_ours).map(|request| self.parse(request)).transpose()
+    }
+
+    pub(super) async fn open(&self, branch: &str, message: &str) -> Result<PullRequest, GitError> {
+        let (title, rest) = message.split_once('\n').unwrap_or((message, ""));
+        // As a code block, a user's text mentions nobody and runs no quick action.
+        let text = rest.replace('\n', "\n    ");
+        let title: String = title.chars().take(250).collect();
+        let base = &self.remote.branch;
+        let body = match self.provider {
+            Provider::GitLab => {
+                json!({"title": title, "description": text, "source_branch": branch, "target_branch": base})
+            }
+            _ => json!({"title": title, "body": text, "head": branch, "base": base}),
+        };
+        self.parse(&self.write(Method::POST, self.pulls(), body).await?)
+    }
+
+    pub(super) async fn close(&self, number: u64) -> Result<(), GitError> {
+        let (method, body) = match self.provider {
+            Provider::GitLab => (Method::PUT, json!({"state_event": "close"})),
+            _ => (Method::PATCH, json!({"state": "closed"})),
+        };
+        self.write(method, format!("{}/{number}", self.pulls()), body).await.map(drop)
+    }
+
+    pub(super) async fn auto_merge(&self, request: &PullRequest) -> Result<(), GitError> {
+        let PullRequest { number, head, .. } = request;
+        let url = format!("{}/{number}", self.pulls());
+        let (method, body) = match self.provider {
+            Provider::Gitea => {
+                (Method::POST, json!({"Do": "squash", "head_commit_id": head, "merge_when_checks_succeed": true}))
+            }
+            Provider::GitLab => (Method::PUT, json!({"sha": head, "merge_when_pipeline_succeeds": true})),
+            // GitHub has no auto-merge for what could be merged now.
+            Provider::GitHub => match self.send(self.client.get(&url)).await? {
+                found if found["mergeable_state"] == "clean" => {
+                    (Method::PUT, json!({"sha": head, "merge_method": "squash"}))
+                }
+                found if found["auto_merge"].is_object() => return Ok(()),
+                found => {
+                    let query = "mutation($id: ID!) { enablePullRequestAutoMerge(input: {pullRequestId: $id, mergeMethod: SQUASH}) { clientMutationId } }";
+                    let body = json!({"query": query, "variables": {"id": found["node_id"]}});
+                    return self
+                        .write(Method::POST, format!("{}/graphql", self.root().trim_end_matches("/v3")), body)
+                        .await
+                        .map(drop);
+                }
+            },
+        };
+        self.write(method, format!("{url}/merge"), body).await.map(drop)
+    }
+
+    fn root(&self) -> &str {
+        self.base.split("/repos/").next().unwrap_or_default()
+    }
+
+    /// Returns a token of a GitHub App for this repository alone. The remote's password is the App's JWT.
+    pub(super) async fn installation_token(&self) -> Result<String, GitError> {
+        let installation = self.send(self.client.get(format!("{}/installation", self.base))).await?;
+        let url = format!(
+            "{}/app/installations/{}/access_tokens",
+            self.root(),
+            installation["id"].as_u64().unwrap_or_default()
+        );
+        let answer = self.write(Method::POST, url, json!({"repositories": [self.base.rsplit('/').next()]})).await?;
+        answer["token"]
+            .as_str()
+            .map(str::to_owned)
+            .ok_or_else(|| GitError::Refused(format!("{} gives the App no token", self.base)))
+    }
+
+    pub(super) async fn show_gates(&self, commit: &str, are_open: bool) -> Result<(), GitError> {
+        let (state, description) =
+            if are_open { ("success", "The gates are open") } else { ("pending", "A gate has closed") };
+        let body = json!({"state": state, "context": "konfidence/gates", "description": description});
+        self.write(Method::POST, format!("{}/statuses/{commit}", self.base), body).await.map(drop)
+    }
+}

@@ -1,0 +1,112 @@
+//! The port to git: the program `git` for commits, and each host's API for pull requests.
+
+mod app;
+mod command;
+mod hosts;
+mod mirror;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+use konfidence_sdk::git::{Commit, Files, Git, GitError, PullRequest, Remote};
+use tokio::sync::OwnedMutexGuard;
+
+use self::hosts::Host;
+use self::mirror::Mirror;
+use crate::lock;
+
+/// A clone that nothing has used for so long is deleted.
+const IDLE: Duration = Duration::from_hours(1);
+
+type Shared = Arc<tokio::sync::Mutex<Mirror>>;
+
+/// Runs the program `git` in bare, shallow clones below the system's temporary folder.
+///
+/// Only callers with the same credentials share a clone. `git` gets no environment but `PATH`, the proxy's variables and
+/// `SSL_CERT_FILE`, and follows no redirect.
+#[derive(Default)]
+pub struct GitProgram {
+    allows_plain: bool,
+    tokens: app::AppTokens,
+    mirrors: Mutex<BTreeMap<Remote, (Instant, Shared)>>,
+}
+
+impl GitProgram {
+    /// Also accepts URLs with `http://` and `file://`, for development.
+    #[must_use]
+    pub fn allowing_plain(self, allows_plain: bool) -> Self {
+        Self { allows_plain, ..self }
+    }
+
+    /// Proves that the host accepts pushes with these credentials, and changes nothing. A branch's protection is not seen.
+    pub async fn try_push(&self, remote: &Remote) -> Result<(), GitError> {
+        self.mirror(remote).await?.try_push().await
+    }
+
+    async fn admit(&self, remote: &Remote) -> Result<Remote, GitError> {
+        let is_plain = ["http://", "file://"].iter().any(|scheme| remote.url.starts_with(scheme));
+        if remote.url.starts_with("https://") || (is_plain && self.allows_plain) {
+            return self.tokens.authorize(remote).await;
+        }
+        Err(GitError::Refused("the repository's URL has to begin with https://; correct it".into()))
+    }
+
+    async fn mirror(&self, remote: &Remote) -> Result<OwnedMutexGuard<Mirror>, GitError> {
+        let remote = &self.admit(remote).await?;
+        let shared = {
+            let mut mirrors = lock(&self.mirrors);
+            mirrors.retain(|_, (used, _)| used.elapsed() < IDLE);
+            let entry = mirrors.entry(remote.clone());
+            let (used, shared) = entry.or_insert_with(|| (Instant::now(), Arc::new(Mirror::new(remote).into())));
+            *used = Instant::now();
+            shared.clone()
+        };
+        let mut mirror = shared.lock_owned().await;
+        mirror.prepare().await?;
+        Ok(mirror)
+    }
+}
+
+#[async_trait]
+impl Git for GitProgram {
+    async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError> {
+        let asked = Instant::now();
+        self.mirror(remote).await?.head(asked.checked_sub(max_age).unwrap_or(asked)).await
+    }
+
+    async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
+        self.mirror(remote).await?.read(commit, paths).await
+    }
+
+    async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {
+        let asked = Instant::now();
+        self.mirror(remote).await?.push(commit, asked).await
+    }
+
+    async fn pull_request(
+        &self,
+        remote: &Remote,
+        branch: &str,
+        number: Option<u64>,
+    ) -> Result<Option<PullRequest>, GitError> {
+        Host::of(&self.admit(remote).await?)?.find(branch, number).await
+    }
+
+    async fn open(&self, remote: &Remote, branch: &str, message: &str) -> Result<PullRequest, GitError> {
+        Host::of(&self.admit(remote).await?)?.open(branch, message).await
+    }
+
+    async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError> {
+        Host::of(&self.admit(remote).await?)?.close(number).await
+    }
+
+    async fn auto_merge(&self, remote: &Remote, request: &PullRequest) -> Result<(), GitError> {
+        Host::of(&self.admit(remote).await?)?.auto_merge(request).await
+    }
+
+    async fn show_gates(&self, remote: &Remote, commit: &str, are_open: bool) -> Result<(), GitError> {
+        Host::of(&self.admit(remote).await?)?.show_gates(commit, are_open).await
+    }
+}

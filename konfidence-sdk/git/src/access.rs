@@ -1,0 +1,103 @@
+//! What a target may name, and what the cluster's admin allows it (V10).
+
+use k8s_openapi::api::core::v1::Secret;
+use konfidence_sdk_core::internal::value_of;
+use konfidence_types::git::{GIT_ACCESS, GitAccess, GitTarget};
+
+use crate::Credentials;
+use crate::observe::Name;
+
+/// Returns the host, without its port, and the path of a repository. They are the same for its HTTPS and SSH URLs.
+pub(crate) fn identity(url: &str) -> (String, String) {
+    let url = url.to_lowercase();
+    let parts = url.split_once("://").map_or(url.split_once(':'), |(_, rest)| rest.split_once('/'));
+    let (authority, path) = parts.unwrap_or(("", &url));
+    let host = authority.rsplit('@').next().and_then(|host| host.split(':').next()).unwrap_or_default();
+    (host.into(), path.trim_matches('/').trim_end_matches(".git").into())
+}
+
+/// Returns the scheme, the host and the port of a URL.
+pub(crate) fn origin(url: &str) -> &str {
+    url.match_indices('/').nth(2).map_or(url, |(end, _)| &url[..end])
+}
+
+/// Refuses a target whose texts could mean something else to git.
+pub(crate) fn validate(target: &GitTarget) -> Result<(), String> {
+    let GitTarget { url, branch, .. } = target;
+    let has_scheme = ["https://", "http://", "file:///"].iter().any(|scheme| url.starts_with(scheme));
+    if !has_scheme || origin(url).contains('@') || url.contains(|letter: char| letter <= ' ' || "?#\\".contains(letter))
+    {
+        let (host, path) = identity(url.split(['?', '#']).next().unwrap_or_default());
+        return Err(format!("the repository needs an HTTPS URL without credentials; write https://{host}/{path}"));
+    }
+    let is_plain = |letter: char| letter.is_alphanumeric() || "._/-".contains(letter);
+    if !branch.starts_with(char::is_alphanumeric) || !branch.chars().all(is_plain) || branch.contains("..") {
+        return Err(format!("{branch:?} is not the name of a branch; correct it"));
+    }
+    for file in target.fields.iter().map(|field| &field.file) {
+        if file.split('/').any(|part| ["", ".", "..", ".git"].contains(&part)) || file.contains(char::is_control) {
+            return Err(format!(
+                "the file {file:?} needs a plain path from the repository's root, such as envs/dev/values.yaml"
+            ));
+        }
+    }
+    if target
+        .author
+        .as_ref()
+        .is_some_and(|it| !it.contains(" <") || !it.ends_with('>') || it.contains(char::is_control))
+    {
+        return Err("the author needs the form `Name <address>`".into());
+    }
+    if target.fields.is_empty() || target.observe.is_empty() {
+        return Err("a stage needs a field, and an Application or an object of Flux to observe".into());
+    }
+    target.observe.iter().try_for_each(|name| Name::parse(name).map(drop))
+}
+
+/// Returns the entry that allows all that `target` names.
+pub(crate) fn admit<'a>(target: &GitTarget, allowed: &'a [GitAccess], project: &str) -> Result<&'a GitAccess, String> {
+    let refusal = |deed: String| {
+        let list = GIT_ACCESS.name();
+        format!(
+            "the project may not {deed}; have an admin run `konfidence setup`, or add that to the annotation {list} of the namespace {project}"
+        )
+    };
+    let access = allowed.iter().find(|access| access.url == target.url && access.branch == target.branch);
+    let access = access.ok_or_else(|| refusal(format!("write the branch {} of {}", target.branch, target.url)))?;
+    for file in target.fields.iter().map(|field| &field.file) {
+        if !access.paths.iter().any(|path| path == file || (path.ends_with('/') && file.starts_with(path))) {
+            return Err(refusal(format!("write {file}")));
+        }
+    }
+    for name in &target.observe {
+        if !access
+            .observe
+            .iter()
+            .any(|entry| entry.strip_suffix('*').map_or(entry == name, |start| name.starts_with(start)))
+        {
+            return Err(refusal(format!("observe {name}")));
+        }
+    }
+    Ok(access)
+}
+
+/// Returns the credentials in a Secret, if its key `url` names the host of `url`.
+pub fn credentials(secret: &Secret, url: &str) -> Result<Credentials, String> {
+    let text = |key| String::from_utf8_lossy(value_of(secret, key).unwrap_or_default()).trim().to_owned();
+    if origin(&text("url")) != origin(url) {
+        let name = secret.metadata.name.as_deref().unwrap_or_default();
+        return Err(format!(
+            "the Secret {name} is not meant for {}; write that into its key url, or name another Secret",
+            origin(url)
+        ));
+    }
+    Ok(Credentials {
+        username: text("username"),
+        password: text("password"),
+        app_id: text("githubAppID"),
+        app_key: text("githubAppPrivateKey"),
+        ca: text("ca.crt"),
+        signing_key: text("signingKey"),
+        provider: text("provider"),
+    })
+}

@@ -1,0 +1,161 @@
+//! The fields that hold a stage's versions: how they are read, and the edit that changes nothing else (V3 to V5).
+
+pub(crate) mod discover;
+mod form;
+mod locate;
+mod path;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(crate) use form::{Form, is_chart, is_pinned};
+use konfidence_sdk_base::located::{self, Content, Node};
+use konfidence_types::git::GitField;
+use locate::locate;
+
+use crate::Files;
+use crate::versions::Versions;
+
+/// The text of each field, by its [`key`].
+pub(crate) type Values = BTreeMap<String, String>;
+
+/// Returns what identifies a field in a record.
+pub(crate) fn key(field: &GitField) -> String {
+    let parts = [
+        Some(&field.file),
+        field.document.as_ref(),
+        field.path.as_ref().or(Some(&field.component)),
+        field.value.as_ref(),
+    ];
+    parts.into_iter().flatten().map(String::as_str).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns the lock file and the folder of vendored charts, if the field is a chart's dependency.
+fn neighbours(field: &GitField) -> Option<[String; 2]> {
+    let folder = field.file.strip_suffix("Chart.yaml")?;
+    field
+        .path
+        .as_ref()?
+        .starts_with("dependencies[")
+        .then(|| ["Chart.lock", "charts"].map(|name| format!("{folder}{name}")))
+}
+
+/// Returns the paths that [`read`] needs.
+pub(crate) fn paths(fields: &[GitField]) -> Vec<String> {
+    let files = fields.iter().map(|field| field.file.clone());
+    files.chain(fields.iter().filter_map(neighbours).flatten()).collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+fn text_of<'a>(field: &GitField, files: &'a Files) -> Result<&'a str, String> {
+    files
+        .get(&field.file)
+        .map(String::as_str)
+        .ok_or_else(|| format!("the branch has no file {}; push it, or correct the field", field.file))
+}
+
+/// Returns the value of each field, or why one cannot be used.
+pub(crate) fn read(fields: &[GitField], files: &Files) -> Result<Values, String> {
+    let mut values = Values::new();
+    let mut taken = BTreeSet::new();
+    for field in fields {
+        let text = text_of(field, files)?;
+        let place = locate(field, text)?;
+        let refusal = |why: &str| Err(format!("{}:{}: {why}", field.file, place.line));
+        if !taken.insert((&field.file, place.span.start)) {
+            return refusal("two fields name this value; give each stage a value of its own");
+        }
+        if place.has_digest_beside && !is_chart(field) && !is_pinned(fields, &field.component) {
+            return refusal("a digest stands beside this tag, and would keep the old image; add a field with {digest}");
+        }
+        if let Some([lock, vendored]) = neighbours(field) {
+            let is_vendored =
+                files.get(&vendored).is_some_and(|names| names.lines().any(|name| name.starts_with(&field.component)));
+            if is_vendored || files.contains_key(&lock) {
+                let pin = if is_vendored { vendored } else { lock };
+                return refusal(&format!("Helm would keep the version in {pin}; remove that from git"));
+            }
+        }
+        values.insert(key(field), text[place.span].to_owned());
+    }
+    Ok(values)
+}
+
+/// Returns the files that change if the fields get these values.
+pub(crate) fn write(fields: &[GitField], files: &Files, values: &Values) -> Result<Files, String> {
+    let mut changed = Files::new();
+    for field in fields {
+        let before = text_of(field, &changed).or_else(|_| text_of(field, files))?;
+        let place = locate(field, before)?;
+        let Some(value) = values.get(&key(field)).filter(|value| **value != before[place.span.clone()]) else {
+            continue;
+        };
+        let quote = if place.is_bare && form::needs_quotes(value) { "\"" } else { "" };
+        let after = [&before[..place.span.start], quote, value, quote, &before[place.span.end..]].concat();
+        let has_value = locate(field, &after).is_ok_and(|place| after[place.span] == *value);
+        if !has_value || (field.path.is_some() && !differs_in_one_scalar(before, &after)) {
+            return Err(format!(
+                "{}:{}: {value:?} would change more than this field; quote its value",
+                field.file, place.line
+            ));
+        }
+        changed.insert(field.file.clone(), after);
+    }
+    Ok(changed)
+}
+
+fn differs_in_one_scalar(before: &str, after: &str) -> bool {
+    fn count(before: &[Node], after: &[Node]) -> Option<usize> {
+        let pairs = before.iter().zip(after).map(|(old, new)| match (&old.content, &new.content) {
+            (Content::Scalar(old, _), Content::Scalar(new, _)) => Some(usize::from(old != new)),
+            (Content::List(old), Content::List(new)) | (Content::Map(old), Content::Map(new)) => count(old, new),
+            (Content::Alias, Content::Alias) => Some(0),
+            _ => None,
+        });
+        pairs.sum::<Option<usize>>().filter(|_| before.len() == after.len())
+    }
+    let [before, after] =
+        [before, after].map(|text| located::parse(text.trim_start_matches('\u{feff}')).unwrap_or_default());
+    count(&before, &after) == Some(1)
+}
+
+/// Returns the values for `versions`. A vector from before a component was added has none for that one's fields.
+pub(crate) fn render(fields: &[GitField], versions: &Versions) -> Result<Values, String> {
+    let named = fields.iter().filter_map(|field| Some((field, versions.get(&field.component)?)));
+    let values = named
+        .map(|(field, version)| Ok((key(field), Form::of(field)?.render(version)?)))
+        .collect::<Result<Values, String>>()?;
+    if values.is_empty() {
+        return Err("the vector has no component that a field names; promote a vector of this project".into());
+    }
+    Ok(values)
+}
+
+/// Returns the versions that `values` stand for, unless two fields of one component disagree.
+pub(crate) fn versions(fields: &[GitField], values: &Values) -> Result<Versions, String> {
+    let mut versions = Versions::new();
+    for field in fields {
+        let Some(value) = values.get(&key(field)) else { continue };
+        let found = Form::of(field)?.version(value);
+        let known = versions.entry(field.component.clone()).or_default();
+        for (known, found) in [(&mut known.tag, found.tag), (&mut known.digest, found.digest)] {
+            if known.is_empty() {
+                *known = found;
+            } else if !found.is_empty() && *known != found {
+                return Err(format!(
+                    "{} has {found} in {}, and {known} in another field; make them equal",
+                    field.component, field.file
+                ));
+            }
+        }
+    }
+    Ok(versions)
+}
+
+/// Returns the fields that both sides have, with different values.
+pub(crate) fn differing<'a>(fields: &'a [GitField], one: &Values, other: &Values) -> Vec<&'a GitField> {
+    fields
+        .iter()
+        .filter(|field| one.get(&key(field)).zip(other.get(&key(field))).is_some_and(|(one, other)| one != other))
+        .collect()
+}

@@ -1,0 +1,109 @@
+//! A repository in memory, for tests and examples.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+
+use super::{Commit, Files, Git, GitError, PullRequest, PullRequestState, Remote};
+
+/// One repository in memory, which answers for every URL. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub struct MemoryGit(Arc<Mutex<Repository>>);
+
+#[derive(Debug, Default)]
+struct Repository {
+    trees: BTreeMap<String, Files>,
+    heads: BTreeMap<String, String>,
+    pull_requests: BTreeMap<String, PullRequest>,
+}
+
+impl Repository {
+    fn commit(&mut self, branch: &str, parent: &str, files: Files) -> String {
+        let mut tree = self.trees.get(parent).cloned().unwrap_or_default();
+        tree.extend(files);
+        let id = format!("{:040}", self.trees.len() + 1);
+        self.trees.insert(id.clone(), tree);
+        self.heads.insert(branch.into(), id.clone());
+        id
+    }
+}
+
+impl MemoryGit {
+    /// Commits one file to `branch`, as another writer would, and returns the commit's id.
+    pub fn commit(&self, branch: &str, path: &str, text: &str) -> String {
+        let mut repository = self.lock();
+        let parent = repository.heads.get(branch).cloned().unwrap_or_default();
+        repository.commit(branch, &parent, [(path.into(), text.into())].into())
+    }
+
+    /// Returns the text of a file at the head of `branch`.
+    pub fn file(&self, branch: &str, path: &str) -> Option<String> {
+        let repository = self.lock();
+        repository.trees.get(repository.heads.get(branch)?)?.get(path).cloned()
+    }
+
+    /// Returns the open pull requests.
+    pub fn open_pull_requests(&self) -> Vec<PullRequest> {
+        self.lock().pull_requests.values().filter(|request| request.state == PullRequestState::Open).cloned().collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Repository> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn missing(what: &str, name: &str) -> GitError {
+    GitError::Refused(format!("the repository has no {what} {name}; correct its name"))
+}
+
+#[async_trait]
+impl Git for MemoryGit {
+    async fn head(&self, remote: &Remote, _: Duration) -> Result<String, GitError> {
+        self.lock().heads.get(&remote.branch).cloned().ok_or_else(|| missing("branch", &remote.branch))
+    }
+
+    async fn read(&self, _: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
+        let repository = self.lock();
+        let tree = repository.trees.get(commit).ok_or_else(|| missing("commit", commit))?;
+        let listing = |folder: &str| {
+            let names = tree.keys().filter_map(|path| path.strip_prefix(folder)?.strip_prefix('/')?.split('/').next());
+            Some(names.flat_map(|name| [name, "\n"]).collect::<String>()).filter(|names| !names.is_empty())
+        };
+        Ok(paths
+            .iter()
+            .filter_map(|path| Some((path.clone(), tree.get(path).cloned().or_else(|| listing(path))?)))
+            .collect())
+    }
+
+    async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {
+        let mut repository = self.lock();
+        let branch = commit.new_branch.as_ref().unwrap_or(&remote.branch);
+        let holds_lease = repository.heads.get(branch) == commit.new_branch.is_none().then_some(&commit.parent);
+        Ok(holds_lease.then(|| repository.commit(branch, &commit.parent, commit.files.clone())))
+    }
+
+    async fn pull_request(&self, _: &Remote, branch: &str, _: Option<u64>) -> Result<Option<PullRequest>, GitError> {
+        Ok(self.lock().pull_requests.get(branch).cloned())
+    }
+
+    async fn open(&self, remote: &Remote, branch: &str, _: &str) -> Result<PullRequest, GitError> {
+        let mut repository = self.lock();
+        let head = repository.heads.get(branch).ok_or_else(|| missing("branch", branch))?;
+        let number = repository.pull_requests.len() as u64 + 1;
+        let request = PullRequest::new(number, format!("{}/pulls/{number}", remote.url), head, PullRequestState::Open);
+        Ok(repository.pull_requests.entry(branch.into()).or_insert(request).clone())
+    }
+
+    async fn close(&self, _: &Remote, number: u64) -> Result<(), GitError> {
+        let mut repository = self.lock();
+        let request = repository.pull_requests.values_mut().find(|request| request.number == number);
+        request.ok_or_else(|| missing("pull request", &number.to_string()))?.state = PullRequestState::Closed;
+        Ok(())
+    }
+
+    async fn show_gates(&self, remote: &Remote, commit: &str, _: bool) -> Result<(), GitError> {
+        self.read(remote, commit, &[]).await.map(drop)
+    }
+}

@@ -1,0 +1,158 @@
+//! The port to git repositories and their hosts.
+
+mod conformance;
+mod memory;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use async_trait::async_trait;
+pub use conformance::check_conformance;
+pub use memory::MemoryGit;
+
+/// The texts of files, by their paths from the root of a repository.
+pub type Files = BTreeMap<String, String>;
+
+/// A branch of a repository, with the credentials for it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Remote {
+    /// The repository's URL.
+    pub url: String,
+    /// The branch.
+    pub branch: String,
+    /// The credentials, which may be sent to the host of that URL alone.
+    pub credentials: Credentials,
+}
+
+impl Remote {
+    /// Names a branch that needs no credentials.
+    pub fn new(url: impl Into<String>, branch: impl Into<String>) -> Self {
+        Self { url: url.into(), branch: branch.into(), credentials: Credentials::default() }
+    }
+}
+
+/// What a repository's Secret holds. An empty text stands for a missing key.
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Credentials {
+    /// The user's name.
+    pub username: String,
+    /// An access token.
+    pub password: String,
+    /// The id of a GitHub App, which takes the place of the token.
+    pub app_id: String,
+    /// The private key of that App, as PEM.
+    pub app_key: String,
+    /// The CA of the host, as PEM.
+    pub ca: String,
+    /// A private SSH key with which commits are signed.
+    pub signing_key: String,
+    /// The API for pull requests: `github`, `gitlab` or `gitea`.
+    pub provider: String,
+}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Credentials").finish_non_exhaustive()
+    }
+}
+
+/// A commit that is to be pushed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Commit {
+    /// The id of its parent.
+    pub parent: String,
+    /// The new texts of files that the parent has. They keep their modes.
+    pub files: Files,
+    /// Its author, as `Name <address>`.
+    pub author: String,
+    /// Its message.
+    pub message: String,
+    /// The branch that it begins, for a pull request. `None`: it continues the remote's branch.
+    pub new_branch: Option<String>,
+}
+
+/// A pull request, which GitLab calls a merge request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PullRequest {
+    /// Its number in the repository.
+    pub number: u64,
+    /// Its page.
+    pub url: String,
+    /// The id of its last commit.
+    pub head: String,
+    /// Whether it is open.
+    pub state: PullRequestState,
+}
+
+impl PullRequest {
+    /// Describes a pull request.
+    pub fn new(number: u64, url: impl Into<String>, head: impl Into<String>, state: PullRequestState) -> Self {
+        Self { number, url: url.into(), head: head.into(), state }
+    }
+}
+
+/// The state of a [`PullRequest`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum PullRequestState {
+    /// It waits for its merge.
+    Open,
+    /// It is open, and the host says that it cannot be merged.
+    Conflicting,
+    /// It was merged, squashed or rebased.
+    Merged,
+    /// It was closed without a merge.
+    Closed,
+}
+
+/// A failed request. Its text names the cause and the remedy, and has no credentials.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum GitError {
+    /// The request has had no effect.
+    #[error("{0}")]
+    Refused(String),
+    /// There was no answer, so a push may have arrived, or may still arrive.
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+/// Git repositories and their pull requests. [`check_conformance`] tests an implementation.
+#[async_trait]
+pub trait Git: Send + Sync + 'static {
+    /// Returns the id of the branch's head, as it was at most `max_age` before this call.
+    async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError>;
+
+    /// Returns those of `paths` that `commit` has. A folder has its entries' names as lines, and a link is refused.
+    async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError>;
+
+    /// Pushes a commit, and returns its id. Returns `None` if its parent is not the head, or if its new branch exists.
+    async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError>;
+
+    /// Returns the pull request from `branch` into the remote's branch, in any state. `number` is given once it is known.
+    async fn pull_request(
+        &self,
+        remote: &Remote,
+        branch: &str,
+        number: Option<u64>,
+    ) -> Result<Option<PullRequest>, GitError>;
+
+    /// Opens a pull request from `branch`. The first line of `message` is its title.
+    async fn open(&self, remote: &Remote, branch: &str, message: &str) -> Result<PullRequest, GitError>;
+
+    /// Closes an open pull request.
+    async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError>;
+
+    /// Asks the host to merge a pull request once its own checks and reviews allow that.
+    async fn auto_merge(&self, remote: &Remote, _request: &PullRequest) -> Result<(), GitError> {
+        Err(GitError::Refused(format!("{} has no auto-merge; merge the pull request by hand", remote.url)))
+    }
+
+    /// Shows on `commit` whether the gates of its stage are open.
+    async fn show_gates(&self, remote: &Remote, commit: &str, are_open: bool) -> Result<(), GitError>;
+}

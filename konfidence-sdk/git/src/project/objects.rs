@@ -1,0 +1,132 @@
+//! The objects that a `konfidence.yaml` stands for.
+
+use konfidence_types::git::{GIT_ACCESS, GIT_TYPE, RECORD_TAGS};
+use konfidence_types::{annotation, label};
+use serde_json::{Value, json};
+
+use super::Project;
+use super::config::{CHART, Stage};
+use crate::observe::{Kind, Name};
+
+/// The name of a project's VectorTemplate and of its DeploymentTargets.
+pub const TEMPLATE: &str = "git";
+const RBAC: &str = "rbac.authorization.k8s.io";
+const PUSHER: &str = "konfidence-pusher";
+
+/// Returns the name of the VectorPromotionConfig that leads to a stage.
+pub fn flow_to(stage: &str) -> String {
+    format!("to-{stage}")
+}
+
+fn object(kind: &str, namespace: &str, name: &str, mut body: Value) -> Value {
+    body["apiVersion"] = match kind {
+        "Namespace" | "ServiceAccount" => "v1".into(),
+        "Role" | "RoleBinding" => format!("{RBAC}/v1").into(),
+        _ => "konfidence.cloud/v1alpha1".into(),
+    };
+    body["kind"] = kind.into();
+    body["metadata"]["name"] = name.into();
+    if !namespace.is_empty() {
+        body["metadata"]["namespace"] = namespace.into();
+    }
+    body
+}
+
+fn grant(namespace: &str, name: &str, rules: &Value, home: &str, accounts: &[String]) -> [Value; 2] {
+    let subjects: Value =
+        accounts.iter().map(|name| json!({"kind": "ServiceAccount", "namespace": home, "name": name})).collect();
+    let binding = json!({"roleRef": {"apiGroup": RBAC, "kind": "Role", "name": name}, "subjects": subjects});
+    [object("Role", namespace, name, json!({"rules": rules})), object("RoleBinding", namespace, name, binding)]
+}
+
+impl Project {
+    /// Returns the namespace of a stage's Landscape. It has no pods, so it is not one of the team's own.
+    pub fn namespace_of(&self, stage: &Stage) -> String {
+        format!("{}-{}-stage", self.name, stage.name)
+    }
+
+    /// Returns the name of the Secret with the repository's credentials.
+    pub fn secret(&self) -> String {
+        format!("git-{}", self.name)
+    }
+
+    /// Returns the admin's list, which allows exactly what the stages name.
+    fn access(&self) -> Value {
+        let mut entries = Vec::new();
+        for own in self.stages.iter().map(|stage| &stage.target) {
+            let targets = self.stages.iter().map(|stage| &stage.target).filter(|target| target.branch == own.branch);
+            let paths: std::collections::BTreeSet<_> =
+                targets.clone().flat_map(|target| &target.fields).map(|field| &field.file).collect();
+            let observe: Vec<_> = targets.flat_map(|target| &target.observe).collect();
+            let entry = json!({"url": own.url, "branch": own.branch, "paths": paths, "observe": observe, "secret": self.secret()});
+            entries.extend((!entries.contains(&entry)).then_some(entry));
+        }
+        entries.into()
+    }
+
+    fn template(&self) -> Value {
+        let (charts, images): (Vec<_>, Vec<_>) = self.components.iter().partition(|(_, component)| *component == CHART);
+        let images: Value = images.into_iter().map(|(name, image)| json!({"name": image, "as": name})).collect();
+        let mut spec =
+            json!({"uploadTarget": format!("{}/vector", self.registry.trim_end_matches('/')), "components": images});
+        for (name, _) in charts {
+            spec["vectorConfig"]["authored"]["charts"][name] = "".into();
+        }
+        let annotations = json!({annotation::MODE: "assemble", RECORD_TAGS.name(): "true"});
+        object("VectorTemplate", &self.name, TEMPLATE, json!({"metadata": {"annotations": annotations}, "spec": spec}))
+    }
+
+    /// Returns all objects but the Stages and the flows, in the order in which they are applied.
+    pub fn objects(&self) -> Vec<Value> {
+        let project = &self.name;
+        let reading = json!({"apiGroups": ["konfidence.cloud"], "resources": ["*"], "verbs": ["get", "list", "watch"]});
+        let own_namespace = json!({"apiGroups": [""], "resources": ["namespaces"], "verbs": ["get"]});
+        let naming = json!({"apiGroups": ["konfidence.cloud"], "resources": ["vectortemplates/status"], "resourceNames": [TEMPLATE], "verbs": ["patch"]});
+        let mut objects = vec![
+            object(
+                "Namespace",
+                "",
+                project,
+                json!({"metadata": {"annotations": {GIT_ACCESS.name(): self.access().to_string()}}}),
+            ),
+            self.template(),
+            object("ServiceAccount", project, PUSHER, json!({})),
+        ];
+        objects.extend(grant(project, PUSHER, &json!([reading, own_namespace, naming]), project, &[PUSHER.into()]));
+        for stage in &self.stages {
+            let namespace = self.namespace_of(stage);
+            let target = json!({"type": GIT_TYPE, "connection": {"type": "local"}, "git": stage.target});
+            objects.extend([
+                object("Namespace", "", &namespace, json!({"metadata": {"labels": {label::ADOPTABLE_BY: project}}})),
+                object("Landscape", project, &stage.name, json!({"spec": {"namespace": namespace}})),
+                object("DeploymentTarget", &namespace, TEMPLATE, json!({"spec": target})),
+            ]);
+            objects.extend(grant(&namespace, PUSHER, &json!([reading, own_namespace]), project, &[PUSHER.into()]));
+        }
+        objects
+    }
+
+    /// Returns the Roles with which the controllers ask Argo CD for a refresh, and end a sync (V16).
+    pub fn optional_grants(&self) -> Vec<Value> {
+        let (home, release) = &self.installation;
+        let accounts = ["controllers", "git-controller"].map(|account| format!("{release}-{account}"));
+        let names =
+            self.stages.iter().flat_map(|stage| &stage.target.observe).filter_map(|name| Name::parse(name).ok());
+        let grants = names.filter(|name| name.kind == Kind::Application).flat_map(|name| {
+            let rules = json!([{"apiGroups": ["argoproj.io"], "resources": ["applications"], "resourceNames": [name.object], "verbs": ["patch"]}]);
+            grant(&name.namespace, &format!("konfidence-refresh-{}", name.object), &rules, home, &accounts)
+        });
+        grants.collect()
+    }
+
+    /// Returns the flow that leads to `stage`.
+    pub fn flow(&self, stage: &Stage) -> Value {
+        let of_stage = |name: &str| json!({"kind": "Stage", "landscape": name, "name": name});
+        let source = stage.source.as_deref().map_or(json!({"kind": "VectorTemplate", "name": TEMPLATE}), of_stage);
+        let mut body = json!({"spec": {"source": source, "target": of_stage(&stage.name), "requireApproval": stage.needs_approval}});
+        if stage.source.is_some() {
+            body["metadata"]["annotations"][annotation::REQUIRE_SOURCE_ACTIVE] = "0s".into();
+        }
+        object("VectorPromotionConfig", &self.name, &flow_to(&stage.name), body)
+    }
+}

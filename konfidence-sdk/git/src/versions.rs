@@ -1,0 +1,95 @@
+//! The versions that a vector stands for.
+//!
+//! What git has at the set-up, or after a person's commit, was never assembled. Such a vector carries its versions in its name, as
+//! `git/versions:cart=sha-4f2a9c1,web=1.2.0` does, and needs no registry (V1).
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::deployers::source::{VectorSource, open};
+use konfidence_sdk_core::registry::vector::{self, Content};
+use konfidence_sdk_core::registry::{Logins, Reference, RegistryExt};
+use serde::{Deserialize, Serialize};
+
+const IN_GIT: &str = "git/versions:";
+
+/// The tag or chart version of a component, and its digest. Either is empty if it is not known.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Version {
+    pub(crate) tag: String,
+    pub(crate) digest: String,
+}
+
+/// Versions by component.
+pub type Versions = BTreeMap<String, Version>;
+
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}{}", self.tag, if self.digest.is_empty() { "" } else { "@" }, self.digest)
+    }
+}
+
+/// Returns the vector that has these versions in its name.
+pub fn vector_of(versions: &Versions) -> String {
+    let entries: Vec<_> =
+        versions.iter().map(|(name, version)| format!("{name}={version}").replace("@sha256:", "@")).collect();
+    format!("{IN_GIT}{}", entries.join(","))
+}
+
+/// Returns the versions in a vector's name, if it has that form.
+pub fn versions_in_name(vector: &str) -> Option<Versions> {
+    let entries = vector.strip_prefix(IN_GIT)?.split(',').map(|entry| {
+        let (name, version) = entry.split_once('=')?;
+        let (tag, digest) =
+            version.split_once('@').map_or((version, String::new()), |(tag, hex)| (tag, format!("sha256:{hex}")));
+        Some((name.to_owned(), Version { tag: tag.into(), digest }))
+    });
+    entries.collect()
+}
+
+/// Returns the versions of an assembled vector. A chart from an HTTP repository has no digest, and stands in the config.
+pub fn versions_in_content(content: &Content) -> Versions {
+    let charts = content.config.iter().filter_map(|config| config.value()["authored"]["charts"].as_object()).flatten();
+    let charts = charts.filter_map(|(name, version)| {
+        Some((name.clone(), Version { tag: version.as_str()?.into(), digest: String::new() }))
+    });
+    let images = content
+        .components
+        .iter()
+        .map(|image| (image.name.clone(), Version { tag: image.version.clone(), digest: image.digest.to_string() }));
+    charts.chain(images).collect()
+}
+
+/// The read of a vector from its registry.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReadVector {
+    pub(crate) vector: String,
+    pub(crate) project: String,
+    pub(crate) namespace: String,
+    /// The components that are committed without a digest. Their tags must not have moved (V2).
+    pub(crate) unpinned: Vec<String>,
+}
+
+impl ReadVector {
+    pub(crate) async fn run(self, source: Option<VectorSource>) -> Result<Versions, String> {
+        let reference = self.vector.parse::<Reference>().map_err(|why| format!("{why}; promote another vector"))?;
+        let (registry, keyring) = open(source.as_ref(), &reference, &self.project, &self.namespace)?;
+        let stored =
+            vector::read(registry, &keyring, &reference).await.map_err(|why| foreign(&why.with_flag_remedy()))?;
+        let content = stored.vector.content;
+        for component in content.components.iter().filter(|component| self.unpinned.contains(&component.name)) {
+            // The controllers send no request outside of the project's prefixes.
+            let is_admitted = |image: &Reference| open(source.as_ref(), image, &self.project, &self.namespace).is_ok();
+            let Some(image) = component.reference(&reference).filter(is_admitted) else { continue };
+            let digest = registry.resolve(&keyring.location(&image), &component.version).await;
+            if digest.map_err(|why| foreign(&why.with_flag_remedy()))? != component.digest {
+                return Err(format!(
+                    "the tag {} of {} has moved since the vector was assembled; promote a newer vector, or add {{digest}} to its field",
+                    component.version, component.name
+                ));
+            }
+        }
+        Ok(versions_in_content(&content))
+    }
+}

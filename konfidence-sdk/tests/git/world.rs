@@ -1,0 +1,197 @@
+//! A Stage with the domains git and delivery, a repository whose pushes can arrive late, and an Application that tests set.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures::executor::block_on;
+use konfidence_sdk::clock::ManualClock;
+use konfidence_sdk::delivery::{self, Delivery};
+use konfidence_sdk::git::kinds::Application;
+use konfidence_sdk::git::{
+    Commit, Files, Git, GitError, GitReleases, MemoryGit, PullRequest, Remote, Settings, VectorSource,
+};
+use konfidence_sdk::kernel::Runner;
+use konfidence_sdk::registry::MemoryRegistry;
+use konfidence_sdk::store::{Key, MemoryStore, Namespace, Object, ObjectStore, Patch};
+use konfidence_sdk::types::Stage;
+use konfidence_sdk::types::delivery::DeploymentTarget;
+use serde_json::{Value, json};
+
+pub(crate) const URL: &str = "https://git.example/deploy";
+
+pub(crate) fn remote() -> Remote {
+    Remote::new(URL, "main")
+}
+
+/// While `held` has a list, pushes end there without an answer.
+#[derive(Default)]
+pub(crate) struct Host {
+    pub(crate) git: MemoryGit,
+    pub(crate) held: Mutex<Option<Vec<Commit>>>,
+    pub(crate) gates: Mutex<Vec<bool>>,
+}
+
+#[async_trait::async_trait]
+impl Git for Host {
+    async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError> {
+        self.git.head(remote, max_age).await
+    }
+    async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
+        self.git.read(remote, commit, paths).await
+    }
+    async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {
+        if let Some(held) = &mut *self.held.lock().unwrap() {
+            held.push(commit.clone());
+            return Err(GitError::Unavailable("no answer".into()));
+        }
+        self.git.push(remote, commit).await
+    }
+    async fn pull_request(
+        &self,
+        remote: &Remote,
+        branch: &str,
+        number: Option<u64>,
+    ) -> Result<Option<PullRequest>, GitError> {
+        self.git.pull_request(remote, branch, number).await
+    }
+    async fn open(&self, remote: &Remote, branch: &str, message: &str) -> Result<PullRequest, GitError> {
+        self.git.open(remote, branch, message).await
+    }
+    async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError> {
+        self.git.close(remote, number).await
+    }
+    async fn show_gates(&self, _: &Remote, _: &str, are_open: bool) -> Result<(), GitError> {
+        self.gates.lock().unwrap().push(are_open);
+        Ok(())
+    }
+}
+
+pub(crate) struct World {
+    pub(crate) store: MemoryStore,
+    pub(crate) host: Arc<Host>,
+    pub(crate) registry: MemoryRegistry,
+    pub(crate) clock: Arc<ManualClock>,
+}
+
+impl World {
+    /// Returns a world in which `v1` is active. `settings` is merged into the target.
+    pub(crate) fn new(settings: &Value) -> Self {
+        let clock = Arc::new(ManualClock::new("2027-01-04T10:00:00Z".parse().unwrap()));
+        let world = Self {
+            store: MemoryStore::with_clock(clock.clone()),
+            host: Arc::default(),
+            registry: MemoryRegistry::new(),
+            clock,
+        };
+        let observe = ["Application/shop/dev"];
+        let access = json!([{"url": URL, "branch": "main", "paths": ["dev/"], "observe": observe}]).to_string();
+        let mut git = json!({"url": URL, "branch": "main", "observe": observe, "fields": [{"component": "web", "file": "dev/values.yaml", "path": "tag"}]});
+        json_patch::merge(&mut git, settings);
+        let labels = json!({"konfidence.cloud/type": "landscape", "konfidence.cloud/landscape": "dev", "konfidence.cloud/parent": "shop"});
+        world.store.insert_raw::<Namespace>(json!({"metadata": {"name": "shop", "labels": labels, "annotations": {"konfidence.cloud/git-access": access}}})).unwrap();
+        world.create::<DeploymentTarget>(
+            &json!({"type": "konfidence.cloud/git", "connection": {"type": "local"}, "git": git}),
+        );
+        world.create::<Application>(
+            &json!({"source": {"repoURL": "git@git.example:deploy.git"}, "syncPolicy": {"automated": {}}}),
+        );
+        world.create::<Stage>(&json!({"vector": "git/versions:web=v1"}));
+        world.edit("v1");
+        world.sync(&json!({}));
+        world
+    }
+
+    pub(crate) fn create<K: Object>(&self, spec: &Value) {
+        self.store.insert_raw::<K>(json!({"metadata": {"namespace": "shop", "name": "dev"}, "spec": spec})).unwrap();
+    }
+
+    pub(crate) fn get<K: Object>(&self) -> Value {
+        json!(*block_on(self.store.get(&Key::<K>::new("shop", "dev"))).unwrap().unwrap())
+    }
+
+    pub(crate) fn patch<K: Object>(&self, merge: &Value) {
+        let mut object = self.get::<K>();
+        let before: K = serde_json::from_value(object.clone()).unwrap();
+        json_patch::merge(&mut object, merge);
+        let patch = Patch::edit(&before, |it| *it = serde_json::from_value(object).unwrap());
+        let key = Key::of(&before);
+        block_on(if merge["status"].is_null() {
+            self.store.patch(&key, &patch)
+        } else {
+            self.store.patch_status(&key, &patch)
+        })
+        .unwrap();
+    }
+
+    /// Lets time pass, and runs two new controllers for git, so that nothing rests on one's memory.
+    pub(crate) fn run(&self, seconds: i64) {
+        self.clock.advance(jiff::SignedDuration::from_secs(seconds));
+        let source = VectorSource::new(Arc::new(self.registry.clone()), vec!["registry.example".parse().unwrap()]);
+        let domain = || GitReleases::new(self.host.clone(), Settings::default()).with_vectors(source.clone());
+        let releases =
+            [domain(), domain()].map(|domain| domain.over(self.store.clone()).with_clock(self.clock.clone()));
+        let delivery = Delivery::over(self.store.clone(), delivery::Settings::default()).with_clock(self.clock.clone());
+        let mut delivery = Runner::new(&delivery, self.store.clone());
+        let mut releases = releases.each_ref().map(|reconciler| Runner::new(reconciler, self.store.clone()));
+        for turn in 0..4 {
+            block_on(releases[turn % 2].run_until_idle()).unwrap();
+            block_on(delivery.run_until_idle()).unwrap();
+        }
+    }
+
+    pub(crate) fn promote(&self, tag: &str) {
+        self.patch::<Stage>(&json!({"spec": {"vector": format!("git/versions:web={tag}")}}));
+        self.run(1);
+    }
+
+    pub(crate) fn annotate(&self, name: &str, value: Option<&str>) {
+        self.patch::<Stage>(&json!({"metadata": {"annotations": {format!("konfidence.cloud/{name}"): value}}}));
+        self.run(1);
+    }
+
+    pub(crate) fn abort(&self) {
+        self.annotate(
+            "aborted",
+            Some(&json!({"vector": self.get::<Stage>()["spec"]["vector"], "reason": "no", "who": "anna"}).to_string()),
+        );
+    }
+
+    pub(crate) fn edit(&self, tag: &str) {
+        self.host.git.commit("main", "dev/values.yaml", &format!("tag: {tag}"));
+    }
+
+    pub(crate) fn tag(&self) -> String {
+        self.host.git.file("main", "dev/values.yaml").unwrap().replace("tag: ", "")
+    }
+
+    /// Reports a good sync of a later commit by another writer, with `status` merged into that.
+    pub(crate) fn sync(&self, status: &Value) {
+        let head = self.host.git.commit("main", "other", "");
+        let mut good = json!({
+            "sync": {"status": "Synced", "revision": head, "comparedTo": self.get::<Application>()["spec"]},
+            "health": {"status": "Healthy"},
+            "resources": [],
+            "summary": {"images": [format!("mirror.example/web:{}", self.tag())]},
+            "operationState": {"phase": "Succeeded", "startedAt": head, "finishedAt": "1", "syncResult": {"revision": head}},
+            "reconciledAt": "1",
+        });
+        json_patch::merge(&mut good, status);
+        self.patch::<Application>(&json!({"status": good}));
+        self.run(1);
+    }
+
+    pub(crate) fn active(&self) -> String {
+        self.get::<Stage>()["status"]["active"]["vector"].as_str().unwrap_or_default().replace("git/versions:web=", "")
+    }
+
+    #[track_caller]
+    pub(crate) fn expect(&self, in_git: &str, active: &str, text: &str) {
+        let conditions = self.get::<Stage>()["status"]["conditions"].to_string();
+        assert!(
+            (&*self.tag(), &*self.active()) == (in_git, active) && conditions.contains(text),
+            "{} {} {conditions}",
+            self.tag(),
+            self.active()
+        );
+    }
+}

@@ -1,0 +1,115 @@
+//! Promotion through a team's git repository: where a stage's versions stand in git, and what a project may write.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::extension::Extension;
+use crate::{GoDuration, VectorTemplate, condition, schema};
+
+/// Type of the DeploymentTarget whose Stage is released by commits.
+pub const GIT_TYPE: &str = "konfidence.cloud/git";
+
+/// The condition of a Stage and its VectorDeployment whose message is the page of the vector's commit or pull request. Its reason
+/// is `WaitingForMerge` while that is open.
+pub const COMMIT: &str = "Commit";
+
+/// On a project's namespace: what its stages may write and observe. Absent: nothing.
+pub const GIT_ACCESS: Extension<Vec<GitAccess>> = Extension::new("konfidence.cloud/git-access");
+
+/// On a VectorTemplate: `true` if the version of each component is the tag that was resolved, and CI may name versions.
+pub const RECORD_TAGS: Extension<bool> = Extension::new("konfidence.cloud/record-tags");
+
+/// The condition of such a template whose message has the versions that CI has named, as a JSON map.
+#[doc(hidden)]
+pub const NAMED: &str = "Named";
+
+/// Returns the versions that CI has named, each as `TAG` or `TAG@DIGEST`, by component.
+#[doc(hidden)]
+pub fn named_versions(template: &VectorTemplate) -> BTreeMap<String, String> {
+    let named = template.status.as_ref().and_then(|status| condition(&status.conditions, NAMED));
+    named.and_then(|named| serde_json::from_str(&named.message).ok()).unwrap_or_default()
+}
+
+/// The place of a stage in a git repository.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct GitTarget {
+    /// The repository's HTTPS URL, without credentials.
+    #[schemars(length(min = 1, max = 1024))]
+    pub url: String,
+    /// The branch that Argo CD or Flux follows.
+    #[schemars(length(min = 1, max = 200))]
+    pub branch: String,
+    /// The values that a promotion changes.
+    #[schemars(length(min = 1, max = 128))]
+    pub fields: Vec<GitField>,
+    /// The objects that show what runs, as `KIND/NAMESPACE/NAME`. The kinds are `Application`, `HelmRelease`,
+    /// `Kustomization`, `Deployment` and `StatefulSet`.
+    #[schemars(length(min = 1, max = 32), inner(length(max = 340)))]
+    pub observe: Vec<String>,
+    /// Whether each change is a pull request.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub pull_request: bool,
+    /// Whether the host is asked to merge each pull request once its own checks and reviews allow that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub auto_merge: bool,
+    /// How long a sync and its rollout may take. Waits for a person do not count. Absent: `10m`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout: Option<GoDuration>,
+    /// The author of the commits, as `Name <address>`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 200))]
+    pub author: Option<String>,
+    /// The first line of a commit's message, in which `{action}`, `{stage}` and `{versions}` are replaced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 500))]
+    pub message: Option<String>,
+}
+
+/// One value in a file that holds a component's version.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[schemars(transform = schema::absent_not_null)]
+#[non_exhaustive]
+pub struct GitField {
+    /// The component's name in the vector.
+    pub component: String,
+    /// The file, from the root of the repository.
+    pub file: String,
+    /// The document in that file, as `KIND/NAME`. Absent: the only one that has the path.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub document: Option<String>,
+    /// The path in the document, such as `images[name=web].newTag`. Absent: the line that ends with `# konfidence: COMPONENT`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub path: Option<String>,
+    /// The form of the value, with `{tag}` and `{digest}` for an image, or `{version}` for a chart. Absent: `{tag}`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value: Option<String>,
+    /// The image without its tag, by which its pods are recognized. Absent: an image with the component's name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
+    /// Whether a failed release that changed this field is reverted automatically. Absent: yes, except for a chart or a database.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revert: Option<bool>,
+}
+
+/// What a cluster's admin allows one project in one branch.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct GitAccess {
+    /// The repository's URL.
+    pub url: String,
+    /// The branch.
+    pub branch: String,
+    /// The files that may be written, or folders with a final `/`.
+    pub paths: Vec<String>,
+    /// The objects that may be observed, as `KIND/NAMESPACE/NAME`. The name may be `*`.
+    pub observe: Vec<String>,
+    /// The Secret with the credentials, in the controllers' namespace.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret: Option<String>,
+}

@@ -1,0 +1,43 @@
+//! Promotion through Gitea with the real Argo CD and the real Flux. The steps are the scripts in `tests/node/git`.
+
+use std::path::PathBuf;
+use std::{env, fs, thread};
+
+use konfidence_registry::GitProgram;
+use konfidence_sdk::git::{Remote, check_conformance};
+use real_apiserver::argocd::{self, ArgoCd, Programs};
+use real_apiserver::tools;
+
+use crate::shell::run;
+
+/// Returns Argo CD, and the folder of Gitea.
+pub(crate) fn programs() -> (Programs, PathBuf) {
+    (argocd::build().unwrap(), tools::install("gitea=1.25.5").unwrap())
+}
+
+/// V1, V9, V10, V11, V13, V16, V17
+#[test]
+#[ignore = "runs on a node"]
+fn teams_promote_through_their_repositories() {
+    let node = PathBuf::from(env::var("KONFIDENCE_NODE").unwrap());
+    let (argocd, gitea) = programs();
+    let _argocd = ArgoCd::start_for_all_namespaces(&argocd, &node.join("admin.kubeconfig"), &node.join("log")).unwrap();
+    run(&format!("tests/node/git/host.sh {}/gitea; tests/node/git/install.sh", gitea.display()));
+    thread::scope(|scope| {
+        for script in ["releases.sh argocd", "releases.sh flux", "impact.sh"] {
+            scope.spawn(move || run(&format!("tests/node/git/{script}")));
+        }
+        the_program_conforms_on_gitea(&node);
+    });
+}
+
+fn the_program_conforms_on_gitea(node: &std::path::Path) {
+    run(
+        "source tests/node/git/common.sh; repository conformance; mkdir conformance; echo a >conformance/values.yaml; publish",
+    );
+    let mut remote = Remote::new("https://registry.test:3443/team/conformance.git", "main");
+    remote.credentials.password = fs::read_to_string(node.join("gitea/token")).unwrap().trim().into();
+    remote.credentials.provider = "gitea".into();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    runtime.block_on(check_conformance(&GitProgram::default(), &remote)).unwrap();
+}
