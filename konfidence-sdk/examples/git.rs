@@ -22,7 +22,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         json!({"metadata": {"name": "shop", "annotations": {"konfidence.cloud/git-access": access}}}),
     )?;
     store.insert_raw::<DeploymentTarget>(json!({"metadata": metadata, "spec": target}))?;
-    store.insert_raw::<Stage>(json!({"metadata": metadata, "spec": {"vector": "git/versions:web=v1"}}))?;
+    store.insert_raw::<Stage>(json!({"metadata": metadata, "spec": {"vector": "git//versions:web=v1"}}))?;
 
     let releases = GitReleases::new(Arc::new(git.clone()), Settings::default()).over(store.clone());
     let mut runner = Runner::new(&releases, store.clone());
@@ -30,7 +30,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         runner.run_until_idle().await?; // Records what git has.
         let key = Key::<Stage>::new("shop", "dev");
         let stage = store.get(&key).await?.ok_or("the Stage is gone")?;
-        store.patch(&key, &Patch::edit(&*stage, |stage| stage.spec.vector = "git/versions:web=v2".into())).await?;
+        store.patch(&key, &Patch::edit(&*stage, |stage| stage.spec.vector = "git//versions:web=v2".into())).await?;
         runner.run_until_idle().await?; // Commits.
         assert_eq!(git.file("main", "dev.yaml").as_deref(), Some("tag: v2  # the web shop"));
         Ok(())

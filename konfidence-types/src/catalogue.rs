@@ -34,6 +34,7 @@ const DOMAINS: &[fn() -> Vec<Kind>] = &[
     crate::history::kinds,
     crate::notification::kinds,
     crate::cluster::kinds,
+    crate::git::kinds,
 ];
 
 fn promotion() -> Vec<Kind> {

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::api::apps::v1::StatefulSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::catalogue::Kind;
 use crate::extension::Extension;
 use crate::{GoDuration, VectorTemplate, condition, schema};
 
@@ -30,6 +32,10 @@ pub const NAMED: &str = "Named";
 pub fn named_versions(template: &VectorTemplate) -> BTreeMap<String, String> {
     let named = template.status.as_ref().and_then(|status| condition(&status.conditions, NAMED));
     named.and_then(|named| serde_json::from_str(&named.message).ok()).unwrap_or_default()
+}
+
+pub(crate) fn kinds() -> Vec<Kind> {
+    vec![Kind::foreign::<StatefulSet>()]
 }
 
 /// The place of a stage in a git repository.

@@ -134,6 +134,8 @@ fn leads_to(from: &str, to: &str) -> bool {
         let further = [
             ("konfidence-sdk-sim", "konfidence-sdk-landscape"),
             ("konfidence-sdk-application", "konfidence-sdk-impact"),
+            // It knows which images are databases.
+            ("konfidence-sdk-git", "konfidence-sdk-impact"),
         ];
         return further.contains(&(from, to))
             || ["konfidence-sdk-base", "konfidence-sdk-core", "konfidence-types"].contains(&to);

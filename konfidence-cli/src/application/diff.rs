@@ -95,6 +95,9 @@ pub(crate) async fn lines_of_origin(cluster: &Cluster, name: &StageName, vector:
 /// Warns of what a rollback of the Stage to the vector `to` does to its stores and its users.
 pub(crate) async fn warn_of_stores(cluster: &Cluster, name: &StageName, to: &str) {
     let Some(stage) = cluster.policies().stage(name).await.ok().filter(|it| has_application(it)) else { return };
+    if crate::git::target_in(cluster, stage.metadata.namespace.as_deref().unwrap_or_default()).await.is_some() {
+        return;
+    }
     let reading = async {
         let reader = RegistryArgs::default().reader()?;
         tokio::try_join!(Running::read(&reader, &stage), Content::read(&reader, to, &name.name))

@@ -21,7 +21,7 @@ fn files(root: &Path, path: &str) -> Result<Files, Failure> {
     let names = names
         .ok_or_else(|| Failure::NotFound(format!("git tracks no file at {path}: commit it, or correct the path")))?;
     let text = |file: &Path| {
-        let is_yaml = file.extension().is_some_and(|end| end == "yaml" || end == "yml") && !file.is_symlink();
+        let is_yaml = file.extension().is_none_or(|end| end == "yaml" || end == "yml") && !file.is_symlink();
         is_yaml.then(|| std::fs::read_to_string(file).ok()).flatten().unwrap_or_default()
     };
     Ok(names.split_terminator('\0').map(|name| (name.to_owned(), text(&root.join(name)))).collect())

@@ -65,11 +65,14 @@ pub(super) async fn assembled(
     fits: impl AsyncFn(&str) -> Result<bool, Failure>,
 ) -> Result<String, Failure> {
     until(PATIENCE, async || {
-        let status = template(cluster).await?.status.unwrap_or_default();
+        let template = template(cluster).await?;
+        let status = template.status.unwrap_or_default();
+        let is_ready = condition(&status.conditions, "Ready")
+            .is_some_and(|it| it.status == "True" && it.observed_generation == template.metadata.generation);
         let why = condition(&status.conditions, "Ready")
             .map_or("check that the controllers run the domain git", |ready| &ready.message);
         Ok(match &status.latest_vector {
-            Some(vector) if fits(vector).await? => Ok(vector.clone()),
+            Some(vector) if is_ready && fits(vector).await? => Ok(vector.clone()),
             _ => Err(format!("no vector with these versions was assembled: {why}")),
         })
     })
@@ -92,7 +95,9 @@ pub(crate) async fn run(
             let digest = reader.registry.resolve(&reader.location(&image), &version).await?;
             version = format!("{version}@{}", image.digest().unwrap_or(digest));
         }
-        wanted.insert(component.clone(), version);
+        if wanted.insert(component.clone(), version).is_some() {
+            return Err(Failure::Usage(format!("--image names {component} twice: leave one out")));
+        }
     }
     let first = &project.stages[0];
     let stage = StageName::new(&cluster.namespace, &first.name, &first.name);

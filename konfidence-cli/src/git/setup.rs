@@ -6,8 +6,8 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk::git::project::{self, Project, Versions, flow_to, vector_of};
 use konfidence_sdk::store::Key;
-use konfidence_types::{Stage, StageSpec, VectorPromotionConfig, condition};
-use kube::api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PostParams};
+use konfidence_types::{Landscape, Stage, StageSpec, VectorPromotionConfig, VectorTemplate, condition};
+use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PostParams};
 use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 
@@ -62,6 +62,12 @@ async fn secret(cluster: &Cluster, project: &Project, ca_files: &[PathBuf]) -> R
         .map_err(Failure::other)
 }
 
+fn unfinished(mut flow: Value) -> Value {
+    flow["spec"]["requireApproval"] = true.into();
+    flow["metadata"]["labels"][UNFINISHED] = "true".into();
+    flow
+}
+
 impl<'a> Plan<'a> {
     pub(crate) async fn new(
         cluster: &'a Cluster,
@@ -72,6 +78,17 @@ impl<'a> Plan<'a> {
         let secret = secret(cluster, project, ca_files).await?;
         let grants = if may_refresh { project.optional_grants() } else { Vec::new() };
         let mut plan = Self { cluster, project, secret, versions: Vec::new(), grants, summary: Vec::new() };
+        for landscape in cluster.api::<Landscape>().list(&ListParams::default()).await? {
+            let name = landscape.name_any();
+            let dropped = landscape.spec.namespace.filter(|_| project.stages.iter().all(|stage| stage.name != name));
+            if let Some(namespace) = dropped
+                && super::target_in(cluster, &namespace).await.is_some()
+            {
+                return Err(Failure::Refused(format!(
+                    "the file no longer has the stage {name}: run `konfidence detach stage/{name}` first"
+                )));
+            }
+        }
         let git = super::program();
         for stage in &project.stages {
             let target = &stage.target;
@@ -122,10 +139,22 @@ impl<'a> Plan<'a> {
     /// Writes all objects, and returns a line for each flow that it has held.
     pub(crate) async fn apply(&self) -> Result<Vec<String>, Failure> {
         let Self { cluster, project, .. } = *self;
+        // Other components give a new vector, against which the first flow is held too.
+        let stored = json!(cluster.api::<VectorTemplate>().get_opt(project::TEMPLATE).await?);
+        let is_changed = !stored.is_null()
+            && ["components", "vectorConfig", "uploadTarget"]
+                .iter()
+                .any(|part| stored["spec"][part] != project.template()["spec"][part]);
+        if is_changed {
+            self.write(&unfinished(project.flow(&project.stages[0]))).await?;
+        }
         for object in [json!(self.secret)].iter().chain(&project.objects()).chain(&self.grants) {
             self.write(object).await?;
         }
         push::name(cluster, |named| {
+            if is_changed {
+                named.clear();
+            }
             for (component, version) in self.versions[0].iter().filter(|(component, _)| project.is_named(component)) {
                 named.entry(component.clone()).or_insert_with(|| version.to_string());
             }
@@ -139,30 +168,44 @@ impl<'a> Plan<'a> {
             let stored = stages.get_opt(&stage.name).await?;
             let flow = cluster.api::<VectorPromotionConfig>().get_opt(&name).await?;
             if stored.is_none() || flow.is_none_or(|flow| flow.labels().contains_key(UNFINISHED)) {
-                let mut unfinished = project.flow(stage);
-                unfinished["spec"]["requireApproval"] = true.into();
-                unfinished["metadata"]["labels"][UNFINISHED] = "true".into();
-                self.write(&unfinished).await?;
-                let stored = match stored {
-                    Some(stored) => stored,
-                    None => {
-                        stages
-                            .create(
-                                &PostParams::default(),
-                                &Stage::new(&stage.name, StageSpec { vector: vector_of(versions) }),
-                            )
-                            .await?
-                    }
-                };
-                self.hold(&name, &stored.spec.vector).await?;
+                self.write(&unfinished(project.flow(stage))).await?;
+                if stored.is_none() {
+                    stages.create(&PostParams::default(), &Stage::new(&stage.name, StageSpec::default())).await?;
+                }
+                let vector = stored.map(|stored| stored.spec.vector).filter(|vector| !vector.is_empty());
+                self.hold(&name, &vector.unwrap_or_else(|| vector_of(versions))).await?;
+                // The next flow can be held only against a vector that its source has.
+                until(PATIENCE, async || {
+                    let why = format!(
+                        "{} has not got its first vector: see `konfidence status`, and run this again",
+                        stage.name
+                    );
+                    Ok(if stages.get(&stage.name).await?.spec.vector.is_empty() { Err(why) } else { Ok(()) })
+                })
+                .await?;
                 held.push(format!("{} keeps what git has until its source gets a new vector", stage.name));
             }
             self.write(&project.flow(stage)).await?;
         }
+        let activated = until(PATIENCE, async || {
+            for stage in &project.stages {
+                let stored = Api::<Stage>::namespaced(cluster.client.clone(), &project.namespace_of(stage))
+                    .get(&stage.name)
+                    .await?;
+                if stored.status.is_none_or(|status| status.active.is_none()) {
+                    return Ok(Err(format!(
+                        "{} is not active yet, so a release could not be reverted; see `konfidence status`",
+                        stage.name
+                    )));
+                }
+            }
+            Ok(Ok(()))
+        });
+        held.extend(activated.await.err().map(|why| format!("warning: {why}")));
         Ok(held)
     }
 
-    /// Promotes the vector that the Stage has, which holds its flow against the source's present one (P52).
+    /// Promotes the vector that the stage runs, which holds its flow against the source's present one (P52).
     async fn hold(&self, flow: &str, vector: &str) -> Result<(), Failure> {
         until(PATIENCE, async || {
             let status = self.cluster.api::<VectorPromotionConfig>().get(flow).await?.status.unwrap_or_default();
@@ -174,10 +217,13 @@ impl<'a> Plan<'a> {
                 .ok_or_else(|| format!("the flow {flow} is not ready: {why}")))
         })
         .await?;
-        let holding = self.cluster.operate(async |caller, promotions| {
-            let promotion = promotions.promote(&Key::new(&self.project.name, flow), vector, caller).await?;
-            promotions.approve(&Key::of(&*promotion), caller).await
+        let key = Key::new(&self.project.name, flow);
+        let (promotion, _) =
+            self.cluster.operate(async |caller, promotions| promotions.promote(&key, vector, caller).await).await?;
+        let author = self.cluster.author().await?;
+        let approving = self.cluster.with_operations(async |operations| {
+            operations.approve(&promotion.name_any(), Some(vector), &author, "").await
         });
-        holding.await.map(drop)
+        Ok(approving.await.map(drop)?)
     }
 }

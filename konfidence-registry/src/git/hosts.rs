@@ -42,7 +42,12 @@ impl<'a> Host<'a> {
             ("gitea" | "forgejo", _) => (Provider::Gitea, format!("{origin}/api/v1/repos/{path}")),
             _ => return Err(refused(&"pull requests need the host's API; set `provider` to github, gitlab or gitea")),
         };
-        let roots = Vec::from_iter(Some(remote.credentials.ca.as_bytes().to_vec()).filter(|ca| !ca.is_empty()));
+        let roots = Vec::from_iter(
+            pem::parse_many(&remote.credentials.ca)
+                .map_err(|why| refused(&why))?
+                .into_iter()
+                .map(pem::Pem::into_contents),
+        );
         let client =
             Client::builder().tls_backend_preconfigured(tls_config(&roots, true).map_err(|why| refused(&why))?);
         let client = client.user_agent("konfidence").redirect(redirect::Policy::none()).timeout(TIMEOUT).build();
@@ -115,8 +120,8 @@ impl<'a> Host<'a> {
         listed.as_array().into_iter().flatten().find(is_ours).map(|request| self.parse(request)).transpose()
     }
 
-    pub(super) async fn open(&self, branch: &str, message: &str) -> Result<PullRequest, GitError> {
-        let (title, rest) = message.split_once('\n').unwrap_or((message, ""));
+    pub(super) async fn open(&self, branch: &str, description: &str) -> Result<PullRequest, GitError> {
+        let (title, rest) = description.split_once('\n').unwrap_or((description, ""));
         // As a code block, a user's text mentions nobody and runs no quick action.
         let text = rest.replace('\n', "\n    ");
         let title: String = title.chars().take(250).collect();

@@ -1,6 +1,6 @@
 //! What the release of a vector does to the objects that run (D70). It is a pure function of two sets of objects.
 //!
-//! The rules are those of [`forecast`](crate::forecast), for Konfidence as the applier. A finding never has the value of an
+//! The rules are those of `forecast`, for Konfidence as the applier. A finding never has the value of an
 //! environment variable, a ConfigMap or a Secret.
 
 use std::collections::BTreeMap;

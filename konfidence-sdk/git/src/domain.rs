@@ -10,7 +10,7 @@ use konfidence_sdk_core::kernel::ApiVerb::{Get, Patch};
 use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, Keys, KindUse, KindVisitor, NoCheck, Plan, domain_store,
 };
-use konfidence_sdk_core::store::{Key, Namespace, Object, Query, StoreError};
+use konfidence_sdk_core::store::{Key, Namespace, Object, Query, StoreError, Strict};
 use konfidence_types::VectorPromotion;
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
 
@@ -22,7 +22,7 @@ use crate::{GitReleases, Snapshot, decide};
 
 domain_store! {
     /// The kinds that this domain reads and writes.
-    pub trait GitStore: DeliveredStage, DeploymentTarget, VectorDeployment, VectorPromotion, Namespace, Secret,
+    pub trait GitStore: DeliveredStage, DeploymentTarget, VectorDeployment, Strict<VectorPromotion>, Namespace, Secret,
         Application, HelmRelease, Kustomization, Deployment, StatefulSet
 }
 
@@ -132,7 +132,7 @@ impl Domain for GitReleases {
         kinds.kind(of_landscape::<DeploymentTarget>().writing_status());
         kinds.kind(of_landscape::<VectorDeployment>().writing_status());
         kinds.kind(KindUse::<Secret, Self>::live().only_in(|domain| &domain.settings.namespace));
-        kinds.kind::<VectorPromotion>(KindUse::live());
+        kinds.kind::<Strict<VectorPromotion>>(KindUse::live());
         kinds.kind::<Namespace>(KindUse::live());
         // The permission to patch an Application is optional, and is granted for single ones (V16).
         kinds.kind::<Application>(KindUse::live().optional());

@@ -65,7 +65,7 @@ impl GitReleases {
         Self { git, settings, vectors: None, background: Background::default() }
     }
 
-    /// Sets where vectors are read. Without that, only those of the form `git/versions:web=1.2.0` can be released.
+    /// Sets where vectors are read. Without that, only those of the form `git//versions:web=1.2.0` can be released.
     #[must_use]
     pub fn with_vectors(self, source: VectorSource) -> Self {
         Self { vectors: Some(source), ..self }

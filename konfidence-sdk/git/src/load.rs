@@ -8,7 +8,7 @@ use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_sdk_core::internal::stages::git_target;
 use konfidence_sdk_core::internal::{split_vector_id, vector_id};
 use konfidence_sdk_core::kernel::Reader;
-use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError};
+use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError, Strict};
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
 use konfidence_types::git::{GIT_ACCESS, GitTarget};
 use konfidence_types::{VectorPromotion, annotation, label};
@@ -47,7 +47,7 @@ pub(crate) struct View {
     pub(crate) remote: Result<Remote, String>,
     pub(crate) observed: Vec<Observed>,
     /// The promotion that has written the wanted vector.
-    pub(crate) promotion: Option<Arc<VectorPromotion>>,
+    pub(crate) promotion: Option<Arc<Strict<VectorPromotion>>>,
     pub(crate) exchange: Option<(Exchange, JobAttempt<Arc<Answer>, String>)>,
     pub(crate) reading: Option<(ReadVector, JobAttempt<Versions, String>)>,
 }
@@ -121,7 +121,7 @@ pub(crate) async fn load(
         view.observed = observe(read, &view.target).await?;
     }
     if let Some(name) = view.stage.annotations().get(annotation::PROMOTED_BY).and_then(|name| name.rsplit('/').next()) {
-        let promotion = read.live().get(&Key::<VectorPromotion>::new(parent, name)).await?;
+        let promotion = read.live().get(&Key::<Strict<VectorPromotion>>::new(parent, name)).await?;
         view.promotion = promotion.found().filter(|promotion| promotion.spec.vector == view.wanted.vector).cloned();
     }
     Ok(Some(Box::new(view)))

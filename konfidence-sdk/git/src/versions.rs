@@ -1,7 +1,7 @@
 //! The versions that a vector stands for.
 //!
 //! What git has at the set-up, or after a person's commit, was never assembled. Such a vector carries its versions in its name, as
-//! `git/versions:cart=sha-4f2a9c1,web=1.2.0` does, and needs no registry (V1).
+//! `git//versions:cart=sha-4f2a9c1,web=1.2.0` does, and needs no registry (V1).
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,7 +12,7 @@ use konfidence_sdk_core::registry::vector::{self, Content};
 use konfidence_sdk_core::registry::{Logins, Reference, RegistryExt};
 use serde::{Deserialize, Serialize};
 
-const IN_GIT: &str = "git/versions:";
+const IN_GIT: &str = "git//versions:";
 
 /// The tag or chart version of a component, and its digest. Either is empty if it is not known.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

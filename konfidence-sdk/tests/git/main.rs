@@ -58,7 +58,7 @@ fn v8_a_persons_value_stays_until_it_is_overwritten_or_adopted() {
     let world = World::new(&json!({}));
     world.edit("fix");
     world.promote("v2");
-    world.expect("fix", "v1", "konfidence promote to-dev git/versions:web=fix");
+    world.expect("fix", "v1", "konfidence promote to-dev git//versions:web=fix");
     world.annotate("drift-correction", Some("now"));
     world.expect("v2", "v1", "");
     world.edit("fix");
@@ -105,6 +105,7 @@ fn v13_v14_v15_only_this_attempts_evidence_counts() {
         (out_of_sync(false), "v1", "v1", "out of sync"),
         (json!({"sync": {"revision": format!("{:040}", 1)}}), "v2", "v1", "yet to fetch"),
         (json!({"sync": {"comparedTo": {"source": {"path": "old"}}}}), "v2", "v1", "has changed since"),
+        (json!({"sync": {"status": "Unknown", "revision": "main"}}), "v1", "v1", "cannot be compared"),
         (json!({"reconciledAt": "0"}), "v1", "v1", "not been assessed"),
         (json!({"summary": {"images": ["web:v1"]}}), "v2", "v1", "unconfirmed"),
         (json!({"health": {"status": "Suspended"}}), "v2", "v1", "paused"),

@@ -95,7 +95,7 @@ impl World {
         world.create::<Application>(
             &json!({"source": {"repoURL": "git@git.example:deploy.git"}, "syncPolicy": {"automated": {}}}),
         );
-        world.create::<Stage>(&json!({"vector": "git/versions:web=v1"}));
+        world.create::<Stage>(&json!({"vector": "git//versions:web=v1"}));
         world.edit("v1");
         world.sync(&json!({}));
         world
@@ -140,7 +140,7 @@ impl World {
     }
 
     pub(crate) fn promote(&self, tag: &str) {
-        self.patch::<Stage>(&json!({"spec": {"vector": format!("git/versions:web={tag}")}}));
+        self.patch::<Stage>(&json!({"spec": {"vector": format!("git//versions:web={tag}")}}));
         self.run(1);
     }
 
@@ -181,7 +181,7 @@ impl World {
     }
 
     pub(crate) fn active(&self) -> String {
-        self.get::<Stage>()["status"]["active"]["vector"].as_str().unwrap_or_default().replace("git/versions:web=", "")
+        self.get::<Stage>()["status"]["active"]["vector"].as_str().unwrap_or_default().replace("git//versions:web=", "")
     }
 
     #[track_caller]

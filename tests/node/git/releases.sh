@@ -67,6 +67,8 @@ for mistake in 's/: main/: mian/|branch does not exist' 's/newTag/tag/|has no va
     refuses "${mistake#*|}" "${setup[@]}"
     git checkout -q konfidence.yaml
 done
+rm link
+publish
 "${setup[@]}"
 serves dev v1
 serves prod v2
@@ -130,7 +132,7 @@ await v5 in_git dev
 serves dev v5
 hotfix v6
 await 'another writer' conditions dev
-konfidence promote to-dev git/versions:web=v6 --wait
+konfidence promote to-dev git//versions:web=v6 --wait
 serves dev v6
 
 step "detach changes nothing"

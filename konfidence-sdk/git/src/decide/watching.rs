@@ -79,6 +79,10 @@ impl Pass<'_> {
             release.fetched_by.insert(name.clone());
         }
         let (state, text) = object.report(&before, is_ours);
+        // In an app of apps, a child keeps the failed version until its parent has synced the revert.
+        if state == State::Degraded && !is_settled && !is_new_attempt && object.body.is_some() {
+            return (State::Waiting, format!("{name} {text}, and has not synced since the commit"));
+        }
         (if synced == Some(None) && state == State::Failed { State::Working } else { state }, format!("{name} {text}"))
     }
 

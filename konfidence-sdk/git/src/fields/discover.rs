@@ -9,14 +9,24 @@ use super::path::join;
 const SELECTORS: [&str; 5] = ["name", "chart", "path", "repoURL", "ref"];
 
 /// Returns the likely fields of one file. A field has no `image` if the file does not name that.
-pub(crate) fn discover(file: &str, text: &str) -> Vec<GitField> {
+pub(crate) fn discover(stage: &str, file: &str, text: &str) -> Vec<GitField> {
     let documents = located::parse(text.trim_start_matches('\u{feff}')).unwrap_or_default();
     let mut search = Search { file, document: None, found: Vec::new() };
     for document in &documents {
         let title =
             || Some(format!("{}/{}", document.get("kind")?.text()?, document.get("metadata")?.get("name")?.text()?));
         search.document = title().filter(|_| documents.len() > 1);
-        search.walk(document, "", "app");
+        // What a file leaves unnamed is called as its object, or as the file itself unless that has a general name.
+        let stem = file
+            .rsplit('/')
+            .next()
+            .and_then(|name| name.split('.').next())
+            .filter(|stem| !stem.contains("values") && !stem.contains(stage));
+        let name = document
+            .get("metadata")
+            .and_then(|metadata| metadata.get("name")?.text())
+            .filter(|name| !name.contains(stage));
+        search.walk(document, "", name.or(stem).unwrap_or("app"));
     }
     search.found
 }
@@ -73,7 +83,11 @@ impl Search<'_> {
             self.walk(
                 value,
                 &join(path, key),
-                if ["image", "values", "valuesObject", "helm", "source", "spec"].contains(&key) { owner } else { key },
+                if ["image", "values", "valuesObject", "helm", "source", "spec", "chart"].contains(&key) {
+                    owner
+                } else {
+                    key
+                },
             );
         }
     }
@@ -84,7 +98,8 @@ impl Search<'_> {
         let chart = beside("chart").or(beside("repository").or(beside("repo")).and(beside("name")));
         match key {
             "version" | "targetRevision" if let Some(chart) = chart => self.add(path, chart, None, "{version}"),
-            "tag" | "newTag" | "imageTag" | "digest" => {
+            "version" if path == "spec.chart.spec.version" => self.add(path, owner, None, "{version}"),
+            "tag" | "newTag" | "imageTag" | "image_tag" | "digest" => {
                 let image = ["newName", "repository", "image", "name"].into_iter().find_map(beside);
                 let image = image
                     .map(|image| beside("registry").map_or(image.to_owned(), |registry| format!("{registry}/{image}")));

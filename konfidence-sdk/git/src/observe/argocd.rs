@@ -49,6 +49,10 @@ fn out_of_sync(application: &Body) -> impl Iterator<Item = String> {
     resources(application).filter(|resource| resource["status"] != "Synced").map(title)
 }
 
+pub(super) fn cannot_compare(application: &Body) -> bool {
+    !["Synced", "OutOfSync"].contains(&text(&application.status["sync"]["status"]))
+}
+
 fn is_degraded(application: &Body) -> bool {
     application.status["health"]["status"] == "Degraded"
 }
@@ -69,7 +73,7 @@ fn syncs_by_itself(application: &Body) -> bool {
 pub(super) fn before(application: &Body) -> Before {
     Before {
         attempt: text(&application.status["operationState"]["startedAt"]).into(),
-        was_degraded: is_degraded(application),
+        was_degraded: is_degraded(application) || cannot_compare(application),
         drifting: out_of_sync(application).collect(),
     }
 }
@@ -104,8 +108,11 @@ pub(super) fn report(application: &Body, own_workloads: &[Body], before: &Before
         _ if !application.operation.is_null() => return (Working, "is about to be synced".into()),
         _ => {}
     }
-    if !["Synced", "OutOfSync"].contains(&text(&status["sync"]["status"])) {
-        return (Working, format!("cannot be compared with git{}", cause(&status["conditions"][0])));
+    if cannot_compare(application) {
+        return (
+            if before.was_degraded { Waiting } else { Working },
+            format!("cannot be compared with git{}", cause(&status["conditions"][0])),
+        );
     }
     if let Some(resource) =
         out_of_sync(application).find(|resource| !(is_our_sync && before.drifting.contains(resource)))

@@ -22,7 +22,7 @@ pub(crate) fn unconfirmed(target: &GitTarget, release: &Release, observed: &[Obs
         };
         let cause = match images.first() {
             Some(other) => format!("the pods have {other}; another file may override the field, or a parent has yet to sync"),
-            None => "Flux may not have fetched the commit, or only a hook has this image; otherwise observe its HelmRelease or its workload".into(),
+            None => "the commit may not be fetched yet, or only a hook has this image; otherwise correct the field's `image`, or observe its workload".into(),
         };
         (!is_shown).then(|| format!("nothing shows {} {version}: {cause}", field.component))
     })

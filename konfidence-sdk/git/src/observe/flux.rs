@@ -26,7 +26,9 @@ pub(super) fn report(object: &Body) -> Report {
         _ if ready["observedGeneration"].as_i64() != object.metadata.generation => {
             (Waiting, "has changed since Flux reported on it".into())
         }
-        _ if condition(object, "Stalled")["status"] == "True" => (Failed, format!("is stalled{}", cause(ready))),
+        _ if condition(object, "Stalled")["status"] == "True" => {
+            (Failed, format!("is stalled, until `flux reconcile --reset` or another change{}", cause(ready)))
+        }
         "True" if applied.is_null() || *applied == object.status["lastAttemptedRevision"] => (Ready, "is ready".into()),
         "False" if WAITS.contains(&text(&ready["reason"])) => (Waiting, says),
         "False" => (Degraded, says),

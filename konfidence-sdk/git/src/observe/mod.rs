@@ -89,6 +89,8 @@ impl Observed {
     pub(crate) fn revision(&self, target: &GitTarget) -> Option<&str> {
         let body = self.body.as_ref()?;
         match self.name.kind {
+            // Argo CD reports no commit if it cannot render that, and `report` has the cause.
+            Kind::Application if argocd::cannot_compare(body) => None,
             Kind::Application => argocd::revision(body, &body.status["sync"], target),
             Kind::Kustomization => flux::revision(body, target),
             _ => None,

@@ -140,7 +140,11 @@ impl File {
 impl Project {
     /// Reads the text of a `konfidence.yaml`. `None`: it has no key `git`, and describes a pushed application.
     pub fn parse(text: &str) -> Option<Result<Self, String>> {
-        let document = yaml::parse(text).ok()?.into_iter().next().filter(|document| document.get("git").is_some())?;
+        let documents = match yaml::parse(text) {
+            Ok(documents) => documents,
+            Err(why) => return text.lines().any(|line| line.starts_with("git:")).then_some(Err(why)),
+        };
+        let document = documents.into_iter().next().filter(|document| document.get("git").is_some())?;
         let nodes = located::parse(text).ok()?;
         let names = nodes
             .first()?

@@ -64,7 +64,8 @@ impl Project {
         entries.into()
     }
 
-    fn template(&self) -> Value {
+    /// Returns the VectorTemplate.
+    pub fn template(&self) -> Value {
         let (charts, images): (Vec<_>, Vec<_>) = self.components.iter().partition(|(_, component)| *component == CHART);
         let images: Value = images.into_iter().map(|(name, image)| json!({"name": image, "as": name})).collect();
         let mut spec =

@@ -30,8 +30,9 @@ fn scalar(text: &str) -> String {
 }
 
 /// Returns an image with the registry that a node would assume.
-fn with_registry(image: &str) -> String {
+fn with_registry(image: &str, own: &str) -> String {
     match image.split_once('/') {
+        Some((host, _)) if own.starts_with(&format!("http://{host}/")) => format!("http://{image}"),
         Some((host, _)) if host.contains(['.', ':']) => image.into(),
         Some(_) => format!("docker.io/{image}"),
         None => format!("docker.io/library/{image}"),
@@ -44,7 +45,7 @@ fn usable_fields(stage: &StageFiles, remarks: &mut Vec<String>) -> Vec<GitField>
         .files
         .iter()
         .filter(|(file, _)| !file.ends_with("Chart.lock"))
-        .flat_map(|(file, text)| discover(file, text))
+        .flat_map(|(file, text)| discover(&stage.name, file, text))
     {
         field.component +=
             if fields::is_chart(&field) && field.path.as_ref().is_some_and(|path| !path.starts_with("dependencies")) {
@@ -55,6 +56,11 @@ fn usable_fields(stage: &StageFiles, remarks: &mut Vec<String>) -> Vec<GitField>
         by_component.entry(field.component.clone()).or_default().push(field);
     }
     by_component.retain(|name, own| {
+        // The images of a kustomization override those in its manifests.
+        let overrides = |field: &GitField| field.path.as_ref().is_some_and(|path| path.starts_with("images["));
+        if own.iter().any(overrides) {
+            own.retain(overrides);
+        }
         let versions = fields::read(own, &stage.files).and_then(|values| fields::versions(own, &values));
         versions.map_err(|why| remarks.push(format!("{name} is left out: {why}"))).is_ok()
     });
@@ -73,8 +79,10 @@ pub fn propose(
     let mut components = BTreeMap::new();
     for field in found.iter().flatten() {
         let name = &field.component;
-        if !found.iter().all(|own| own.iter().any(|other| other.component == *name)) {
-            remarks.push(format!("{name} is left out, because not every stage has it"));
+        if let Some((stage, _)) =
+            stages.iter().zip(&found).find(|(_, own)| own.iter().all(|other| other.component != *name))
+        {
+            remarks.push(format!("{name} is left out, because {} has no version of its own for it", stage.name));
         } else if fields::is_chart(field) {
             components.insert(name, CHART.to_owned());
         } else {
@@ -84,10 +92,16 @@ pub fn propose(
                     .is_none()
                     .then(|| format!("the files do not name the image of {name}, so correct it in `components`")),
             );
-            components
-                .entry(name)
-                .or_insert(field.image.as_deref().map_or(format!("{registry}/{name}"), with_registry));
+            components.entry(name).or_insert(
+                field.image.as_deref().map_or(format!("{registry}/{name}"), |image| with_registry(image, registry)),
+            );
         }
+    }
+    for stage in stages.iter().filter(|stage| stage.observe.iter().all(|name| name.matches('/').count() < 2)) {
+        let has_flux = stage.files.values().any(|text| text.contains("toolkit.fluxcd.io/"));
+        remarks.extend(has_flux.then(|| {
+            format!("{} has objects of Flux, so write `flux: KIND/NAMESPACE/NAME` in place of `argocd`", stage.name)
+        }));
     }
     remarks.sort();
     remarks.dedup();

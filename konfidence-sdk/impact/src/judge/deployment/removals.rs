@@ -74,6 +74,12 @@ fn loss_of_secret(comparison: &Comparison<'_>, secret: &Object, new: &NewSecrets
     if new.values.have(&entries.iter().map(|(_, value)| value.as_str()).collect()) {
         return None;
     }
+    // A plugin of Argo CD fills such values in from a vault, which keeps them.
+    if !entries.is_empty()
+        && entries.iter().all(|(_, value)| value.starts_with('<') && value.ends_with('>') && !value.contains("</"))
+    {
+        return Some(MayFail);
+    }
     let is_edited = new.keys.have(&entries.iter().map(|(key, _)| *key).collect());
     let loses_its_users = before.users(secret.key()).next().is_some() && after.users(secret.key()).next().is_none();
     let is_replaced = is_edited || loses_its_users || after.maker(secret.name()).is_some();
