@@ -124,7 +124,7 @@ impl Command {
             Self::Detach(command) => Box::pin(command.run()).await,
             Self::Doctor(command) => Box::pin(command.run()).await,
             Self::Schema(_) => application::Schema::run(),
-            Self::Dev(command) => command.run().await,
+            Self::Dev(command) => Box::pin(command.run()).await,
             Self::Demo(command) => command.run().await,
             Self::Status(command) => command.run().await,
             Self::Get(command) => command.run().await,

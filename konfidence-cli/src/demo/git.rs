@@ -25,9 +25,11 @@ pub(super) async fn play(narrator: &mut Narrator) -> Result<(), Failure> {
     if git(folder.path(), "init --initial-branch=main").is_err() {
         return report("this chapter is skipped, because it needs the program git");
     }
-    Dev::for_demo_of_git()?
-        .run_during(async |embedded| release(&narrator.at(embedded.url()), embedded, folder.path()).await)
-        .await
+    Box::pin(
+        Dev::for_demo_of_git()?
+            .run_during(async |embedded| release(&narrator.at(embedded.url()), embedded, folder.path()).await),
+    )
+    .await
 }
 
 async fn release(narrator: &Narrator, embedded: &Embedded, folder: &Path) -> Result<(), Failure> {

@@ -47,7 +47,7 @@ impl Narrator {
     pub(super) async fn run_in(&self, folder: &std::path::Path, arguments: &str, code: i32) -> Result<(), Failure> {
         let path = std::env::var_os("PATH").map(|path| ("PATH", path));
         self.show(arguments, code, |command| {
-            _ = command.current_dir(folder).envs(path).args(["--server", &self.server])
+            _ = command.current_dir(folder).envs(path).args(["--server", &self.server]);
         })
         .await
     }

@@ -58,7 +58,7 @@ pub(crate) fn run(
     let (text, remarks) = propose(project, registry, &remote, &stages).map_err(Failure::Refused)?;
     std::fs::write(FILE, &text).map_err(|why| Failure::Other(format!("cannot write {FILE}: {why}")))?;
     data(text.trim_end())?;
-    remarks.iter().for_each(|remark| complain(format!("note: {remark}")));
+    remarks.iter().map(|remark| format!("note: {remark}")).for_each(complain);
     super::project_in(Path::new(FILE))?;
     complain(format!("wrote {FILE}: check its fields and what it observes, and then run `konfidence setup`"));
     Ok(())

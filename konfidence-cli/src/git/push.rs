@@ -25,11 +25,11 @@ pub(crate) async fn until<T>(
     limit: Duration,
     mut attempt: impl AsyncFnMut() -> Result<Result<T, String>, Failure>,
 ) -> Result<T, Failure> {
-    let began = std::time::Instant::now();
+    let deadline = tokio::time::sleep(limit).deadline();
     loop {
         match attempt().await? {
             Ok(found) => return Ok(found),
-            Err(why) if began.elapsed() > limit => return Err(Failure::TimedOut(why)),
+            Err(why) if !deadline.elapsed().is_zero() => return Err(Failure::TimedOut(why)),
             Err(_) => tokio::time::sleep(Duration::from_millis(200)).await,
         }
     }
@@ -48,7 +48,7 @@ pub(super) async fn name(cluster: &Cluster, change: impl Fn(&mut BTreeMap<String
         let template = template(cluster).await?;
         let mut versions = named_versions(&template);
         change(&mut versions);
-        let named = merge(None, NAMED, ("True", NAMED), &json!(versions).to_string(), None, Moves::OnStatus, cluster.clock.now());
+        let named = merge(None, NAMED, ("True", NAMED), json!(versions).to_string(), None, Moves::OnStatus, cluster.clock.now());
         let conditions = with(&template.status.unwrap_or_default().conditions, named);
         let patch = json!({"metadata": {"resourceVersion": template.metadata.resource_version}, "status": {"conditions": conditions}});
         match cluster.api::<VectorTemplate>().patch_status(TEMPLATE, &PatchParams::default(), &Patch::Merge(patch)).await {

@@ -95,7 +95,7 @@ impl<'a> Plan<'a> {
             let versions = super::prove(&git, Some(&plan.secret), target).await;
             let versions = versions
                 .map_err(|why| Failure::Refused(format!("stage {}: {why}; nothing was changed", stage.name)))?;
-            let files = std::collections::BTreeSet::from_iter(target.fields.iter().map(|field| &*field.file));
+            let files: std::collections::BTreeSet<_> = target.fields.iter().map(|field| &*field.file).collect();
             plan.summary.push(format!(
                 "{} has {} on the branch {} of {}",
                 stage.name,

@@ -46,6 +46,7 @@ stops the deployment, with 2 for a wrong command line, and with 1 or 4 if someth
 /// Say what your own helm or kubectl command would break or delete; needs nothing in the cluster
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Impact {
     /// Rendered manifests: a file in YAML or JSON, a folder, an overlay of Kustomize, or - for the standard input
     #[arg(value_name = "FILES", value_parser = input::path, value_hint = ValueHint::AnyPath, conflicts_with = "command")]

@@ -42,12 +42,8 @@ impl<'a> Host<'a> {
             ("gitea" | "forgejo", _) => (Provider::Gitea, format!("{origin}/api/v1/repos/{path}")),
             _ => return Err(refused(&"pull requests need the host's API; set `provider` to github, gitlab or gitea")),
         };
-        let roots = Vec::from_iter(
-            pem::parse_many(&remote.credentials.ca)
-                .map_err(|why| refused(&why))?
-                .into_iter()
-                .map(pem::Pem::into_contents),
-        );
+        let roots = pem::parse_many(&remote.credentials.ca).map_err(|why| refused(&why))?;
+        let roots: Vec<_> = roots.into_iter().map(pem::Pem::into_contents).collect();
         let client =
             Client::builder().tls_backend_preconfigured(tls_config(&roots, true).map_err(|why| refused(&why))?);
         let client = client.user_agent("konfidence").redirect(redirect::Policy::none()).timeout(TIMEOUT).build();

@@ -122,7 +122,7 @@ impl Mirror {
     /// Stores a commit without an index, so that its cost does not grow with the number of files.
     async fn store(&mut self, commit: &Commit) -> Result<String, GitError> {
         let Commit { parent, author, message, files, .. } = commit;
-        let entries = self.entries(parent, &Vec::from_iter(files.keys().cloned())).await?;
+        let entries = self.entries(parent, &files.keys().cloned().collect::<Vec<_>>()).await?;
         let author = author.replace('\n', " ");
         let mut script = format!(
             "commit refs/made\nmark :1\ncommitter {author} now\ndata {}\n{message}\nfrom {parent}\n",

@@ -1,5 +1,7 @@
 //! The port to git: the program `git` for commits, and each host's API for pull requests.
 
+#![expect(clippy::disallowed_methods, reason = "the age of a fetch and the life of a token are real time")]
+
 mod app;
 mod command;
 mod hosts;

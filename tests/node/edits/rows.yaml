@@ -41,7 +41,7 @@
   forms: [chart]
   prepare: volumes 3
   script: value claim other
-  stops: "endangers data: .*claim"
+  stops: "endangers data.*PVC"
 
 - name: successor
   edit: A Deployment is renamed

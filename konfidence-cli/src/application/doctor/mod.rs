@@ -68,8 +68,9 @@ impl Doctor {
         }
         if let Some(project) = crate::git::project_in(&self.file.path())? {
             let findings = crate::git::examine(&self.cluster.connect().await?, &project).await?.into_iter();
-            return self
-                .report(&Vec::from_iter(findings.map(|it| Finding::unless(it.clone().err(), it.unwrap_or_default()))));
+            return self.report(
+                &findings.map(|it| Finding::unless(it.clone().err(), it.unwrap_or_default())).collect::<Vec<_>>(),
+            );
         }
         let has_file = !self.file.is_absent() || self.values.is_given();
         let file = if has_file { Some(self.values.apply(self.file.load()?).await?) } else { None };

@@ -1,4 +1,4 @@
-//! The conditions of the Stage's VectorDeployments, from which delivery learns what serves.
+//! The conditions of each VectorDeployment of the Stage, from which delivery learns what serves.
 
 use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
 use konfidence_sdk_core::kernel::{Notes, Step, Write};

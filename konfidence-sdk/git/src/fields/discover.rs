@@ -117,7 +117,7 @@ impl Search<'_> {
                 }
             }
             "value" if beside("name").is_some_and(|name| name.rsplit('.').next() == Some("tag")) => {
-                self.add(path, owner, None, form_of(value))
+                self.add(path, owner, None, form_of(value));
             }
             _ if owner == "substitute" && ["tag", "version"].iter().any(|end| key.to_lowercase().ends_with(end)) => {
                 self.add(path, key, None, form_of(value));

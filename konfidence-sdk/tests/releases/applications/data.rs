@@ -145,8 +145,9 @@ fn d24_the_deployer_compares_an_installation_that_it_takes_over() {
 #[test]
 fn d77_a_database_keeps_its_digest_and_other_workloads_follow_their_tags() {
     let pins = |digest: &str| {
-        let pin =
-            |image: &str| format!("{{from: '{image}', to: '{image}@{digest}', onlyPinsStore: {}}}", image != "web");
+        let pin = |image: &str| {
+            format!("{{from: '{image}', to: '{image}@sha256:{digest}', onlyPinsStore: {}}}", image != "web")
+        };
         format!("images: [{}, {}]", pin("postgres:16"), pin("web"))
     };
     for is_denied in [false, true] {
@@ -156,7 +157,7 @@ fn d77_a_database_keeps_its_digest_and_other_workloads_follow_their_tags() {
         landscape.push(3, &pins("c"));
         assert_eq!(
             ["StatefulSet", "Deployment"].map(|kind| landscape.cluster.show(kind, IMAGE)),
-            ["db=postgres:16@a", "web=web@c"]
+            ["db=postgres:16@sha256:a", "web=web@sha256:c"]
         );
         assert_has(&reported(&landscape), "although its tag has moved");
     }
