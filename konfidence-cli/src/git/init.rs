@@ -53,7 +53,11 @@ pub(crate) fn run(
         let mut observe: Vec<_> =
             observe.iter().filter(|(stage, _)| stage == name).map(|(_, object)| object.clone()).collect();
         observe.extend(observe.is_empty().then(|| format!("argocd/{project}-{name}")));
-        stages.push(StageFiles { name: name.clone(), files, observe });
+        let mut stage = StageFiles::default();
+        stage.name.clone_from(name);
+        stage.files = files;
+        stage.observe = observe;
+        stages.push(stage);
     }
     let (text, remarks) = propose(project, registry, &remote, &stages).map_err(Failure::Refused)?;
     std::fs::write(FILE, &text).map_err(|why| Failure::Other(format!("cannot write {FILE}: {why}")))?;

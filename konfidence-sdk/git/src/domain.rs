@@ -48,6 +48,7 @@ pub enum Action {
 
 /// Work that runs in the background.
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub enum Effect {
     /// Requests to the repository.
     Exchange(Key<DeliveredStage>, Box<Exchange>),

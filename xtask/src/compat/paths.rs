@@ -107,7 +107,9 @@ fn visit(crates: &[Crate], krate: &Crate, module: Id, at: &str, public: &mut BTr
             (ItemEnum::Use(export), _) if export.is_glob => (export.id, at.to_owned()),
             (ItemEnum::Use(export), _) => (export.id, format!("{at}::{}", export.name)),
             // The simulator has this module for the tests of the other parts.
-            (ItemEnum::Module(_), Some(name)) if name == "internal" && !is_part(at) => continue,
+            (ItemEnum::Module(_), Some(name)) if name == "internal" && !at.split("::").next().is_some_and(is_part) => {
+                continue;
+            }
             (_, Some(name)) => (Some(item.id), format!("{at}::{name}")),
             (_, None) => continue,
         };

@@ -10,6 +10,8 @@ use crate::fields::discover::discover;
 use crate::{Files, Remote, access, fields};
 
 /// What a checkout has for one stage.
+#[derive(Default)]
+#[non_exhaustive]
 pub struct StageFiles {
     /// The stage's name.
     pub name: String,
