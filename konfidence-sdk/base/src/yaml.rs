@@ -41,6 +41,7 @@ type Parsed = Result<(Vec<Value>, bool), String>;
 pub fn parse_each(texts: &[&str]) -> Result<Vec<Parsed>, String> {
     let parse = |text: &&str| match documents(text, DuplicateKeyPolicy::Error) {
         Ok(parsed) => Ok((parsed, true)),
+        Err(why) if is_limit(&why) => Err(why),
         Err(_) => documents(text, DuplicateKeyPolicy::LastWins).map(|parsed| (parsed, false)),
     };
     on_large_stack(|| texts.iter().map(parse).collect())
