@@ -70,6 +70,7 @@ const GUARDS: &[Row] = {
         ("konfidence-controllers", &[Pods, Servers, Crashes, Chart]),
         ("konfidence-controllers/src/agent", &[Clusters]),
         ("konfidence-kube", &[Servers, Crashes]),
+        ("konfidence-kube/access", &[Servers, Forecast]),
         ("konfidence-registry", &[Pods, Commands]),
         ("konfidence-types", &[Apiserver, Servers, Chart, Features]),
 
