@@ -3,13 +3,28 @@
 use std::time::Duration;
 
 use konfidence_sdk::git::{GitError, PullRequest, PullRequestState, Remote};
-use reqwest::{Client, Method, RequestBuilder, Url, redirect};
+use reqwest::{Client, Method, RequestBuilder, StatusCode, Url, redirect};
 use serde_json::{Value, json};
 
 use super::command::without_token;
 use crate::tls_config;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Repository settings of GitHub and Gitea with the merge method that each allows, in the order of preference.
+const MERGE_METHODS: [(&str, &str); 7] = [
+    ("allow_squash_merge", "squash"),
+    ("allow_merge_commit", "merge"),
+    ("allow_rebase_merge", "rebase"),
+    // Gitea's names.
+    ("allow_merge_commits", "merge"),
+    ("allow_rebase", "rebase"),
+    ("allow_rebase_explicit", "rebase-merge"),
+    ("allow_fast_forward_only_merge", "fast-forward-only"),
+];
+
+const ENABLE_AUTO_MERGE: &str = "mutation($input: EnablePullRequestAutoMergeInput!) \
+    { enablePullRequestAutoMerge(input: $input) { clientMutationId } }";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Provider {
@@ -39,7 +54,12 @@ impl<'a> Host<'a> {
             ("gitlab", _) | (_, Some("gitlab.com")) => {
                 (Provider::GitLab, format!("{origin}/api/v4/projects/{}", path.replace('/', "%2F")))
             }
-            ("gitea" | "forgejo", _) => (Provider::Gitea, format!("{origin}/api/v1/repos/{path}")),
+            ("gitea" | "forgejo", _) => {
+                // What precedes `owner/name` is the sub-path below which Gitea is served.
+                let start = path.rmatch_indices('/').nth(1).map_or(0, |(slash, _)| slash + 1);
+                let (prefix, repository) = path.split_at(start);
+                (Provider::Gitea, format!("{origin}/{prefix}api/v1/repos/{repository}"))
+            }
             _ => return Err(refused(&"pull requests need the host's API; set `provider` to github, gitlab or gitea")),
         };
         let roots = pem::parse_many(&remote.credentials.ca).map_err(|why| refused(&why))?;
@@ -61,17 +81,35 @@ impl<'a> Host<'a> {
         };
         let response = request.bearer_auth(&self.remote.credentials.password).send().await.map_err(unavailable)?;
         let status = response.status();
-        match serde_json::from_slice::<Value>(&response.bytes().await.map_err(unavailable)?) {
-            body if status.is_success() => Ok(body.unwrap_or_default()),
-            body => {
-                let said = without_token(&body.unwrap_or_default()["message"].to_string(), self.remote);
-                let text = format!(
-                    "the API of {} answers {status} ({said}); check that the token may write pull requests",
-                    self.remote.url
-                );
-                Err(if status.is_client_error() { GitError::Refused(text) } else { GitError::Unavailable(text) })
-            }
+        let body: Value = serde_json::from_slice(&response.bytes().await.map_err(unavailable)?).unwrap_or_default();
+        // GraphQL reports its errors with status 200.
+        if status.is_success() && body["errors"][0].is_null() { Ok(body) } else { Err(self.error(status, &body)) }
+    }
+
+    fn error(&self, status: StatusCode, body: &Value) -> GitError {
+        let mut text = format!("the API of {} answers {status}", self.remote.url);
+        // GitHub gives the cause in `errors`. GitLab has no `message` for a bad parameter or an expired token.
+        let details =
+            body["errors"].as_array().into_iter().flatten().map(|error| error.get("message").unwrap_or(error));
+        let summary = ["message", "error", "error_description"].into_iter().filter_map(|key| body.get(key));
+        let cause = summary.chain(details).map(Value::to_string).collect::<Vec<_>>().join(", ");
+        // GitHub also reports a rate limit with 403, and with 200 in GraphQL.
+        if status == StatusCode::TOO_MANY_REQUESTS || cause.contains("rate limit") {
+            return GitError::Unavailable(format!("{text}; wait until its rate limit resets"));
         }
+        if !cause.is_empty() {
+            text = format!("{text} ({})", without_token(&cause, self.remote));
+        }
+        let remedy = match status.as_u16() {
+            408 | 500.. => return GitError::Unavailable(text),
+            300..=399 => "if the repository has moved, use its new URL",
+            401 | 403 | 404 if self.remote.credentials.app_id.is_empty() => {
+                "check that the token may write pull requests"
+            }
+            401 | 403 | 404 => "check the App's id and key, and that it is installed and may write pull requests",
+            _ => return GitError::Refused(text),
+        };
+        GitError::Refused(format!("{text}; {remedy}"))
     }
 
     async fn write(&self, method: Method, url: String, body: Value) -> Result<Value, GitError> {
@@ -139,27 +177,40 @@ impl<'a> Host<'a> {
         self.write(method, format!("{}/{number}", self.pulls()), body).await.map(drop)
     }
 
+    /// Returns the first merge method that the repository allows, on GitHub or Gitea.
+    async fn merge_method(&self) -> Result<&'static str, GitError> {
+        let repository = self.send(self.client.get(&self.base)).await?;
+        let allowed = MERGE_METHODS.into_iter().find(|(setting, _)| repository[*setting] == true);
+        // GitHub hides the settings from a token that may not write contents.
+        Ok(allowed.map_or("squash", |(_, method)| method))
+    }
+
     pub(super) async fn auto_merge(&self, request: &PullRequest) -> Result<(), GitError> {
         let PullRequest { number, head, .. } = request;
         let url = format!("{}/{number}", self.pulls());
         let (method, body) = match self.provider {
             Provider::Gitea => {
-                (Method::POST, json!({"Do": "squash", "head_commit_id": head, "merge_when_checks_succeed": true}))
+                let style = self.merge_method().await?;
+                (Method::POST, json!({"Do": style, "head_commit_id": head, "merge_when_checks_succeed": true}))
             }
-            Provider::GitLab => (Method::PUT, json!({"sha": head, "merge_when_pipeline_succeeds": true})),
+            // Before 17.11, GitLab ignores `auto_merge`, and would merge at once without the deprecated parameter.
+            Provider::GitLab => {
+                (Method::PUT, json!({"sha": head, "auto_merge": true, "merge_when_pipeline_succeeds": true}))
+            }
             // GitHub has no auto-merge for what could be merged now.
             Provider::GitHub => match self.send(self.client.get(&url)).await? {
-                found if found["mergeable_state"] == "clean" => {
-                    (Method::PUT, json!({"sha": head, "merge_method": "squash"}))
+                found if matches!(found["mergeable_state"].as_str(), Some("clean" | "has_hooks")) => {
+                    let style = self.merge_method().await?;
+                    (Method::PUT, json!({"sha": head, "merge_method": style}))
                 }
                 found if found["auto_merge"].is_object() => return Ok(()),
                 found => {
-                    let query = "mutation($id: ID!) { enablePullRequestAutoMerge(input: {pullRequestId: $id, mergeMethod: SQUASH}) { clientMutationId } }";
-                    let body = json!({"query": query, "variables": {"id": found["node_id"]}});
-                    return self
-                        .write(Method::POST, format!("{}/graphql", self.root().trim_end_matches("/v3")), body)
-                        .await
-                        .map(drop);
+                    let style = self.merge_method().await?.to_uppercase();
+                    let input =
+                        json!({"pullRequestId": found["node_id"], "expectedHeadOid": head, "mergeMethod": style});
+                    let body = json!({"query": ENABLE_AUTO_MERGE, "variables": {"input": input}});
+                    let graphql = format!("{}/graphql", self.root().trim_end_matches("/v3"));
+                    return self.write(Method::POST, graphql, body).await.map(drop);
                 }
             },
         };
@@ -189,6 +240,10 @@ impl<'a> Host<'a> {
         let (state, description) =
             if are_open { ("success", "The gates are open") } else { ("pending", "A gate has closed") };
         let body = json!({"state": state, "context": "konfidence/gates", "description": description});
-        self.write(Method::POST, format!("{}/statuses/{commit}", self.base), body).await.map(drop)
+        match self.write(Method::POST, format!("{}/statuses/{commit}", self.base), body).await {
+            // GitLab refuses `pending` for a status that is already pending.
+            Err(GitError::Refused(text)) if text.contains("via :enqueue from :pending") => Ok(()),
+            written => written.map(drop),
+        }
     }
 }
