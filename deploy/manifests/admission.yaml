@@ -251,43 +251,43 @@ spec:
   validations:
   - expression: '!(object != null && variables.old.?spec.?requireApproval.orValue(false)
       && !object.spec.?requireApproval.orValue(false)) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
-    message: clearing requireApproval needs the right approve on vectorpromotions
+    message: clearing requireApproval needs the permission approve on vectorpromotions
     reason: Forbidden
   - expression: '!(variables.isOpen && !(variables.wasOpen && object.spec.source ==
       oldObject.spec.source && object.spec.target == oldObject.spec.target)) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
     message: declaring a flow without approval, or changing its source or target, needs
-      the right approve on vectorpromotions
+      the permission approve on vectorpromotions
     reason: Forbidden
   - expression: '!(variables.old.?metadata.?annotations[?''konfidence.cloud/require-source-active''].hasValue()
       && (''konfidence.cloud/require-source-active'' in variables.changedAnnotations
       || variables.changesOwners || variables.new.?spec.?source != variables.old.?spec.?source))
       || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
     message: changing or removing require-source-active, or the source or the owners
-      of a config that has it, needs the right approve on vectorpromotions
+      of a config that has it, needs the permission approve on vectorpromotions
     reason: Forbidden
   - expression: '!(variables.old.?spec.?suspend.orValue(false) && (!variables.new.?spec.?suspend.orValue(false)
       || variables.changesOwners)) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
     message: resuming or deleting a suspended config, or changing its owners, needs
-      the right approve on vectorpromotions
+      the permission approve on vectorpromotions
     reason: Forbidden
   - expression: '!(variables.old.?status.?sequence.orValue(0) > 0 && (object == null
       || variables.changesOwners || object.spec.?ttlAfterFinished != oldObject.spec.?ttlAfterFinished
       || object.spec.?keepLastPromotions.orValue(10) < oldObject.spec.?keepLastPromotions.orValue(10)))
       || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
     message: deleting a config that has had promotions, changing its owners or its TTL,
-      or keeping fewer promotions, needs the right approve on vectorpromotions
+      or keeping fewer promotions, needs the permission approve on vectorpromotions
     reason: Forbidden
   - expression: '!([''requireApproval'', ''suspend''].exists(gate, !variables.old.?spec[?gate].hasValue()
       && !variables.new.?spec[?gate].orValue(false) && variables.old.?metadata.?managedFields.orValue([]).exists(entry,
       entry.?fieldsV1[?''f:spec''][?(''f:'' + gate)].hasValue()))) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
     message: changing a config whose requireApproval or suspend an older definition
-      dropped, except to set it to true, needs the right approve on vectorpromotions
+      dropped, except to set it to true, needs the permission approve on vectorpromotions
     reason: Forbidden
   - expression: '!(variables.releases) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''promote'').allowed()'
-    message: releasing a hold needs the right promote on vectorpromotions
+    message: releasing a hold needs the permission promote on vectorpromotions
     reason: Forbidden
   - expression: '!(variables.releases) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
-    message: releasing a hold needs the right approve on vectorpromotions
+    message: releasing a hold needs the permission approve on vectorpromotions
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -366,25 +366,25 @@ spec:
     name: changedAnnotations
   validations:
   - expression: '!(true) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''promote'').allowed()'
-    message: creating a promotion needs the right promote on vectorpromotions
+    message: creating a promotion needs the permission promote on vectorpromotions
     reason: Forbidden
   - expression: '!(''konfidence.cloud/retries'' in variables.changedAnnotations) ||
       authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''retry'').allowed()'
-    message: retrying a promotion needs the right retry on vectorpromotions
+    message: retrying a promotion needs the permission retry on vectorpromotions
     reason: Forbidden
   - expression: '!(!object.spec.?requireApproval.orValue(false)) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
-    message: creating a promotion that requires no approval needs the right approve
+    message: creating a promotion that requires no approval needs the permission approve
       on vectorpromotions
     reason: Forbidden
   - expression: '!(variables.new.metadata.?ownerReferences.orValue([]).exists(owner,
       !owner.apiVersion.startsWith(''konfidence.cloud/'') || owner.kind != ''VectorPromotionConfig''
       || owner.name != object.spec.vectorPromotionConfigName)) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
-    message: giving a promotion an owner other than its config needs the right approve
-      on vectorpromotions
+    message: giving a promotion an owner other than its config needs the permission
+      approve on vectorpromotions
     reason: Forbidden
   - expression: '!(object.spec.sequence > int(timestamp(variables.new.metadata.creationTimestamp))
       * 1000) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
-    message: choosing a sequence above the Unix time in milliseconds needs the right
+    message: choosing a sequence above the Unix time in milliseconds needs the permission
       approve on vectorpromotions
     reason: Forbidden
   - expression: size(bytes(object.metadata.?annotations[?'konfidence.cloud/overrules'].orValue('')))
@@ -478,10 +478,10 @@ spec:
     name: stillWaits
   validations:
   - expression: '!(variables.approves) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
-    message: approving a promotion needs the right approve on vectorpromotions
+    message: approving a promotion needs the permission approve on vectorpromotions
     reason: Forbidden
   - expression: '!(variables.rejects) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''reject'').allowed()'
-    message: rejecting a promotion needs the right reject on vectorpromotions
+    message: rejecting a promotion needs the permission reject on vectorpromotions
     reason: Forbidden
   - expression: '!(variables.after != variables.before && !variables.outcome.all(c,
       c.status == ''Unknown'' || c.status == ''False'' && c.reason == ''PromotionTargetUnresolved''))'
@@ -557,7 +557,7 @@ spec:
     name: changesOwners
   validations:
   - expression: '!(variables.new.?spec != variables.old.?spec) || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
-    message: deleting a promotion, or changing its ttlAfterFinished, needs the right
+    message: deleting a promotion, or changing its ttlAfterFinished, needs the permission
       approve on vectorpromotions
     reason: Forbidden
   - expression: '!(request.operation == ''UPDATE'' && (variables.changesOwners || variables.changedAnnotations.exists(key,
@@ -659,7 +659,7 @@ spec:
     reason: Forbidden
   - expression: '!(variables.changesAbort && variables.old.?metadata.?annotations[?''konfidence.cloud/aborted''].hasValue())
       || authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
-    message: retrying an aborted rollout needs the right approve on vectorpromotions
+    message: retrying an aborted rollout needs the permission approve on vectorpromotions
     reason: Forbidden
   - expression: '!variables.changesAbort || variables.abort == '''' || size(variables.abort)
       <= 16384 && variables.abort.endsWith('',"who":'' + strings.quote(request.userInfo.username)
@@ -717,11 +717,11 @@ spec:
       konfidence:break-glass)
     reason: Forbidden
   - expression: '!(variables.changesOwners) || authorizer.group(''konfidence.cloud'').resource(''stages'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''delete'').allowed()'
-    message: changing the owners of a Stage needs the right delete on stages
+    message: changing the owners of a Stage needs the permission delete on stages
     reason: Forbidden
   - expression: '!(''konfidence.cloud/accepted'' in variables.changedAnnotations) ||
       authorizer.group(''konfidence.cloud'').resource(''vectorpromotions'').namespace(request.?namespace.orValue('''')).check(''approve'').allowed()'
-    message: accepting what a release endangers, or withdrawing that, needs the right
+    message: accepting what a release endangers, or withdrawing that, needs the permission
       approve on vectorpromotions
     reason: Forbidden
   - expression: '!(''konfidence.cloud/accepted'' in variables.changedAnnotations) ||
@@ -768,7 +768,7 @@ spec:
     name: changesOwners
   validations:
   - expression: '!(variables.changesOwners) || authorizer.group(''konfidence.cloud'').resource(''vectortemplates'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''delete'').allowed()'
-    message: changing the owners of a template needs the right delete on vectortemplates
+    message: changing the owners of a template needs the permission delete on vectortemplates
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -809,7 +809,7 @@ spec:
     name: added
   validations:
   - expression: '!(size(variables.added) > 0) || authorizer.group(''platform.syntasso.io'').resource(''upgraderuns'').subresource(''approve'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''update'').allowed()'
-    message: adding an approval needs the right update on upgraderuns/approve
+    message: adding an approval needs the permission update on upgraderuns/approve
     reason: Forbidden
   - expression: variables.added.all(item, item.approver == request.userInfo.username)
     messageExpression: '''the approver of an added approval must be your own user name,
@@ -817,7 +817,7 @@ spec:
     reason: Forbidden
   - expression: '!(variables.new.spec.?skip.orValue([]) != variables.old.?spec.?skip.orValue([]))
       || authorizer.group(''platform.syntasso.io'').resource(''upgraderuns'').subresource(''approve'').name(request.?name.orValue('''')).namespace(request.?namespace.orValue('''')).check(''update'').allowed()'
-    message: changing which resources a run skips needs the right update on upgraderuns/approve
+    message: changing which resources a run skips needs the permission update on upgraderuns/approve
     reason: Forbidden
   - expression: '!(variables.changedAnnotations.exists(key, key == ''platform.syntasso.io/trigger-time''
       || request.operation == ''UPDATE'' && key.startsWith(''platform.syntasso.io/'')))'

@@ -35,7 +35,7 @@ const GRACE: Duration = Duration::from_secs(10);
 
 /// Serves the Konfidence API and its console for a cluster.
 ///
-/// The cluster is found as kubectl finds it: `$KUBECONFIG`, or the service account of the pod. `$RUST_LOG` sets what is
+/// The cluster is found as kubectl finds it: `$KUBECONFIG`, or the ServiceAccount of the pod. `$RUST_LOG` sets what is
 /// logged.
 #[derive(Debug, Parser)]
 #[command(name = "konfidence-api", version)]
@@ -89,7 +89,7 @@ pub struct Arguments {
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = namespaced_name)]
     session_secrets: Option<(String, String)>,
 
-    /// Disable all actions, for an account that may not impersonate.
+    /// Disable all actions, for a ServiceAccount that may not impersonate.
     #[arg(long)]
     read_only: bool,
 
@@ -130,7 +130,7 @@ impl Arguments {
         let oidc = self.oidc.provider(&self.public_url)?;
         let client = Access::find(&Choice::default()).and_then(|access| access.connect("api"));
         let client =
-            client.map_err(|error| format!("{error}; set KUBECONFIG, or run in a pod with a service account"))?;
+            client.map_err(|error| format!("{error}; set KUBECONFIG, or run in a pod with a ServiceAccount"))?;
         let [terminate, interrupt] = [SignalKind::terminate(), SignalKind::interrupt()]
             .map(|kind| signal(kind).map_err(|error| format!("signals cannot be caught: {error}")));
         let (mut terminate, mut interrupt) = (terminate?, interrupt?);

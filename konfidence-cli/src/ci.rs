@@ -31,7 +31,7 @@ enum Command {
         #[arg(long, value_name = "URL", value_parser = name::text)]
         url: String,
 
-        /// A PEM file with the authority of that address [default: those of the system]
+        /// A PEM file with the CA of that address [default: those of the system]
         #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::FilePath)]
         ca_file: Option<PathBuf>,
 

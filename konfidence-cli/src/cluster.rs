@@ -150,7 +150,7 @@ impl Cluster {
         match error {
             kube::Error::Api(status) if status.code == 404 && names_no_object(&status) => Failure::NotFound(format!(
                 "{} does not serve this kind: check its URL. If Helm installed Konfidence, turn the kind's domain on with \
-                 domains.NAME.enabled=true; otherwise `konfidence crds | kubectl apply -f -` installs the definitions, \
+                 domains.NAME.enabled=true; otherwise `konfidence crds | kubectl apply -f -` installs the CRDs, \
                  and `--with-pipeline` adds those of pipelines",
                 self.url
             )),

@@ -39,7 +39,7 @@ In a folder with konfidence.yaml, its project is the default of -n.
 
 Named kubectl-konfidence and found in $PATH, this program is the kubectl plugin `kubectl konfidence`.";
 
-/// Releases your application from stage to stage, behind checks and approvals, with a way back
+/// Releases your application from stage to stage, behind checks and approvals, with automatic rollback
 #[derive(Parser)]
 #[command(name = "konfidence", version, after_help = EXIT_CODES)]
 pub(crate) struct Cli {

@@ -21,7 +21,7 @@ use crate::{kubeconfig, manifest, name, pipeline};
 
 /// Serve the Kubernetes API with the controllers, until SIGINT or SIGTERM
 ///
-/// Prints `ready: http://ADDR` once requests are accepted, the definitions are served, the manifests are applied and
+/// Prints `ready: http://ADDR` once requests are accepted, the CRDs are served, the manifests are applied and
 /// the controllers run, and then `console: http://ADDR`. There is no authentication: every client that reaches an
 /// address may do everything. Objects are lost at the end, unless a data directory keeps them.
 #[derive(Args)]
@@ -53,7 +53,7 @@ pub(crate) struct Dev {
     #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::AnyPath)]
     kubeconfig: Option<PathBuf>,
 
-    /// Also serve an OCI registry on this address, over plain HTTP and without a login; port 0 takes a free one
+    /// Also serve an OCI registry on this address, over plain HTTP and without authentication; port 0 takes a free one
     ///
     /// `registry: http://ADDR` is printed after the ready line. References to it begin with http://. Its content is in
     /// memory, and also in the data directory if there is one.

@@ -47,7 +47,7 @@ impl Logins for UserLogins {
         if let Some(why) = self.failure(host)
             && self.reported.lock().is_ok_and(|mut reported| reported.insert(host.to_owned()))
         {
-            complain(format!("warning: no login is used for {host}, because {why}"));
+            complain(format!("warning: no credentials are used for {host}, because {why}"));
         }
         access
     }

@@ -217,8 +217,8 @@ impl Server {
         }
         let (resource, capabilities) = discovery::pinned_kind(&self.client, &manifest.kind).await.map_err(|_| {
             let remedy = match manifest.kind.group.as_str() {
-                gateway::GROUP => ": apply the definitions of the Gateway API first, or add --simulate-gateway",
-                it if it == ResourceBinding::group(&()) => ": add --simulate-kratix, or apply its definition first",
+                gateway::GROUP => ": apply the CRDs of the Gateway API first, or add --simulate-gateway",
+                it if it == ResourceBinding::group(&()) => ": add --simulate-kratix, or apply its CRD first",
                 _ => "",
             };
             let (kind, of) = (&manifest.kind.kind, manifest.kind.api_version());

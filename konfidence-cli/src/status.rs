@@ -242,7 +242,7 @@ fn rows_of(chain: &Chain) -> Vec<Vec<String>> {
 fn in_words(reason: &str) -> String {
     match reason.parse() {
         Ok(ServingReason::BackendNotReady) => "not ready".into(),
-        Ok(ServingReason::ReturnFailed) => "the return has failed".into(),
+        Ok(ServingReason::ReturnFailed) => "the automatic rollback has failed".into(),
         Ok(ServingReason::CheckFailing) => "a check fails".into(),
         Ok(ServingReason::GatewayAPIMissing) => "the Gateway API is missing".into(),
         _ => {
@@ -469,14 +469,14 @@ mod tests {
         let overview = overview(&[
             ("InPlace", "True InPlace a"),
             ("Answering", r#"True SeveralVectors ["menu:2","menu:1"]"#),
-            ("Serving", "False ReturnFailed the return has failed; resume Flux"),
-            ("Returned", "False ReturnFailed the return has failed; resume Flux"),
+            ("Serving", "False ReturnFailed the automatic rollback has failed; resume Flux"),
+            ("Returned", "False ReturnFailed the automatic rollback has failed; resume Flux"),
             ("ReturnIncomplete", "True Kept db stays"),
         ])
         .await;
-        assert_eq!(failed_returns(&overview), ["eu/dev: the return has failed; resume Flux"]);
-        assert_eq!(rows_of(&overview.chains[0])[0][SERVING], "2 or 1 (the return has failed)");
-        assert_eq!(notes(&overview.chains[0], &[]), ["eu/dev: the return is incomplete: db stays"]);
+        assert_eq!(failed_returns(&overview), ["eu/dev: the automatic rollback has failed; resume Flux"]);
+        assert_eq!(rows_of(&overview.chains[0])[0][SERVING], "2 or 1 (the automatic rollback has failed)");
+        assert_eq!(notes(&overview.chains[0], &[]), ["eu/dev: the automatic rollback is incomplete: db stays"]);
     }
 
     #[tokio::test]

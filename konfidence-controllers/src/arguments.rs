@@ -44,8 +44,8 @@ impl DomainName {
     }
 }
 
-/// Options that every controller binary has. The cluster is found as kubectl finds it: `$KUBECONFIG`, or the service
-/// account of the pod. `$RUST_LOG` sets what is logged.
+/// Options that every controller binary has. The cluster is found as kubectl finds it: `$KUBECONFIG`, or the
+/// ServiceAccount of the pod. `$RUST_LOG` sets what is logged.
 #[derive(Args, Clone, Debug)]
 pub struct Arguments {
     /// Address of /healthz, /readyz and /metrics.
@@ -64,7 +64,7 @@ pub struct Arguments {
     #[arg(long, env = "KONFIDENCE_NAMESPACES", value_delimiter = ',', value_parser = namespace_name)]
     pub namespaces: Vec<String>,
 
-    /// Namespace that the process runs in; leases are in it. Default: that of the kubeconfig or the service account.
+    /// Namespace that the process runs in; leases are in it. Default: that of the kubeconfig or the ServiceAccount.
     #[arg(long, env = "POD_NAMESPACE", value_parser = namespace_name)]
     pub namespace: Option<String>,
 
@@ -102,7 +102,7 @@ enum StartError {
     )]
     Confined(String),
     /// No cluster is configured, or its configuration is invalid.
-    #[error("{0}; set KUBECONFIG, or run in a pod with a service account")]
+    #[error("{0}; set KUBECONFIG, or run in a pod with a ServiceAccount")]
     NoCluster(#[from] AccessError),
     /// The address cannot be listened on.
     #[error("cannot listen on {address}: {source}; choose another with --listen")]

@@ -93,7 +93,7 @@ spec:
         {{- $check = printf "%s.name(request.?name.orValue(''))" $check }}
       {{- end }}
       {{- $_ := set $rule "expression" (printf "!(%s) || %s.namespace(request.?namespace.orValue('')).check('%s').allowed()" .when $check $right.verb) }}
-      {{- $_ := set $rule "message" (printf "%s needs the right %s on %s" .action $right.verb $right.resource) }}
+      {{- $_ := set $rule "message" (printf "%s needs the permission %s on %s" .action $right.verb $right.resource) }}
     {{- else if .reserved }}
       {{- $_ := set $rule "expression" (printf "!(%s)" (.when | default "true")) }}
       {{- $_ := set $rule "message" (printf "%s is reserved for the Konfidence controllers and the break-glass groups (%s)" .reserved (join ", " $groups | default "none")) }}

@@ -118,7 +118,7 @@ impl Action {
         for right in self.operation.rights() {
             if !call.may(&right, &self.project).await? {
                 let place = if self.project.is_empty() { String::new() } else { format!(" in {}", self.project) };
-                return Ok(Some(format!("you lack the right {right}{place}")));
+                return Ok(Some(format!("you lack the permission {right}{place}")));
             }
         }
         Ok(None)
@@ -155,7 +155,7 @@ impl Action {
         };
         for right in creates.iter().filter_map(|created| self.operation.rights_for(created)) {
             if !call.may(&right, &self.project).await? {
-                return Ok(Can::not(format!("you lack the right {right} in {}", self.project)));
+                return Ok(Can::not(format!("you lack the permission {right} in {}", self.project)));
             }
         }
         Ok(Can { creates, ..Can::yes() })

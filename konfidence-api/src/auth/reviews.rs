@@ -110,7 +110,7 @@ impl Reviews {
         let review = SubjectAccessReview { spec, ..SubjectAccessReview::default() };
         let review = Api::all(self.client.clone()).create(&PostParams::default(), &review).await;
         let review: SubjectAccessReview =
-            review.map_err(|error| Problem::unavailable(format!("your rights cannot be checked: {error}")))?;
+            review.map_err(|error| Problem::unavailable(format!("your permissions cannot be checked: {error}")))?;
         let is_allowed = review.status.is_some_and(|status| status.allowed);
         self.rights.insert(key, is_allowed);
         Ok(is_allowed)

@@ -36,7 +36,7 @@ impl<'a> Differences<'a> {
     /// Returns the difference with the number of components, or a sentence that stands for it.
     fn between(self, from: &str, to: &str) -> Result<(Difference, usize), String> {
         if !self.is_allowed {
-            return Err("the difference is not available: it needs the right to list vectorpromotions".to_owned());
+            return Err("the difference is not available: it needs the permission to list vectorpromotions".to_owned());
         }
         match self.call.service.registries.difference(self.call, from, to) {
             None => Err("the difference is being read from the registry".to_owned()),

@@ -130,7 +130,7 @@ pub(super) async fn page(call: &Call) -> Answer<Page> {
     } else if call.may_list::<ResourceBinding>("").await? {
         call.cached_upgrades().preview(&plan).await.map_err(|refusal| refusal.to_string())
     } else {
-        Err("a preview needs the right to list resourcebindings".to_owned())
+        Err("a preview needs the permission to list resourcebindings".to_owned())
     };
     let dialog = dialog(call, &plan, &preview).await?;
 

@@ -128,7 +128,7 @@ pub(crate) fn standing(stage: &Stage) -> (Standing, &'static str) {
         _ if stage.spec.vector.is_empty() && active.is_none() => (Standing::Empty, "Empty"),
         _ if condition(conditions, CONNECTED).is_some_and(|it| it.status != "True") => (Standing::Failed, "No contact"),
         _ if condition(conditions, HELD).is_some() => (Standing::Failed, "Held"),
-        _ if state_of_return(stage) == Some(ReturnReason::ReturnFailed) => (Standing::Failed, "Return failed"),
+        _ if state_of_return(stage) == Some(ReturnReason::ReturnFailed) => (Standing::Failed, "Rollback failed"),
         // Only delivery reports what a Stage serves, and only where a deployer and the Gateway API exist.
         (None, _) => (Standing::Well, "Has its vector"),
         (Some("Deploying" | "VectorEmpty"), Some("GatewayAPIMissing")) if active.is_none() && !is_stalled => {

@@ -137,7 +137,7 @@ pub(crate) async fn predictions_are_outcomes(it: &Installation) {
             let (reply, may) = (api.post(&route, "*", body).await, roles.split(' ').any(|allowed| allowed == role));
             let context = format!("{role} {route}: {can} {}", reply.text());
             assert_eq!((&can["allowed"], reply.status == 200), (&json!(may), may), "{context}");
-            assert!(may || can["because"].as_str().unwrap().starts_with("you lack the right"), "{context}");
+            assert!(may || can["because"].as_str().unwrap().starts_with("you lack the permission"), "{context}");
             // The state may refuse first: a viewer has nothing to release or to withdraw.
             assert!(may || reply.status == 403 || matches!(verb, "release" | "withdraw"), "{context}");
         }

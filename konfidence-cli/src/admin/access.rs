@@ -74,7 +74,7 @@ impl Access {
         }
         if let Some(host) = image.as_ref().map(Reference::host).filter(|host| !served.contains(host)) {
             return Err(Failure::Refused(format!(
-                "the image needs a login: run `docker login {host}`, or add --no-login if the nodes have one; nothing was changed"
+                "the image needs credentials: run `docker login {host}`, or add --no-login if the nodes have them; nothing was changed"
             )));
         }
         let described = found.iter().map(Login::describe).collect::<Vec<_>>().join(" and ");

@@ -45,9 +45,7 @@ impl Authority {
                 (None, Some(target)) => targets.push((namespace.to_owned(), target.name().to_owned())),
                 // The file has another authority, or the target is on the hub.
                 _ => {
-                    complain(format!(
-                        "warning: Flux in {namespace} does not get the authority of --ca-file: {REWRITE}"
-                    ));
+                    complain(format!("warning: Flux in {namespace} does not get the CA of --ca-file: {REWRITE}"));
                 }
             }
         }
@@ -57,8 +55,7 @@ impl Authority {
     /// Returns a line for the summary, unless there is nothing to do.
     pub(super) fn describe(&self) -> Option<String> {
         let namespaces: Vec<_> = self.targets.iter().map(|(namespace, _)| namespace.as_str()).collect();
-        (!namespaces.is_empty())
-            .then(|| format!("Flux trusts the authority of --ca-file in {}", namespaces.join(" and ")))
+        (!namespaces.is_empty()).then(|| format!("Flux trusts the CA of --ca-file in {}", namespaces.join(" and ")))
     }
 
     /// Gives it to `object`, which has just been applied, if that is one of the targets.

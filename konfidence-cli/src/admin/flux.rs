@@ -53,7 +53,7 @@ pub(super) async fn install(cluster: &ClusterArgs) -> Result<(), Failure> {
     match ended {
         Ok(status) if status.success() => Ok(()),
         _ => Err(Failure::Other(
-            "`flux install` has failed, and Konfidence was not installed: mend what it says, and run this again".into(),
+            "`flux install` has failed, and Konfidence was not installed: fix what it says, and run this again".into(),
         )),
     }
 }

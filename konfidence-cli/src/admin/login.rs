@@ -28,13 +28,13 @@ impl Login {
         let host = repository.host().to_owned();
         if let Some(why) = reader.login_failure(&host) {
             return Err(Failure::Other(format!(
-                "your login for {host} cannot be read, because {why}; correct that, or add --no-login; nothing was changed"
+                "your credentials for {host} cannot be read, because {why}; correct that, or add --no-login; nothing was changed"
             )));
         }
         let Some(credential) = at.access.credential.clone() else {
             if let Err(RegistryError::Unauthorized) = reader.registry.ping(&at).await {
                 complain(format!(
-                    "warning: {host} asks for a login, and Docker's config has none: run `docker login {host}` first"
+                    "warning: {host} asks for credentials, and Docker's config has none: run `docker login {host}` first"
                 ));
             }
             return Ok(None);
@@ -43,18 +43,18 @@ impl Login {
             Ok(()) => {}
             Err(RegistryError::Unauthorized | RegistryError::Forbidden) => {
                 return Err(Failure::Refused(format!(
-                    "{host} refuses your login: run `docker login {host}`; nothing was changed"
+                    "{host} refuses your credentials: run `docker login {host}`; nothing was changed"
                 )));
             }
             Err(error) => {
-                let remedy = "check its name, name its private authority with --ca-file, or add --no-login";
+                let remedy = "check its name, name its private CA with --ca-file, or add --no-login";
                 return Err(Failure::Other(format!(
-                    "the login cannot be tried at {host} ({error}): {remedy}; nothing was changed"
+                    "the credentials cannot be tried at {host} ({error}): {remedy}; nothing was changed"
                 )));
             }
         }
         if let Some(expiry) = expiry(&credential) {
-            complain(format!("warning: your login for {host} {expiry}"));
+            complain(format!("warning: your credentials for {host} {expiry}"));
         }
         let user = if let Credential::Password { username, .. } = &credential { username } else { TOKEN_USER };
         Ok(Some(Self { host, user: user.to_owned(), credential }))
@@ -62,7 +62,7 @@ impl Login {
 
     /// Names it without its password.
     pub(super) fn describe(&self) -> String {
-        format!("the login of {} for {} from Docker's config", self.user, self.host)
+        format!("the credentials of {} for {} from Docker's config", self.user, self.host)
     }
 }
 

@@ -27,10 +27,10 @@ use crate::format::{ObjectFormat, complain, say};
 use crate::vector::RegistryArgs;
 use crate::{git, manifest, name};
 
-/// Set a project up, as an admin: show what its setup.yaml grants, apply that, and give Flux its login in each stage
+/// Set up a project, as an admin: show what setup.yaml grants, apply it, and give Flux credentials in each stage
 ///
-/// It asks before it changes anything. The login is yours, from Docker's config, and a stage keeps one that works. A namespace
-/// that exists keeps its level of Pod Security. Flux also gets the authority of --ca-file. Run it again after `konfidence init --setup-only`.
+/// It asks before it changes anything. The credentials are yours, from Docker's config, and a stage keeps those that work. A namespace
+/// that exists keeps its level of Pod Security. Flux also gets the CA of --ca-file. Run it again after `konfidence init --setup-only`.
 ///
 /// For a project in git it reads konfidence.yaml, and takes the token for the repository from `$KONFIDENCE_GIT_TOKEN`.
 #[derive(Args)]
@@ -48,11 +48,11 @@ pub(crate) struct Setup {
     #[arg(long)]
     dry_run: bool,
 
-    /// Leave the Secret registry-login to you; Flux needs it even for a registry without a login
+    /// Leave the Secret registry-login to you; Flux needs it even for a registry without authentication
     #[arg(long, conflicts_with = "replace_login")]
     no_login: bool,
 
-    /// Replace the login of a stage that has one
+    /// Replace the credentials of a stage that already has some
     #[arg(long)]
     replace_login: bool,
 
@@ -286,7 +286,7 @@ async fn discover(cluster: &Cluster, objects: &[Object]) -> Result<Vec<ApiResour
             Err(_) if is_defined_here(object, objects) => guessed,
             Err(kube::Error::Api(status)) if status.code != 404 => return Err(kube::Error::Api(status).into()),
             Err(kube::Error::Api(_) | kube::Error::Discovery(_)) => {
-                let remedy = if guessed.group == "konfidence.cloud" { "run `konfidence install` first" } else { "install its definition first" };
+                let remedy = if guessed.group == "konfidence.cloud" { "run `konfidence install` first" } else { "install its CRD first" };
                 return Err(Failure::Refused(format!(
                     "this cluster does not serve the kind {} of {}: {remedy}, or name another cluster with --context; nothing was changed",
                     guessed.kind, guessed.api_version

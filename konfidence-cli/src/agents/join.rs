@@ -39,7 +39,7 @@ const LANDSCAPE_PAUSES: [u64; 4] = [0, 1, 3, 6];
 const HEADER: &str =
     "# The values for the agent's chart. They contain its token, so keep this file out of your repository.\n";
 
-/// Give a cluster an account on this hub, and write the values for its agent's chart
+/// Give a cluster a ServiceAccount on this hub, and write the values for its agent's chart
 ///
 /// Run it again to add a landscape, or to get a new token. Earlier tokens stay valid until they expire, unless you add --revoke.
 #[derive(Args)]
@@ -56,7 +56,7 @@ pub(super) struct Join {
     #[arg(long, value_name = "URL", value_parser = https)]
     hub_url: Option<String>,
 
-    /// A PEM file with the authority of that URL [default: as before, else that of the kubeconfig]
+    /// A PEM file with the CA of that URL [default: as before, else that of the kubeconfig]
     #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::FilePath)]
     hub_ca: Option<PathBuf>,
 

@@ -128,7 +128,7 @@ impl Change {
     fn verdict(&self) -> &'static str {
         match &self.impact.findings[..] {
             _ if self.running.is_incomplete => {
-                " a store runs a later vector, so only the stage's cluster can judge that one"
+                " a stateful workload runs a later vector, so only the stage's cluster can judge that one"
             }
             [] if self.running.vector.is_empty() => {
                 " this is its first release, which its cluster compares with what runs there"

@@ -105,7 +105,11 @@ pub(crate) async fn warn_of_stores(cluster: &Cluster, name: &StageName, to: &str
     let read = tokio::time::timeout(ROLLBACK_PATIENCE, reading).await;
     let (running, earlier) = match read.unwrap_or_else(|_| Err(Failure::other("the registry does not answer"))) {
         Ok(both) => both,
-        Err(why) => return complain(format!("warning: it is not known whether the image of a store changes: {why}")),
+        Err(why) => {
+            return complain(format!(
+                "warning: it is not known whether the image of a stateful workload changes: {why}"
+            ));
+        }
     };
     let change = Change::in_direction(&name.name, running, to, earlier, Direction::Back);
     for warning in change.impact.lines().into_iter().chain(risks_of_older_images(&change)) {

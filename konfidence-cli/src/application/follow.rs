@@ -52,7 +52,7 @@ pub(super) async fn release(
     ended.unwrap_or_else(|limit| {
         let goes_on = format!("has not ended after {limit}, and goes on: {} shows it", status_command(cluster));
         Err(match follower.failure() {
-            Some(failure) => Failure::Unsuccessful(format!("{failure}; the return {goes_on}")),
+            Some(failure) => Failure::Unsuccessful(format!("{failure}; the automatic rollback {goes_on}")),
             None => Failure::TimedOut(format!("the release {goes_on}; if nothing moves, run `konfidence doctor`")),
         })
     })

@@ -18,7 +18,7 @@ use crate::failure::Failure;
 use crate::format::{ObjectFormat, complain, say};
 use crate::name;
 
-/// Store the secrets that a stage takes from the variables of a CI job, with your own rights
+/// Store a stage's secrets from a CI job's environment variables, with your own permissions
 ///
 /// `fromCi` in konfidence.yaml names them. They reach no registry, file, argument or output. A changed secret changes the
 /// stage without an approval, so its history shows who has changed which keys.

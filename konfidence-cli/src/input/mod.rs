@@ -15,7 +15,7 @@ use crate::name::namespace;
 /// Arguments that determine the cluster, the namespace and the user. As with kubectl, the last of a repeated one counts.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct ClusterArgs {
-    /// Kubeconfig file [default: $KUBECONFIG, ~/.kube/config, or the service account of the pod]
+    /// Kubeconfig file [default: $KUBECONFIG, ~/.kube/config, or the ServiceAccount of the pod]
     #[arg(long, value_name = "PATH", global = true, conflicts_with = "server", value_parser = self::path, value_hint = ValueHint::AnyPath)]
     #[arg(overrides_with = "kubeconfig")]
     pub(crate) kubeconfig: Option<PathBuf>,

@@ -27,7 +27,7 @@ use crate::name;
 
 /// List the deployments of a stage, newest first, and verify their signed records
 ///
-/// The registry is read with the logins of `docker login`. The exit code is 3 if a record is missing or invalid.
+/// The registry is read with the credentials of `docker login`. The exit code is 3 if a record is missing or invalid.
 #[derive(Args)]
 pub(super) struct HistoryArgs {
     /// Name of the Order

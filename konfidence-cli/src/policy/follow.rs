@@ -98,7 +98,7 @@ async fn look(
             let now = match stage.status.as_ref().and_then(|status| status.active.as_ref()) {
                 _ if answering.is_empty() => answering,
                 Some(_) => format!("; {name} answers with {answering}"),
-                None => format!("; {name} has no earlier vector to return to"),
+                None => format!("; {name} has no earlier vector to roll back to"),
             };
             return Err(Failure::Unsuccessful(format!("{vector} {}{now}", rollout.position())));
         }

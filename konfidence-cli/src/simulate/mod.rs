@@ -45,7 +45,7 @@ pub(crate) struct Simulators {
 
     /// Serve the kinds of the Gateway API, and report routes as programmed
     ///
-    /// The simulated Gateway carries no traffic. Without this option, apply the definitions of the Gateway API and run a
+    /// The simulated Gateway carries no traffic. Without this option, apply the CRDs of the Gateway API and run a
     /// real implementation, such as Traefik.
     #[arg(long = "simulate-gateway")]
     pub(crate) gateway: bool,

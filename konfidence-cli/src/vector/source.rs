@@ -130,7 +130,7 @@ impl Reader {
         let reference = match source {
             Source::Reference(reference) => reference.clone(),
             Source::WithLogin => {
-                return Err(Failure::Usage("a reference cannot hold a login: use `docker login`".into()));
+                return Err(Failure::Usage("a reference cannot hold credentials: use `docker login`".into()));
             }
             Source::Template(name) => {
                 let vector = |it: VectorTemplate| it.status?.latest_vector;

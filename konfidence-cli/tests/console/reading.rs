@@ -194,7 +194,7 @@ async fn a_stage_shows_a_failed_return_and_the_vector_that_answers() {
         let page = project.api.send("GET", "/p/stuck/stages/lab/dev", "").await.text();
         let serving = page.split("<dt>Serving</dt>").nth(1).and_then(|rest| rest.split("</dd>").next());
         let names_other = serving.is_some_and(|row| row.contains("666"));
-        let has_texts = ["Return failed", "resume Flux", "right is missing"].iter().all(|text| page.contains(text));
+        let has_texts = ["Rollback failed", "resume Flux", "right is missing"].iter().all(|text| page.contains(text));
         let tiles = project.api.send("GET", "/p/stuck/stages", "").await.text();
         (names_other && has_texts && tiles.contains(">666<")).then_some(()).ok_or(page)
     })

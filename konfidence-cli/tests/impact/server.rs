@@ -153,7 +153,7 @@ fn a_command_that_cannot_be_judged_is_not_run() {
         }
         team.expect(&format!("{run} shop ./lost"), 4, &["the chart was not found"]);
         team.expect(&format!("{run} shop chart -n default"), 3, &["may not list secrets", "ask an admin"]);
-        team.expect(&format!("{run} shop chart --kube-token PLANTED"), 3, &["does not accept your login"]);
+        team.expect(&format!("{run} shop chart --kube-token PLANTED"), 3, &["does not accept your credentials"]);
         team.expect(
             &format!("{run} shop chart --kube-apiserver https://127.0.0.1:1"),
             1,

@@ -178,7 +178,7 @@ fn unreached(error: &kube::Error) -> String {
     };
     if causes().any(is_of_tls) {
         let remedy = "`konfidence cluster join` takes the right ones as --hub-url and --hub-ca";
-        format!("the hub's certificate does not fit the agent's address or authority for it ({cause}); {remedy}")
+        format!("the hub's certificate does not fit the agent's address or CA for it ({cause}); {remedy}")
     } else {
         format!("the hub cannot be reached ({cause}); check its address, and the network between the clusters")
     }

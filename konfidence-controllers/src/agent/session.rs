@@ -119,8 +119,7 @@ impl Session {
             .failing()
             .into_iter()
             .find(|(name, _)| !self.is_starting() && matches!(name.split('/').nth(1), Some("crds" | "cache")))?;
-        let remedy =
-            if name.ends_with("/crds") { "if that definition is the hub's, upgrade the hub" } else { "see its log" };
+        let remedy = if name.ends_with("/crds") { "if that CRD is the hub's, upgrade the hub" } else { "see its log" };
         Some(format!("{name}: {why}; {remedy}"))
     }
 }

@@ -30,7 +30,7 @@ struct Flags {
     )]
     hosts: Vec<HostPattern>,
 
-    /// Notification: a folder with ca.crt, for receivers with an authority of their own
+    /// Notification: a folder with ca.crt, for receivers with a private CA
     #[arg(long, env = "KONFIDENCE_NOTIFY_CREDENTIALS", value_name = "PATH", value_parser = super::policy::folder)]
     notify_credentials: Option<PathBuf>,
 

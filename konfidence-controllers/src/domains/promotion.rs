@@ -81,7 +81,7 @@ mod tests {
         });
         let store = KubeStore::direct(Client::new(server, "lab"));
         let explained = users::<Stage>(store, Arc::new(SystemClock), Key::new("lab", "dev")).await.unwrap().unwrap();
-        let expected = "a fuller explanation needs more rights: VectorPromotion is refused: anna may not";
+        let expected = "a fuller explanation needs more permissions: VectorPromotion is refused: anna may not";
         assert_eq!((&*explained.text, &*explained.facts[0].text), ("Stage lab/dev", expected));
     }
 }

@@ -34,7 +34,7 @@ pub(super) struct RegistryFlags {
     /// [default: nowhere; the registry of konfidence dev]
     #[arg(long, env = "KONFIDENCE_REGISTRY", value_name = "PREFIXES", value_delimiter = ',')]
     registry: Vec<Prefix>,
-    /// Registries: where templates and pipelines may pull with the logins of --registry-config or
+    /// Registries: where templates and pipelines may pull with the credentials of --registry-config or
     /// --registry-provider, such as registry.example.com/{project} or bakery=registry.example.com/base [default: nowhere]
     #[arg(
         long,
@@ -44,7 +44,7 @@ pub(super) struct RegistryFlags {
         requires = "registry_login"
     )]
     registry_pull: Vec<Prefix>,
-    /// Registries: where they may also push with those logins [default: nowhere]
+    /// Registries: where they may also push with those credentials [default: nowhere]
     #[arg(
         long,
         env = "KONFIDENCE_REGISTRY_PUSH",
@@ -53,11 +53,11 @@ pub(super) struct RegistryFlags {
         requires = "registry_login"
     )]
     registry_push: Vec<Prefix>,
-    /// Registries: a Docker config.json with the logins or credential helpers for --registry, --registry-pull and
+    /// Registries: a Docker config.json with the credentials or credential helpers for --registry, --registry-pull and
     /// --registry-push
     #[arg(long, env = "KONFIDENCE_REGISTRY_CONFIG", value_name = "PATH", value_parser = docker_config, group = "registry_login")]
     registry_config: Option<PathBuf>,
-    /// Registries: the cloud whose workload identity logs in for those three, where that file has no login: aws, gcp or
+    /// Registries: the cloud whose workload identity logs in for those three, where that file has no credentials: aws, gcp or
     /// azure
     #[arg(long, env = "KONFIDENCE_REGISTRY_PROVIDER", value_name = "CLOUD", group = "registry_login")]
     registry_provider: Option<CloudProvider>,

@@ -49,7 +49,7 @@ async fn an_adopted_installation_enforces_the_rights() {
 #[track_caller]
 fn assert_needs(right: &str, result: Result<impl Debug, Refusal>) {
     let message = result.unwrap_err().to_string();
-    assert!(message.contains(&format!("needs the right {right} on vectorpromotions")), "{message}");
+    assert!(message.contains(&format!("needs the permission {right} on vectorpromotions")), "{message}");
 }
 
 /// Runs each operation of the SDK without its right, and then with a shipped role.

@@ -46,7 +46,7 @@ pub struct Access {
 #[non_exhaustive]
 pub enum AccessError {
     /// Neither a kubeconfig nor a pod.
-    #[error("no cluster found: {files} has none, and the service account of a pod is not there: {source}")]
+    #[error("no cluster found: {files} has none, and the ServiceAccount of a pod is not there: {source}")]
     NoCluster {
         /// The kubeconfig files that were looked for.
         files: String,
@@ -118,7 +118,7 @@ impl Access {
             let mut config = Config::incluster().map_err(|source| AccessError::NoCluster { files, source })?;
             let proxy = proxies.of(&config.cluster_url).map_err(AccessError::Proxy)?;
             set_proxy(&mut config, proxy);
-            return Ok(Self { config, origin: "the service account of the pod".into() });
+            return Ok(Self { config, origin: "the ServiceAccount of the pod".into() });
         }
         select(&list(&files), kubeconfig, choice, &proxies)
     }

@@ -141,7 +141,7 @@ async fn watched(
                 }
                 Ok(watcher::Event::Delete(_)) => see(Ok(None)),
                 Err(error) => {
-                    debug!(%name, %error, "the watch of a definition failed; it will be tried again");
+                    debug!(%name, %error, "the watch of a CRD failed; it will be tried again");
                     see(Err(error.to_string()));
                     tokio::time::sleep(backoff.after(&cause(error))).await;
                     // A new watcher starts with a list, so no change is missed.

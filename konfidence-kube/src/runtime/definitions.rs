@@ -107,7 +107,7 @@ impl Definitions {
         // permanently.
         self.complete.send_replace(complete);
         if complete {
-            info!("every definition has every field");
+            info!("every CRD has every field");
             report(None);
         } else if !problems.is_empty() {
             report(Some(problems.join("; ")));

@@ -54,7 +54,7 @@ impl HttpRegistry {
     pub(super) async fn exchange(&self, at: &Location, mut call: Call) -> Result<Answer, RegistryError> {
         if at.access.is_pull_only && !call.is_read() {
             return Err(RegistryError::invalid(
-                "the cluster's login may only pull here; name a Secret, or ask the admin for --registry-push",
+                "the cluster's credentials may only pull here; name a Secret, or ask the admin for --registry-push",
             ));
         }
         let session = &*self.session(at);
@@ -129,7 +129,7 @@ impl HttpRegistry {
     async fn as_guest(&self, access: &Access, call: &mut Call, refusal: Answer) -> Result<Answer, RegistryError> {
         let (url, status) = (refusal.response.url().clone(), refusal.status());
         let other = url.origin().ascii_serialization();
-        let why = format!("to {other}, which gets no login and refuses ({status})");
+        let why = format!("to {other}, which gets no credentials and refuses ({status})");
         let Some((challenge @ Challenge::Bearer { .. }, scope)) = Challenge::of(&refusal).filter(|_| call.is_read())
         else {
             return Err(RegistryError::Redirect { why });
@@ -146,9 +146,9 @@ impl HttpRegistry {
             self.follow(&guest, call, &url, token.as_ref(), first).await?.success(true).await
         };
         read.await.map_err(|error| match error {
-            RegistryError::Unauthorized | RegistryError::Forbidden => {
-                RegistryError::Redirect { why: format!("{why}; name that host in the reference and in the login") }
-            }
+            RegistryError::Unauthorized | RegistryError::Forbidden => RegistryError::Redirect {
+                why: format!("{why}; name that host in the reference and in the credentials"),
+            },
             error => error,
         })
     }

@@ -113,7 +113,7 @@ async fn run(program: &str, server: &str) -> Outcome {
         // Tenants read the error, so what the helper says about the cluster's identity goes only into the log.
         let printed = [if login.is_null() { &output.stdout[..] } else { &[] }, &output.stderr].concat();
         let printed = String::from_utf8_lossy(&printed);
-        tracing::warn!(program, server, output = %format_args!("{:.1000}", printed.trim()), "a credential helper has no login");
+        tracing::warn!(program, server, output = %format_args!("{:.1000}", printed.trim()), "a credential helper has no credentials");
         // This text is a part of the protocol.
         if printed.starts_with("credentials not found") {
             return Ok(None);

@@ -26,7 +26,7 @@ impl FromStr for NamedServer {
         let server = text.split_once('=').and_then(|(name, url)| Some(Self(name.into(), url.parse().ok()?)));
         server
             .filter(|it| is_name(&it.0) && is_plain(&it.1))
-            .ok_or("expected NAME=URL without a login or a query, such as main=http://prometheus.monitoring:9090")
+            .ok_or("expected NAME=URL without credentials or a query, such as main=http://prometheus.monitoring:9090")
     }
 }
 

@@ -119,7 +119,7 @@ async fn a_login_does_not_follow_to_another_port() {
     let (client, web, blob) = (client(), web(&registry.host), Descriptor::of("", b"layer"));
     assert_eq!(client.read_blob(&web, &blob).await.unwrap(), "layer");
     client.put_blob(&web, blob.digest, 5, blob_stream("layer".into())).await.unwrap();
-    let refused = format!("redirects to http://{}, which gets no login and refuses (401)", storage.host);
+    let refused = format!("redirects to http://{}, which gets no credentials and refuses (401)", storage.host);
     assert!(client.ping(&web).await.unwrap_err().to_string().starts_with(&refused));
     assert_eq!(storage.logins(), ["-"; 4]);
     assert_eq!(client.tags(&web).await.unwrap_err().to_string(), "redirects more than ten times");

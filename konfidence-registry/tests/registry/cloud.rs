@@ -225,7 +225,7 @@ async fn a_login_outlasts_a_failed_renewal_until_it_expires() {
 #[tokio::test]
 async fn a_refusal_names_its_remedy_and_no_token() {
     for (identity, host, service, remedy) in [
-        ("aws role", ECR, STS, "trust the pod's service account"),
+        ("aws role", ECR, STS, "trust the pod's ServiceAccount"),
         ("aws agent", ECR, "/v1/credentials", "check the Pod Identity association"),
         ("aws role", ECR, ECR_API, "ecr:GetAuthorizationToken"),
         ("gcp", GAR, METADATA, "roles/iam.workloadIdentityUser"),

@@ -92,7 +92,9 @@ fn remedy(reason: Reason, template: &VectorTemplate) -> (FactState, Option<&'sta
     let remedy = match reason {
         Reason::VectorCreated | Reason::VectorAdopted | Reason::NoDriftDetected => return (FactState::Done, None),
         Reason::WaitingForBase => return waiting("it continues when the base has a vector; explain the base"),
-        Reason::RateLimited => return waiting("it continues by itself; a login or a longer reconcileInterval helps"),
+        Reason::RateLimited => {
+            return waiting("it continues by itself; credentials or a longer reconcileInterval help");
+        }
         Reason::RegistryUnavailable => return waiting("it continues when the controller reaches the registry"),
         Reason::Suspended => "resume the template to continue",
         Reason::InvalidReference => "correct the reference: host/path:tag, or host/path//component:version for OCM",
@@ -102,7 +104,7 @@ fn remedy(reason: Reason, template: &VectorTemplate) -> (FactState, Option<&'sta
         Reason::BaseNotFound => "create the base in this namespace, or correct spec.base",
         Reason::SecretNotFound => "create the Secret in the template's namespace",
         Reason::SecretInvalid => "correct the Secret, and refresh the template to have it read at once",
-        Reason::Unauthorized => "name a Secret with a login for this repository in spec.credentials.ocm.refs",
+        Reason::Unauthorized => "name a Secret with credentials for this repository in spec.credentials.ocm.refs",
         Reason::TagNotFound if template.spec.components.iter().any(|it| it.name.rsplit('.').next() == Some("x")) => {
             "a version such as 1.x is read as a tag; write the range as 1.*"
         }

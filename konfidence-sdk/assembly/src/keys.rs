@@ -59,7 +59,7 @@ pub(super) async fn read(
             Ok(_) => {
                 return Ok(Err(Fault::new(Reason::SecretNotFound, format_args!("Secret {name:?} does not exist"))));
             }
-            Err(StoreError::Forbidden { .. }) => return invalid("the controller lacks the right to get it"),
+            Err(StoreError::Forbidden { .. }) => return invalid("the controller lacks the permission to get it"),
             Err(error) => return Err(error),
         }
     }

@@ -37,7 +37,7 @@ pub enum Refusal {
         template: Key<VectorTemplate>,
     },
     /// The server accepted the write and dropped a field of it.
-    #[error("{object} did not store {field}: install the current definitions")]
+    #[error("{object} did not store {field}: install the current CRDs")]
     NotStored {
         /// The template that was written.
         object: ObjectRef,

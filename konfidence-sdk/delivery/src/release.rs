@@ -12,7 +12,7 @@ const STEPS: [(ReleaseStep, &str, &str); 5] = [
     (Preparing, "prepare", "the vector gets Services of its own, and its migrations run"),
     (Starting, "start", "its pods start beside those of the active vector"),
     (Verifying, "verify", "it goes through the steps of the policy"),
-    (Settling, "settle", "the application's own Services, workers and stores move to it"),
+    (Settling, "settle", "the application's own Services, workers and stateful workloads move to it"),
     (Retiring, "retire", "the previous vector finishes its requests, and stops"),
 ];
 

@@ -11,7 +11,7 @@ use konfidence_types::{Condition, condition};
 /// The conditions that are shown as they are, each with its topic and the label before its message.
 const NOTES: [(&str, &str, &str); 4] = [
     (CHANGED_BY_HAND, "remarks", "changed by hand"),
-    (RETURN_INCOMPLETE, "return", "the return is incomplete"),
+    (RETURN_INCOMPLETE, "return", "the automatic rollback is incomplete"),
     (IMPACT, "impact", "impact"),
     (REMARKS, "remarks", "remarks"),
 ];

@@ -301,7 +301,7 @@ impl Notices {
         let active = status.active.as_ref().map_or("", |active| &active.vector);
         let down = format!("{} fails in {name} during a rollout", version(active));
         let failures = [
-            (failed_return(&status.conditions), format!("The return has failed in {name}")),
+            (failed_return(&status.conditions), format!("The automatic rollback has failed in {name}")),
             (condition(&status.conditions, ACTIVE_VECTOR_DOWN), down),
         ];
         for (failure, title) in failures {

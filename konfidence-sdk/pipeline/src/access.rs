@@ -39,7 +39,7 @@ impl Denied {
                 (AccessReason::SecretNotFound, "add a Registry with a secretRef to registryRefs")
             }
             RegistryError::Unauthorized | RegistryError::Forbidden => {
-                (AccessReason::SecretInvalid, "correct the login, or give it the right")
+                (AccessReason::SecretInvalid, "correct the credentials, or give them the permission")
             }
             RegistryError::Certificate { why } if *why == RegistryError::NO_TLS => {
                 let remedy = "give it a Registry with scheme HTTP, and add it to the chart's registries.plainHttp";
@@ -126,8 +126,9 @@ impl Route {
             self.registry.spec.secret_ref.as_ref().filter(|_| lends_login && access.credential.is_none())
         {
             let (secret, name, host) = (&secret.name, self.registry.name_any(), repository.host());
-            let message =
-                format!("Secret {secret} of Registry {name} has no login for {host}: add one to .dockerconfigjson");
+            let message = format!(
+                "Secret {secret} of Registry {name} has no credentials for {host}: add them to .dockerconfigjson"
+            );
             return Err(Denied::new(AccessReason::SecretInvalid, message));
         }
         Ok(Location::new(repository, access))

@@ -42,13 +42,13 @@ policies:
         && !has(object.spec.kubeConfig) && size(object.metadata.?ownerReferences.orValue([])) == 0
         && [object.spec.?sourceRef.?namespace, object.spec.?chartRef.?namespace]
         .all(it, it.orValue(request.namespace) == request.namespace)
-      message: an application is applied as the account konfidence-deployer, in its own namespace, by objects without an owner
+      message: an application is applied as the ServiceAccount konfidence-deployer, in its own namespace, by objects without an owner
     # A DeploymentTarget is no consent to another namespace, because a tenant can write it. The account's right there is (D204).
     - expression: >-
         request.operation != 'CREATE' || variables.storage == variables.target && (variables.target == request.namespace
         || authorizer.serviceAccount(request.namespace, 'konfidence-deployer').group('').resource('services')
         .namespace(variables.target).check('create').allowed())
-      message: an application is applied in its own namespace, or in one in which the account konfidence-deployer has rights
+      message: an application is applied in its own namespace, or in one in which the ServiceAccount konfidence-deployer has permissions
     # Flux uninstalls a release when one of these changes (D205).
     - expression: >-
         request.operation != 'UPDATE' || object.spec.?releaseName == oldObject.spec.?releaseName

@@ -21,8 +21,8 @@ policies:
     - expression: >-
         variables.isSame
         || authorizer.group('').resource('secrets').namespace(request.namespace).name(object.spec.secretRef.name).check('get').allowed()
-      message: naming a Secret in a Notifier needs the right get on that Secret
+      message: naming a Secret in a Notifier needs the permission get on that Secret
     - expression: >-
         variables.isSame || !has(object.spec.upgradePlans)
         || authorizer.group('platform.syntasso.io').resource('upgraderuns').check('list').allowed()
-      message: naming upgrade plans in a Notifier needs the right list on upgraderuns
+      message: naming upgrade plans in a Notifier needs the permission list on upgraderuns

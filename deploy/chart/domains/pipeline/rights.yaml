@@ -89,4 +89,4 @@ policies:
     - expression: >-
         variables.secrets.all(name,
         authorizer.group('').resource('secrets').namespace(request.namespace).name(string(name)).check('get').allowed())
-      message: naming a Secret in a Registry or a Cluster needs the right get on that Secret
+      message: naming a Secret in a Registry or a Cluster needs the permission get on that Secret

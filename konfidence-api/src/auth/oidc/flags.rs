@@ -31,7 +31,7 @@ pub(crate) struct OidcFlags {
     #[arg(long = "oidc-scopes", value_delimiter = ',', default_value = "email,profile")]
     pub(super) scopes: Vec<String>,
 
-    /// PEM file with the authorities that the provider's certificate is checked against. Default: those of the system.
+    /// PEM file with the CAs that the provider's certificate is checked against. Default: those of the system.
     #[arg(long = "oidc-ca-file", value_name = "FILE", requires = "issuer")]
     ca_file: Option<PathBuf>,
 

@@ -30,7 +30,7 @@ const PACE: Duration = Duration::from_secs(1);
 
 /// Hand a stage back to plain Helm or kubectl, without a failed request, and delete its Stage
 ///
-/// It first says which stores will restart, and what takes the place of the stage's route. What runs side by side gets its own
+/// It first says which stateful workloads will restart, and what takes the place of the stage's route. What runs side by side gets its own
 /// names back. It needs an admin of the stage's namespace. If it is interrupted, the application keeps serving, and a second
 /// run finishes it.
 #[derive(Args)]
@@ -43,7 +43,7 @@ pub(crate) struct Detach {
     #[arg(long, value_name = "NAME", value_parser = name::text)]
     stage_context: Option<String>,
 
-    /// Only say what it would do, and check the rights for that
+    /// Only print what it would do, and check your RBAC permissions
     #[arg(long)]
     dry_run: bool,
 
@@ -291,7 +291,7 @@ impl Place {
             format!("{verb} {} in {place}", kinds.join(", "))
         });
         Err(Failure::Refused(format!(
-            "to detach stage {} you need the rights to {}: have an admin run it; nothing was changed",
+            "to detach stage {} you need the permissions to {}: have an admin run it; nothing was changed",
             self.key.name(),
             lacks.collect::<Vec<_>>().join("; to ")
         )))

@@ -41,7 +41,7 @@ pub(super) async fn findings(check: &Check<'_>, installation: &Installation, sta
     let fetched = fetch(check, namespace, spec).await;
     let mut findings = vec![fetched.map_or_else(unknown, |ready| judge(check, namespace, &ready, tag.is_some()))];
     if authority.is_some() && installation.controllers().or(installation.agent()).is_some_and(|it| !has_authority(it)) {
-        let lack = format!("Flux in {namespace} has a private authority for the registry, and Konfidence has none");
+        let lack = format!("Flux in {namespace} has a private CA for the registry, and Konfidence has none");
         findings.push(Finding::new(State::Missing, format!("{lack}: run `konfidence install --ca-file FILE`")));
     }
     findings
@@ -129,11 +129,11 @@ fn judge(check: &Check<'_>, namespace: &str, ready: &Value, is_pushed: bool) -> 
         return Finding::new(State::Note, format!("{host} refuses Flux in {namespace}, {doubt}"));
     }
     let remedy = if has(&["x509:"]) {
-        "pass the registry's authority with --ca-file to `konfidence setup` and `konfidence install`"
+        "pass the registry's CA with --ca-file to `konfidence setup` and `konfidence install`"
     } else if check.identity.is_some() && (is_denied || ready["reason"] == "AuthenticationFailed") {
-        "give Flux's identity in the cloud the right to read the repository"
+        "give Flux's identity in the cloud the permission to read the repository"
     } else if is_denied || ready["reason"] == "AuthenticationFailed" {
-        "run `konfidence setup --replace-login` with a login that may read the repository"
+        "run `konfidence setup --replace-login` with credentials that may read the repository"
     } else {
         "`registry` has to be an address that pods reach too, which localhost is not"
     };

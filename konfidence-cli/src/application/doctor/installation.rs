@@ -142,15 +142,15 @@ impl Installation {
         let needed = ours.into_iter().filter(|_| !is_agent).chain(of_flux.into_iter().filter(|_| needs_flux));
         for (name, field, remedy) in needed {
             findings.push(match get(cluster, &ApiResource::erase::<CustomResourceDefinition>(&()), "", name).await {
-                Ok(None) => Finding::new(State::Missing, format!("the definition {name} does not exist: {remedy}")),
+                Ok(None) => Finding::new(State::Missing, format!("the CRD {name} does not exist: {remedy}")),
                 Ok(Some(found)) => {
                     let is_old = !found.data["spec"].to_string().contains(&format!("\"{field}\":"));
                     Finding::unless(
-                        is_old.then(|| format!("the definition {name} is too old: {remedy}")),
-                        format!("the definition {name} is current"),
+                        is_old.then(|| format!("the CRD {name} is too old: {remedy}")),
+                        format!("the CRD {name} is current"),
                     )
                 }
-                Err(why) => Finding::unknown(format!("the definition {name}"), why),
+                Err(why) => Finding::unknown(format!("the CRD {name}"), why),
             });
         }
         findings.extend(

@@ -30,7 +30,10 @@ pub(super) struct Check<'a> {
 impl Check<'_> {
     pub(super) async fn of_user(&self) -> Finding {
         if let Some(why) = self.reader.login_failure(self.repository.host()) {
-            return Finding::new(State::Missing, format!("your login cannot be read, because {why}; correct that"));
+            return Finding::new(
+                State::Missing,
+                format!("your credentials cannot be read, because {why}; correct that"),
+            );
         }
         let remedy = format!("run `docker login {}`", self.repository.host());
         self.attempt("you", self.reader.location(self.repository), &remedy).await
@@ -40,7 +43,7 @@ impl Check<'_> {
     pub(super) async fn of_controllers(&self, installation: &Installation, home: &str) -> Vec<Finding> {
         let Some(controllers) = installation.controllers() else {
             return vec![Finding::unknown(
-                "Konfidence's login",
+                "Konfidence's credentials",
                 "no Deployment of the chart runs the domain application",
             )];
         };
@@ -59,7 +62,7 @@ impl Check<'_> {
         let volumes = pod(controllers).into_iter().flat_map(|pod| pod.volumes.iter().flatten());
         let secrets = volumes.filter_map(|volume| volume.secret.as_ref()?.secret_name.clone()).collect();
         let namespace = controllers.namespace().unwrap_or_default();
-        let remedy = "run `konfidence install --replace-login`, or name a Secret with a login in the chart's registries.loginSecret";
+        let remedy = "run `konfidence install --replace-login`, or name a Secret with credentials in the chart's registries.loginSecret";
         let login = if arguments(controllers).any(|argument| argument.starts_with("--registry-provider")) {
             Finding::new(State::Note, format!("Konfidence {UNTRIED}"))
         } else {
@@ -75,11 +78,11 @@ impl Check<'_> {
         let lack = match login.identity {
             LoginIdentity::Stage if !has(GATE) => {
                 format!(
-                    "Flux stalls on the identity of an account: give source-controller --feature-gates={GATE}, or write `identity: Flux`"
+                    "Flux stalls on the identity of a ServiceAccount: give source-controller --feature-gates={GATE}, or write `identity: Flux`"
                 )
             }
             LoginIdentity::Flux if has("--default-service-account") => {
-                "source-controller has a default account, so it never uses its own identity: write `identity: Stage`"
+                "source-controller has a default ServiceAccount, so it never uses its own identity: write `identity: Stage`"
                     .into()
             }
             _ => return Finding::new(State::Note, format!("Flux in {namespace} {UNTRIED}")),
@@ -111,16 +114,19 @@ impl Check<'_> {
             Ok(None) => {
                 return Finding::new(
                     State::Missing,
-                    format!("{namespace} has no account {APPLICATION_ACCOUNT}: {}", apply_setup(stage)),
+                    format!("{namespace} has no ServiceAccount {APPLICATION_ACCOUNT}: {}", apply_setup(stage)),
                 );
             }
-            Err(error) => return Finding::unknown(format!("Flux's login in {namespace}"), self.cluster.failure(error)),
+            Err(error) => {
+                return Finding::unknown(format!("Flux's credentials in {namespace}"), self.cluster.failure(error));
+            }
         };
         let secrets: Vec<_> = account.image_pull_secrets.into_iter().flatten().map(|secret| secret.name).collect();
         let stored = Api::<Secret>::namespaced(self.cluster.client.clone(), namespace);
         for name in secrets.iter().filter(|_| !installation.is_embedded) {
             if stored.get_opt(name).await.is_ok_and(|secret| secret.is_none()) {
-                let lack = format!("Flux in {namespace} needs the Secret {name}, even for a registry without a login");
+                let lack =
+                    format!("Flux in {namespace} needs the Secret {name}, even for a registry without authentication");
                 return Finding::new(State::Missing, format!("{lack}: run `konfidence setup`, or create it"));
             }
         }
@@ -139,7 +145,9 @@ impl Check<'_> {
             match secrets.get_opt(&name).await {
                 // A Secret without a login, such as one with a certificate, adds nothing.
                 Ok(secret) => _ = secret.map(|secret| keyring.add_secret(&secret)),
-                Err(error) => return Finding::unknown(format!("the login of {who}"), self.cluster.failure(error)),
+                Err(error) => {
+                    return Finding::unknown(format!("the credentials of {who}"), self.cluster.failure(error));
+                }
             }
         }
         let mut at = self.reader.location(self.repository);
@@ -147,7 +155,7 @@ impl Check<'_> {
         let expiry = at.access.credential.as_ref().and_then(expiry);
         match (self.attempt(who, at, remedy).await, expiry) {
             (finding, Some(expiry)) if finding.state == State::Ok => {
-                Finding::new(State::Note, format!("the login of {who} for {} {expiry}", self.repository.host()))
+                Finding::new(State::Note, format!("the credentials of {who} for {} {expiry}", self.repository.host()))
             }
             (finding, _) => finding,
         }

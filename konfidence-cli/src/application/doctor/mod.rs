@@ -30,8 +30,8 @@ const ATTEMPTS: u32 = 25;
 
 /// Check that a cluster has all that `push` needs, and say how to get what it lacks
 ///
-/// It checks Flux, the definitions and the domains. With a konfidence.yaml it also checks each stage's namespace, account and
-/// running installation, and the logins for the registry. It needs an admin's rights to see everything. To prove that Flux can
+/// It checks Flux, the CRDs and the domains. With a konfidence.yaml it also checks each stage's namespace, ServiceAccount and
+/// running installation, and the credentials for the registry. It needs an admin's permissions to see everything. To prove that Flux can
 /// fetch, it creates a source of Flux in each stage and removes it again; it changes nothing else.
 /// In an agent's cluster it checks the contact with the hub, and the stages that run there.
 ///

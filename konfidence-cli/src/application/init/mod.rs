@@ -174,7 +174,7 @@ pub(crate) struct Init {
     #[arg(long, value_name = "USER", value_parser = name::text)]
     pusher: Vec<String>,
 
-    /// A PEM file with the private authority of the registry, which Flux is to trust
+    /// A PEM file with the private CA of the registry, which Flux is to trust
     #[arg(long, value_name = "PATH", value_parser = name::path, value_hint = ValueHint::FilePath)]
     ca_file: Option<PathBuf>,
 

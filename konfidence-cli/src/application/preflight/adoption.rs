@@ -88,7 +88,10 @@ impl Handover {
                 api(&ApiResource::erase::<Stage>(&())).patch(&self.stage, &PatchParams::default(), &mark).await
             {
                 let why = cluster.failure(error);
-                complain(format!("warning: the stores of stage {} will restart with pinned images: {why}", self.stage));
+                complain(format!(
+                    "warning: the stateful workloads of stage {} will restart with pinned images: {why}",
+                    self.stage
+                ));
             }
         }
         // The autoscaler takes the count from this manager when it next scales.

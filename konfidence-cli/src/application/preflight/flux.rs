@@ -46,7 +46,7 @@ pub(crate) async fn lack_of(cluster: &Cluster, definition: &Definition) -> Resul
             let has = |field: &str| schema.contains(&format!("\"{field}\":"));
             // The stand-in of `konfidence dev` describes no field, not even the one that every kind of Flux has.
             let is_old = has("interval") && !has(field);
-            Ok(is_old.then(|| format!("Flux is too old, because the definition {name} lacks the field {field}")))
+            Ok(is_old.then(|| format!("Flux is too old, because the CRD {name} lacks the field {field}")))
         }
         Err(kube::Error::Api(status)) if status.code == 404 => {
             let server = cluster.client.apiserver_version().await.map_err(|error| cluster.failure(error))?;

@@ -180,7 +180,7 @@ pub(super) async fn examine(cluster: &Cluster, stage: &RenderedStage) -> (Vec<Fi
     };
     let lack = match found {
         Err(Failure::Refused(why)) if stage.takes_own_pushes() => format!(
-            "you may not read stage {name} ({why}): its pushes need the account konfidence-push-{name} or one of its `pushers`; \
+            "you may not read stage {name} ({why}): its pushes need the ServiceAccount konfidence-push-{name} or one of its `pushers`; \
              if the stage is new, {APPLY_SETUP}"
         ),
         Err(Failure::Refused(why)) => {

@@ -105,7 +105,7 @@ pub(super) async fn handed_on(cluster: &Cluster, stage: &RenderedStage) -> Optio
     let rights = Some(rights_handed_on(stage)).filter(|rights| !rights.is_empty())?;
     let own = stage.namespace();
     let landscape = stage.landscape_namespace();
-    let account = format!("the account {APPLICATION_ACCOUNT} of {landscape}");
+    let account = format!("the ServiceAccount {APPLICATION_ACCOUNT} of {landscape}");
     let ask = |attributes| is_allowed(cluster, (landscape, APPLICATION_ACCOUNT), attributes);
     let of_right = |right: &Right| {
         let (resource, subresource) =
@@ -118,26 +118,26 @@ pub(super) async fn handed_on(cluster: &Cluster, stage: &RenderedStage) -> Optio
         stream::iter(rights.iter().map(of_right).collect::<Vec<_>>()).buffered(CONCURRENCY).try_collect::<Vec<_>>();
     let (may_escalate, answers) = match tokio::try_join!(escalating, asking) {
         Ok(answers) => answers,
-        Err(why) => return Some(Finding::unknown(format!("the rights of {account}"), why)),
+        Err(why) => return Some(Finding::unknown(format!("the permissions of {account}"), why)),
     };
     let lacks = |(right, is_held): &(&Right, bool)| !is_held && (right.verb == "bind" || !may_escalate);
     let lack = rights.iter().zip(answers).find(lacks).map(|(Right { verb, resource, name, .. }, _)| {
         let name = name.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
         let remedy = format!("run `konfidence init --setup-only`, and {}", apply_setup(stage));
-        format!("the application's Roles and bindings need the right to {verb} {resource}{name}, which {account} lacks: {remedy}")
+        format!("the application's Roles and bindings need the permission to {verb} {resource}{name}, which {account} lacks: {remedy}")
     });
-    Some(Finding::unless(lack, format!("{account} has the rights that the application hands on")))
+    Some(Finding::unless(lack, format!("{account} has the permissions that the application hands on")))
 }
 
 /// Checks that the account of `stage` may create all that is `needed`.
 async fn check(cluster: &Cluster, stage: &RenderedStage, needed: &[Needed<'_>], place: &str, remedy: &str) -> Finding {
     let own = stage.landscape_namespace();
     let place = format!("{place} {}", if stage.is_shared() { stage.namespace() } else { "that namespace" });
-    let account = format!("the account {APPLICATION_ACCOUNT} of {own}");
+    let account = format!("the ServiceAccount {APPLICATION_ACCOUNT} of {own}");
     let asking = needed.iter().map(|(namespace, group, plural)| may_create(cluster, own, *namespace, (group, plural)));
     let answers = match try_join_all(asking).await {
         Ok(answers) => answers,
-        Err(why) => return Finding::unknown(format!("the rights of {account}"), why),
+        Err(why) => return Finding::unknown(format!("the permissions of {account}"), why),
     };
     let mut denied = Vec::new();
     for ((_, group, plural), _) in needed.iter().zip(answers).filter(|(_, is_allowed)| !is_allowed) {
@@ -150,7 +150,7 @@ async fn check(cluster: &Cluster, stage: &RenderedStage, needed: &[Needed<'_>], 
 /// Checks that the account cannot create a `Kustomization`, which without an account would run as Flux itself.
 pub(in crate::application) async fn excess(cluster: &Cluster, stage: &RenderedStage) -> Finding {
     let landscape = stage.landscape_namespace();
-    let account = format!("the account {APPLICATION_ACCOUNT} of {landscape}");
+    let account = format!("the ServiceAccount {APPLICATION_ACCOUNT} of {landscape}");
     let ask =
         |namespace| may_create(cluster, landscape, Some(namespace), ("kustomize.toolkit.fluxcd.io", "kustomizations"));
     match try_join_all(BTreeSet::from([landscape, stage.namespace()]).into_iter().map(ask)).await {
@@ -162,7 +162,7 @@ pub(in crate::application) async fn excess(cluster: &Cluster, stage: &RenderedSt
                 format!("{account} may not write objects of Flux"),
             )
         }
-        Err(why) => Finding::unknown(format!("the rights of {account}"), why),
+        Err(why) => Finding::unknown(format!("the permissions of {account}"), why),
     }
 }
 
@@ -176,7 +176,7 @@ pub(in crate::application) async fn impersonation(
     installation: &str,
 ) -> Finding {
     let namespace = stage.landscape_namespace();
-    let account = format!("the account {APPLICATION_ACCOUNT} of {namespace}");
+    let account = format!("the ServiceAccount {APPLICATION_ACCOUNT} of {namespace}");
     let mut acting = request("impersonate", Some(namespace), ("", "serviceaccounts"));
     acting.name = Some(APPLICATION_ACCOUNT.into());
     let deleting = request("delete", Some(stage.namespace()), ("", "pods"));
@@ -189,7 +189,7 @@ pub(in crate::application) async fn impersonation(
         Err(why) => return Finding::unknown(format!("whether Konfidence may act as {account}"), why),
         Ok((true, true)) => return Finding::new(State::Ok, format!("Konfidence may act as {account}")),
         Ok((true, false)) => {
-            format!("{account} may not delete pods, so a return cannot replace a crashing pod of a StatefulSet")
+            format!("{account} may not delete pods, so a rollback cannot replace a crashing pod of a StatefulSet")
         }
         Ok((false, _)) => {
             if installation != stage.installation() {

@@ -51,7 +51,7 @@ async fn pull(file: &ConfigFile, chart: &ChartSource) -> Result<Folder, String> 
         Ok(archive) => Ok(Folder::of_archive(&archive)?),
         Err(HelmError::Refused(why)) => Err(format!(
             "Helm cannot fetch it: {why}; correct its address or version, log in with `helm registry login`, or name a \
-             private authority in SSL_CERT_FILE"
+             private CA in SSL_CERT_FILE"
         )),
         Err(error) => Err(error.to_string()),
     }

@@ -162,7 +162,7 @@ fn setup_gives_flux_an_empty_login_and_the_private_authority() {
         .ok();
     assert_has(
         &admin.sh("konfidence setup --yes --ca-file ca.crt").ok(),
-        &["Flux trusts the authority of --ca-file in shop-dev"],
+        &["Flux trusts the CA of --ca-file in shop-dev"],
     );
     // A later run without the option takes nothing away.
     admin.sh("konfidence setup --yes").ok();

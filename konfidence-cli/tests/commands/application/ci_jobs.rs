@@ -242,7 +242,7 @@ fn a_job_stores_secrets_only_on_request_and_pushes_only_to_its_own_stage() {
     let publish = format!("konfidence publish application-prod http://$R/dev/vector:1 {dev}");
     assert_refused(&admin.sh(&publish), &["vectortemplates/status"]);
     let push = admin.sh(&format!("konfidence push --stage prod --version 2.0.0 {dev}"));
-    assert_refused(&push, &["the account konfidence-push-prod", "nothing was pushed"]);
+    assert_refused(&push, &["the ServiceAccount konfidence-push-prod", "nothing was pushed"]);
 
     let append = "sed -i 's/}}$/, demo: {from: push}}}/' konfidence.yaml; konfidence init --setup-only >&2";
     let summary = admin.sh(&format!("{append}; konfidence setup --dry-run")).ok();

@@ -43,7 +43,7 @@ fn the_sample_is_split_once_a_person_has_confirmed_the_proposal() {
     let Some(work) = Work::with(&[]) else { return };
     let survey = work.sh("cp -R $SAMPLE/chart app; init; cat konfidence.yaml").ok();
     let reasons = [
-        "Deployment cart (it has no claim, and is reached through Service cart)",
+        "Deployment cart (it has no PVC, and is reached through Service cart)",
         "Deployment worker (no Service",
         "StatefulSet db (it holds data",
     ];
@@ -71,9 +71,9 @@ fn the_sample_is_split_once_a_person_has_confirmed_the_proposal() {
 #[test]
 fn d52_what_looks_like_a_store_or_a_worker_is_not_proposed() {
     for (objects, reason) in [
-        ([WEB, &SERVICE.replace("80", "27017")].join("\n---\n"), "the port 27017 of a store"),
-        ([&WEB.replace("image: web", "image: goharbor/harbor-db"), SERVICE].join("\n---\n"), "the image of a store"),
-        ([&WEB.replacen("web", "user-db", 1), SERVICE].join("\n---\n"), "the name of a store"),
+        ([WEB, &SERVICE.replace("80", "27017")].join("\n---\n"), "the port 27017 of a database"),
+        ([&WEB.replace("image: web", "image: goharbor/harbor-db"), SERVICE].join("\n---\n"), "the image of a database"),
+        ([&WEB.replacen("web", "user-db", 1), SERVICE].join("\n---\n"), "the name of a database"),
         ([&WEB.replacen("web", "queue-master", 1), SERVICE].join("\n---\n"), "the name of a worker"),
         (
             [&WEB.replace("containers", "volumes: [{hostPath: {path: /data}}], containers"), SERVICE].join("\n---\n"),
@@ -134,7 +134,7 @@ fn what_cannot_run_side_by_side_or_be_routed_gets_its_cause_and_remedy() {
         INGRESS.replace("name: own", "name: own, annotations: {nginx.ingress.kubernetes.io/auth-url: a}");
     for (objects, script, parts) in [
         (&[WEB][..], "init --side-by-side=wbe", &["no stage has a Deployment wbe", "can name web"][..]),
-        (&[&claim], named, &["it has a claim", "remove it from `sideBySide`"]),
+        (&[&claim], named, &["it has a PVC", "remove it from `sideBySide`"]),
         (&[WEB, &SERVICE.replacen("web", &long, 1)], named, &["more than 54 characters", "shorten"]),
         (
             &[WEB, SERVICE, &WEB.replacen("web", "old", 1)],

@@ -88,7 +88,7 @@ fn images_are_pinned_secrets_stay_hidden_and_a_rollback_of_a_store_warns() {
     }
     assert_has(
         &work.sh("konfidence rollback stage/dev -n shop --as anna -m slow").stderr,
-        &["StatefulSet db has a claim", "/db:1@"],
+        &["StatefulSet db has a PVC", "/db:1@"],
     );
 }
 

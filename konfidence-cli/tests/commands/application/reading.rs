@@ -11,7 +11,11 @@ fn the_sample_renders_as_its_own_tools_render_it() {
     let survey = work.sh("cp -R $SAMPLE/kustomize app; init").ok();
     assert_has(
         &survey,
-        &["with overlays/prod", "stores:\n  StatefulSet db\ndatabases", "  db\nmigrations:\n  Job db-migrate (before"],
+        &[
+            "with overlays/prod",
+            "stateful workloads:\n  StatefulSet db\ndatabases",
+            "  db\nmigrations:\n  Job db-migrate (before",
+        ],
     );
     assert_eq!(work.objects("konfidence render --stage prod"), work.objects("kubectl kustomize app/overlays/prod"));
 

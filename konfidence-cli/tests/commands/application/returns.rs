@@ -29,10 +29,10 @@ fn d97_a_failed_return_is_the_first_line() {
     let suspend = r#"kubectl -n shop-dev patch kustomization konfidence --type=merge -p '{"spec":{"suspend":true}}'"#;
     work.sh(&format!("{suspend}; konfidence abort stage/dev -n shop --as anna")).ok();
 
-    eventually("the return has failed", || work.sh(STATUS).ok().starts_with("dev/dev: the return to"));
+    eventually("the return has failed", || work.sh(STATUS).ok().starts_with("dev/dev: the automatic rollback to"));
     let status = work.sh(STATUS).ok();
     assert_has(status.lines().next().unwrap(), &["and 2.0.0 answers", "resume kustomization konfidence"]);
-    assert_has(&status, &["   2.0.0 (the return has failed)"]);
+    assert_has(&status, &["   2.0.0 (the automatic rollback has failed)"]);
 }
 
 /// D172, D173
@@ -95,7 +95,10 @@ fn d97_a_rollback_whose_check_fails_ends_its_wait_with_an_error() {
 
     let rollback = work.sh("konfidence rollback stage/dev -n shop --as anna -m bad --wait=2m");
     assert_eq!(rollback.code, Some(6), "{}", rollback.stderr);
-    assert_has(&rollback.stderr, &["the return to 1.0.0 has failed", "does not pass the check up: /up answered 404"]);
+    assert_has(
+        &rollback.stderr,
+        &["the automatic rollback to 1.0.0 has failed", "does not pass the check up: /up answered 404"],
+    );
 }
 
 #[test]

@@ -82,13 +82,13 @@ async fn temporary_keys(client: &Client, registry_region: &str) -> Result<Keys, 
             .with_regional_sts_endpoint()
             .with_role_session_name("konfidence".to_owned());
         let keys = provider.provide_credential(&context.with_http_send(Sender(client.clone()))).await;
-        (keys, "let the role of eks.amazonaws.com/role-arn trust the pod's service account")
+        (keys, "let the role of eks.amazonaws.com/role-arn trust the pod's ServiceAccount")
     } else {
         let sender = Sender(node_client().map_err(|cause| cause.to_string())?);
         let keys = ECSCredentialProvider::new().provide_credential(&context.with_http_send(sender)).await;
-        (keys, "check the Pod Identity association of the pod's service account, and the trust policy of its role")
+        (keys, "check the Pod Identity association of the pod's ServiceAccount, and the trust policy of its role")
     };
-    let missing = "the pod has no identity; annotate its service account with eks.amazonaws.com/role-arn, or create a \
+    let missing = "the pod has no identity; annotate its ServiceAccount with eks.amazonaws.com/role-arn, or create a \
                    Pod Identity association for it, and restart the pod";
     keys.map_err(|error| describe(&error, remedy))?.ok_or_else(|| missing.to_owned())
 }

@@ -44,7 +44,7 @@ async fn entra_token(client: &Client, tenant: &str) -> Result<String, String> {
     ];
     let request = client.post(format!("{}/{tenant}/oauth2/v2.0/token", authority.trim_end_matches('/'))).form(&form);
     let answer =
-        send_for_json(request, "give the identity a federated credential for the pod's service account").await?;
+        send_for_json(request, "give the identity a federated credential for the pod's ServiceAccount").await?;
     answer["access_token"].as_str().map(str::to_owned).ok_or_else(|| lacks_token("Microsoft Entra"))
 }
 
@@ -52,8 +52,8 @@ async fn entra_token(client: &Client, tenant: &str) -> Result<String, String> {
 fn injected(name: &str) -> Result<String, String> {
     variable(name).ok_or_else(|| {
         format!(
-            "the pod has no identity ({name} is not set); enable Workload ID in the cluster, annotate the pod's service \
-             account with azure.workload.identity/client-id, and restart the pod"
+            "the pod has no identity ({name} is not set); enable Workload ID in the cluster, annotate the pod's \
+             ServiceAccount with azure.workload.identity/client-id, and restart the pod"
         )
     })
 }

@@ -15,7 +15,7 @@ pub(super) async fn login() -> Result<Issued, String> {
     let server = variable("GCE_METADATA_HOST").unwrap_or_else(|| METADATA_SERVER.to_owned());
     let url = format!("http://{server}/computeMetadata/v1/instance/service-accounts/default/token");
     let request = node_client().map_err(|cause| cause.to_string())?.get(url).header("Metadata-Flavor", "Google");
-    let remedy = "enable Workload Identity Federation for GKE, and if the pod's service account has the annotation \
+    let remedy = "enable Workload Identity Federation for GKE, and if the pod's ServiceAccount has the annotation \
                   iam.gke.io/gcp-service-account, give it roles/iam.workloadIdentityUser on that account";
     let answer = send_for_json(request, remedy).await?;
     let token = answer["access_token"].as_str().ok_or_else(|| lacks_token("the metadata server"))?;

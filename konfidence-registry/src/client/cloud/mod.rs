@@ -132,7 +132,7 @@ impl HttpRegistry {
         let too_slow = |_| Err(format!("the cloud did not answer within {TIMEOUT:?}; check the pod's network"));
         tokio::time::timeout(TIMEOUT, login).await.unwrap_or_else(too_slow).map_err(|why| {
             // While the last login is valid, no object reports this.
-            tracing::warn!(%provider, host, why, "the workload identity gives no login");
+            tracing::warn!(%provider, host, why, "the workload identity gives no credentials");
             provider.failure(&why)
         })
     }

@@ -34,7 +34,7 @@ pub(super) fn with_remedy(failure: &Failure) -> String {
     foreign(&match &failure.error {
         RegistryError::Certificate { why } if why == RegistryError::UNKNOWN_AUTHORITY => {
             format!(
-                "{failure}: have an admin pass that authority with --ca-file to `konfidence install` and `konfidence setup`"
+                "{failure}: have an admin pass that CA with --ca-file to `konfidence install` and `konfidence setup`"
             )
         }
         _ => failure.with_flag_remedy(),

@@ -93,7 +93,7 @@ impl Installation {
         let titles: Vec<_> = restarting.map(Object::title).collect();
         let tool = self.heir().command();
         if titles.is_empty() {
-            return format!("no store has a pinned image, so none restarts for that at the next {tool}");
+            return format!("no stateful workload has a pinned image, so none restarts for that at the next {tool}");
         }
         format!(
             "the next {tool} restarts {}, which then runs the image that the files name; to avoid that, write its present \

@@ -17,17 +17,17 @@ pub fn expiry(login: &Credential) -> Option<String> {
         _ => return None,
     };
     let of_cloud = |provider: &str| format!("use the cloud's identity instead (`--registry-provider {provider}`)");
-    let of_robot = || "use a token that lasts, such as a deploy token with the right to read".to_owned();
+    let of_robot = || "use a token that lasts, such as a deploy token with the permission to read".to_owned();
     let time = expiration(secret);
     let (usual, remedy) = match user {
         "AWS" => ("within twelve hours", of_cloud("aws")),
         "oauth2accesstoken" | "_dcgcloud_token" => ("within an hour", of_cloud("gcp")),
         AZURE_USER => ("within three hours", of_cloud("azure")),
-        "gitlab-ci-token" => ("with its job", of_robot()),
+        "gitlab-ci-token" => ("with their job", of_robot()),
         _ if secret.starts_with("ghs_") => ("within an hour", of_robot()),
         _ => (time.map(|_| "")?, of_robot()),
     };
-    Some(format!("expires {}: {remedy}", time.map_or(usual.into(), |time| format!("at {time}"))))
+    Some(format!("expire {}: {remedy}", time.map_or(usual.into(), |time| format!("at {time}"))))
 }
 
 /// Reads the end of a JSON web token, or of a password of Amazon's registry.

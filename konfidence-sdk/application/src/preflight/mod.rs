@@ -23,7 +23,7 @@ pub fn risks_of_rollback(running: &[Object], earlier: &[Object]) -> Vec<String> 
         let title = store.title();
         let Some(before) = earlier.iter().find(|object| object.title() == title) else { continue };
         for image in before.images.difference(&store.images) {
-            risks.push(format!("{title} has a claim, and goes back to {image}, which may not read its data"));
+            risks.push(format!("{title} has a PVC, and goes back to {image}, which may not read its data"));
         }
     }
     risks

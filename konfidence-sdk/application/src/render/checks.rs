@@ -28,7 +28,7 @@ pub(super) fn check_objects(stage: &RenderedStage) -> Result<(), String> {
         }
         if object.group().ends_with("toolkit.fluxcd.io") || object.group() == "konfidence.cloud" {
             return Err(format!(
-                "{origin}: {title} is an object of Flux or Konfidence, which would act with their rights: remove it, and have \
+                "{origin}: {title} is an object of Flux or Konfidence, which would act with their permissions: remove it, and have \
                  an admin apply it"
             ));
         }

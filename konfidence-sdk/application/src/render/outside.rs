@@ -34,7 +34,7 @@ pub(super) fn leave_to_admin(config: &Config, stage: &mut RenderedStage) -> Resu
             return Err(format!(
                 "{title} is outside of the stage's namespace and {obstacle}, so setup.yaml cannot have it: turn it off in \
                  the values, or write `clusterObjects: release` (`init --cluster-objects release`) and have an admin bind \
-                 the account konfidence-deployer to a role for it"
+                 the ServiceAccount konfidence-deployer to a role for it"
             ));
         }
         // Flux skips the folder `crds` anyway.

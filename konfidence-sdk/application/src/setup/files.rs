@@ -213,7 +213,7 @@ impl SetupFile<'_> {
         self.comment(&format!("`konfidence push{option}` publishes each vector here."));
         self.add("VectorTemplate", project, &template, json!({"metadata": metadata, "spec": spec}));
 
-        self.comment("The account for a CI job: it can push and follow a release, and cannot approve one.");
+        self.comment("The ServiceAccount for a CI job: it can push and follow a release, and cannot approve one.");
         let (account, _) = self.config.pushers_of(first);
         self.add("ServiceAccount", project, &account, json!({}));
         let mut rules = rights::of_pusher_in_project(&template);
@@ -297,19 +297,17 @@ impl SetupFile<'_> {
         let namespace = stage.landscape_namespace();
         // Flux ignores a cloud's identity for an account that has a Secret.
         let (fetching, secrets) = match self.config.registry_login {
-            Some(_) => ("Flux applies vectors as this account.".to_owned(), json!([])),
+            Some(_) => ("Flux applies vectors as this ServiceAccount.".to_owned(), json!([])),
             None => (
                 format!(
-                    "Flux fetches and applies vectors as this account. It needs the Secret {LOGIN}, which `konfidence setup` creates."
+                    "Flux fetches and applies vectors as this ServiceAccount. It needs the Secret {LOGIN}, which `konfidence setup` creates."
                 ),
                 json!([{"name": LOGIN}]),
             ),
         };
         self.comment(&fetching);
         self.add("ServiceAccount", namespace, APPLICATION_ACCOUNT, json!({"imagePullSecrets": secrets}));
-        self.comment(
-            "It cannot delete claims or anything else that may hold data. Do not bind it to `edit` or `admin`:",
-        );
+        self.comment("It cannot delete PVCs or anything else that may hold data. Do not bind it to `edit` or `admin`:");
         self.comment("Flux adds its own kinds to those roles, and a vector could then act as Flux.");
         let mut rules = rights::of_deployer(stage);
         for grant in grants::grants(stage) {
@@ -320,7 +318,7 @@ impl SetupFile<'_> {
             self.comment(
                 "The namespace is shared, and stays as it is. Applications in one namespace are not isolated:",
             );
-            self.comment("with these rights, a push can read the neighbours' Secrets, and run pods as their accounts.");
+            self.comment("with these permissions, a push can read the neighbours' Secrets, and run pods as their ServiceAccounts.");
         }
         let account = [subject(namespace, APPLICATION_ACCOUNT)];
         self.bind(stage.namespace(), &name_for(stage, APPLICATION_ACCOUNT), &rules, &account);
@@ -330,8 +328,10 @@ impl SetupFile<'_> {
 
         let (home, release) = stage.installation.split_once('/').unwrap_or_default();
         let controllers = CONTROLLER_ACCOUNTS.map(|account| subject(home, &format!("{release}-{account}")));
-        self.comment("Konfidence acts as that account to see what a release would harm, and to stop stores in order.");
-        self.comment("Its own account has one of these names. `installation` in konfidence.yaml says where it runs.");
+        self.comment("Konfidence acts as that ServiceAccount to see what a release would harm, and to stop stateful workloads in order.");
+        self.comment(
+            "Its own ServiceAccount has one of these names. `installation` in konfidence.yaml says where it runs.",
+        );
         self.bind(namespace, IMPERSONATION, &rights::of_controllers(), &controllers);
         self.grant_secrets(stage);
         if let Some(authority) = self.authority {

@@ -31,7 +31,7 @@ pub fn require_own_namespace(wanted: &Object, live: &Value, config: &Config) -> 
     };
     let Some(other) = other else { return Ok(()) };
     Err(format!(
-        "the namespace {} is a stage of the project {other}, whose rights this file would replace: name another namespace in \
+        "the namespace {} is a stage of the project {other}, whose permissions this file would replace: name another namespace in \
          konfidence.yaml, and run `konfidence init --setup-only`; nothing was changed",
         wanted.name()
     )

@@ -31,9 +31,8 @@ pub fn survey(config: &Config, stages: &[RenderedStage]) -> Vec<String> {
     survey.list(title, side_by_side, None);
     survey.list("workloads that are updated in place", in_place, None);
     survey.list("images", stages.iter().flat_map(|stage| &stage.objects).flat_map(|it| it.images.clone()), None);
-    survey.list_objects("stores", store, Some("none"));
-    let databases =
-        "databases, which no way back gives an earlier image; correct `databases` in konfidence.yaml if needed";
+    survey.list_objects("stateful workloads", store, Some("none"));
+    let databases = "databases, whose images are never rolled back; correct `databases` in konfidence.yaml if needed";
     survey.list(databases, config.databases.iter().flatten().cloned(), None);
     survey.list("migrations", stages.iter().flat_map(migrations), Some(NO_MIGRATION));
     survey.list_objects(APPLIED_LATE, applied_late, None);
@@ -43,9 +42,9 @@ pub fn survey(config: &Config, stages: &[RenderedStage]) -> Vec<String> {
     let levels = stages.iter().map(|stage| format!("stage {}: {}", stage.name, pod_security::level(config, stage).1));
     survey.list("Pod Security", levels, None);
     let handed_on = stages.iter().flat_map(grants::grants).map(|grant| grant.describe());
-    survey.list("setup.yaml lets a release hand on these rights", handed_on, None);
+    survey.list("setup.yaml lets a release hand on these permissions", handed_on, None);
     survey.list("an admin applies these with the set-up, and no release changes them", for_admin(stages), None);
-    survey.list_objects("an admin has to grant the rights for", beyond_account, None);
+    survey.list_objects("an admin has to grant the permissions for", beyond_account, None);
     survey.list("create in each stage's namespace", secrets(config), None);
     survey.list(FROM_CI, from_ci(config), None);
     survey.lines
@@ -110,7 +109,7 @@ fn workloads(config: &Config, stages: &[RenderedStage]) -> (Vec<String>, Vec<Str
 }
 
 fn store(_: &RenderedStage, object: &Object) -> Option<String> {
-    let risk = if object.pods.have_claim() { "" } else { " (no claim: a restart empties it)" };
+    let risk = if object.pods.have_claim() { "" } else { " (no PVC: a restart empties it)" };
     object.is_store().then(|| format!("{}{risk}", object.title()))
 }
 

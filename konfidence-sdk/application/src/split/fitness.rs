@@ -21,7 +21,7 @@ struct Obstacle {
 fn obstacle(deployment: &Object, all: &[&Object]) -> Option<Obstacle> {
     let lasting = |reason: String| Some(Obstacle { reason, remedy: None });
     if deployment.pods.have_claim() {
-        return lasting("it has a claim, whose data two versions would share or lose".into());
+        return lasting("it has a PVC, whose data two versions would share or lose".into());
     }
     if deployment.pods.node.has_port {
         return lasting("it uses a port of its node, which two pods cannot share".into());
@@ -58,11 +58,11 @@ fn doubt(deployment: &Object, all: &[&Object]) -> Option<String> {
     let store_port = ports.map(|(_, number)| *number).find(|number| guess::is_port_of_store(*number));
 
     Some(if deployment.is_database() || deployment.pods.may_run_store() {
-        "it runs the image of a store, and each version would start empty".into()
+        "it runs the image of a database, and each version would start empty".into()
     } else if let Some(port) = store_port {
-        format!("it has the port {port} of a store, and each version would start empty")
+        format!("it has the port {port} of a database, and each version would start empty")
     } else if guess::is_name_of_store(deployment.name()) {
-        "it has the name of a store, and each version would start empty".into()
+        "it has the name of a database, and each version would start empty".into()
     } else if deployment.pods.node.has_folder {
         "it has a folder of its node, whose data two versions would share".into()
     } else if guess::is_name_of_worker(deployment.name()) && !services.is_empty() {
@@ -153,7 +153,7 @@ fn judge_alone<'a>(workload: &'a Object, all: &[&Object]) -> Judgement<'a> {
         return Judgement { workload, is_fit: false, reason };
     }
     let services: Vec<_> = services_of(workload, all).map(Object::title).collect();
-    let reason = format!("it has no claim, and is reached through {}", services.join(" and "));
+    let reason = format!("it has no PVC, and is reached through {}", services.join(" and "));
     Judgement { workload, is_fit: true, reason }
 }
 

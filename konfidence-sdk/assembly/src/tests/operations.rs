@@ -49,7 +49,7 @@ fn a87_the_explanation_has_cause_remedy_and_reservation() {
     world.wait(1);
     let expected = format!(
         "assembly: far.example refused pull of db (401) anonymously
-  name a Secret with a login for this repository in spec.credentials.ocm.refs
+  name a Secret with credentials for this repository in spec.credentials.ocm.refs
   published: {TARGET}:{FIRST}
   reserved: version 2026.7.27-063052008Z, which is published when its push has succeeded"
     );

@@ -17,7 +17,7 @@ impl Fact {
 
     /// Notes that the user may not read all that a decision needs.
     pub fn withheld(refusal: impl Display) -> Self {
-        Self::new("withheld", Note, format!("a fuller explanation needs more rights: {refusal}"))
+        Self::new("withheld", Note, format!("a fuller explanation needs more permissions: {refusal}"))
     }
 
     /// Lists what the controller does next, if there are any `steps`.

@@ -214,10 +214,10 @@ impl Failure {
     pub fn with_flag_remedy(&self) -> String {
         match &self.error {
             RegistryError::Unauthorized | RegistryError::Forbidden => {
-                format!("{self}: the file of --registry-config needs a login that may pull it")
+                format!("{self}: the file of --registry-config needs credentials that may pull it")
             }
             RegistryError::Certificate { why } if why == RegistryError::UNKNOWN_AUTHORITY => {
-                format!("{self}: pass that authority with --registry-ca-file")
+                format!("{self}: pass that CA with --registry-ca-file")
             }
             _ => self.to_string(),
         }
@@ -238,7 +238,7 @@ impl fmt::Display for Failure {
         let may_need_login =
             matches!(error, RegistryError::Unauthorized | RegistryError::Forbidden | RegistryError::NotFound);
         let unmatched = if self.has_other_logins && may_need_login {
-            format!(" (no entry of the given logins matches {repository})")
+            format!(" (no entry of the given credentials matches {repository})")
         } else {
             String::new()
         };
@@ -248,7 +248,7 @@ impl fmt::Display for Failure {
                 write!(f, "{host} refused {verb} of {} ({status}) ", repository.path())?;
                 match self.login.as_deref() {
                     None => write!(f, "anonymously{unmatched}"),
-                    Some("") => f.write_str("with the configured login"),
+                    Some("") => f.write_str("with the configured credentials"),
                     Some(name) => write!(f, "with Secret {name:?}"),
                 }
             }

@@ -281,7 +281,7 @@ pub(super) fn split_port(host: &str) -> (&str, Option<&str>) {
 }
 
 fn parse_host(host: &str) -> Result<String, ReferenceError> {
-    require(!host.contains('@'), "a login belongs in a Secret, not in the reference")?;
+    require(!host.contains('@'), "credentials belong in a Secret, not in the reference")?;
     let (name, port) = split_port(host);
     let is_label = |label: &str| {
         let is_allowed = label.bytes().all(|letter| letter.is_ascii_alphanumeric() || letter == b'-');

@@ -102,7 +102,7 @@ impl Rules<'_> {
             let verdict = self.view.children(record.stage_generation, &record.vector).verdict();
             matches!(verdict, Some((DeployerReason::Returning | DeployerReason::ReturnFailed, _)))
         });
-        if is_returning { "; the application's own Services and workers have yet to return to it" } else { "" }
+        if is_returning { "; the application's own Services and workers have yet to roll back to it" } else { "" }
     }
 
     /// Returns the reason and the message of `Serving`.
@@ -121,7 +121,7 @@ impl Rules<'_> {
             }
             Some(DeployerReason::Returning) if let Some(service) = self.interrupted_service() => (
                 BackendNotReady,
-                format!("Service {service} has no ready pod while the application returns to vector {old}"),
+                format!("Service {service} has no ready pod while the application rolls back to vector {old}"),
             ),
             Some(DeployerReason::Replaced)
                 if self.current.as_ref().and_then(Generation::ready_deployment).is_some() =>
@@ -132,7 +132,7 @@ impl Rules<'_> {
                 (Updating, format!("both versions may serve while vector {old} is being replaced"))
             }
             Some(DeployerReason::Returning) => {
-                (Updating, format!("both versions may serve while the application returns to vector {old}"))
+                (Updating, format!("both versions may serve while the application rolls back to vector {old}"))
             }
             Some(DeployerReason::ReturnFailed) => {
                 (ReturnFailed, report.map(|it| foreign(&it.message)).unwrap_or_default())

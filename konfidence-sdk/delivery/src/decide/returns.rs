@@ -118,7 +118,7 @@ impl Rules<'_> {
         }
         let is_routed_elsewhere = self.abort().is_some() && self.behind_route(None).iter().any(|other| other != vector);
         if is_routed_elsewhere || self.displacer(record).is_some() {
-            return Return::new(Returning, format!("the application returns to {vector}"));
+            return Return::new(Returning, format!("the application rolls back to {vector}"));
         }
         let checks = self.active_checks(record).filter(|checks| checks.request.is_return);
         let unreadiness = self.unreadiness(&active);
@@ -153,7 +153,7 @@ impl Rules<'_> {
             [only] => format!(", and {only} answers"),
             several => format!(", and {} may answer", several.join(" or ")),
         };
-        Return::new(ReturnFailed, format!("the return to {vector} has failed{who}: {cause}"))
+        Return::new(ReturnFailed, format!("the automatic rollback to {vector} has failed{who}: {cause}"))
     }
 
     pub(super) fn has_rollout(&self) -> bool {
@@ -186,7 +186,12 @@ impl Rules<'_> {
         }
         match state {
             Some(state) if state.is_checking => {
-                notes.set(CHECKING, true, CheckingReason::Return, "the active vector is checked after a return");
+                notes.set(
+                    CHECKING,
+                    true,
+                    CheckingReason::Return,
+                    "the active vector is checked after an automatic rollback",
+                );
             }
             None if self.has_rollout() && record.is_some_and(|record| self.runs_beside(record)) => {
                 notes.set(

@@ -95,7 +95,7 @@ impl Contact {
         let join = format!("`konfidence cluster join {cluster} --landscape PROJECT/LANDSCAPE`");
         self.obstacle(now).or_else(|| {
             let message = if has(&self.report.forbidden) {
-                format!("the agent of the cluster {cluster} has no rights in the namespace {namespace}; run {join}")
+                format!("the agent of the cluster {cluster} has no permissions in the namespace {namespace}; run {join}")
             } else if has(&self.report.namespaces) {
                 return None;
             } else {

@@ -25,7 +25,7 @@ const CAUSES: &[(&str, RefusalClass, &str)] = &[
     (
         r#"cannot ([a-z]+) resource "([a-z0-9./-]+)""#,
         Forbidden,
-        "your account may not $1 $2, which the deployment needs too: use the account that deploys, or ask an admin for that right",
+        "your account may not $1 $2, which the deployment needs too: use the account that deploys, or ask an admin for that permission",
     ),
     (
         r"(?:execution error at \(|parse error (?:at \(|on )|template: )([\w./-]+/templates/[\w./-]+(?::\d+)?)",
@@ -57,12 +57,12 @@ const CAUSES: &[(&str, RefusalClass, &str)] = &[
     (
         r#"no matches for kind "(\w+)" in version "([\w./-]+)""#,
         Refused,
-        "the cluster does not serve the kind $1 of $2: apply its definition first, also one from the folder crds, or use a version that the cluster has",
+        "the cluster does not serve the kind $1 of $2: apply its CRD first, also one from the folder crds, or use a version that the cluster has",
     ),
     (
         r"provide credentials|Unauthorized|must be logged in",
         Forbidden,
-        "the cluster does not accept your login: log in again, or correct the token",
+        "the cluster does not accept your credentials: log in again, or correct the token",
     ),
     (
         r"(?i)cluster unreachable|unable to connect to the server|connection to the server .* was refused",
@@ -94,7 +94,7 @@ const CAUSES: &[(&str, RefusalClass, &str)] = &[
     (
         r#"path "[^"]*" not found|repo \S+ not found|Chart\.yaml file is missing|failed to download|non-absolute URLs|not a valid chart repo|failed to perform "#,
         NotFound,
-        "the chart was not found: check its path and the working folder, or its repository, version and login",
+        "the chart was not found: check its path and the working folder, or its repository, version and credentials",
     ),
     (
         r"no such file or directory|unable to find one of 'kustomization",

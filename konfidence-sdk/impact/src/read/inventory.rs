@@ -59,7 +59,7 @@ pub(super) async fn add_predecessors(server: &dyn Server, sides: &mut Sides) -> 
         for ((version, kind, plural), response) in LISTED.into_iter().zip(send_all(server, &requests).await?) {
             if !response.is_success() {
                 sides.notes.unseen.push(format!(
-                    "the {plural} in {namespace} cannot be listed, so a store that a new one replaces may be missed"
+                    "the {plural} in {namespace} cannot be listed, so a stateful workload that a new one replaces may be missed"
                 ));
             }
             for mut item in items(&response.body["items"]).iter().filter(|item| item.is_object()).cloned() {

@@ -155,7 +155,7 @@ pub(super) async fn exchange(server: &dyn Server, request: &Request) -> Result<R
         })?;
         if response.code == 401 {
             let message = format!(
-                "the cluster at {} does not accept your login: log in again, or correct the token",
+                "the cluster at {} does not accept your credentials: log in again, or correct the token",
                 server.url()
             );
             return Err(ForecastError::new(RefusalClass::Forbidden, message));
@@ -182,7 +182,7 @@ impl Kinds {
             let resources = items(&response.body["resources"]);
             if *version == "v1" && resources.is_empty() {
                 let message = format!(
-                    "{} does not say which kinds it has (status {}): check the server's URL, your login, and your right to act as another user",
+                    "{} does not say which kinds it has (status {}): check the server's URL, your credentials, and your permission to act as another user",
                     server.url(),
                     response.code
                 );

@@ -95,8 +95,11 @@ async fn ping((registry, at): (Arc<dyn registry::Registry>, Location)) -> Result
         Err(
             RegistryError::Unauthorized | RegistryError::Forbidden | RegistryError::Explained { status: 401 | 403, .. },
         ) => {
-            let what =
-                if at.access.credential.is_some() { "refuses the login: correct" } else { "demands a login: name" };
+            let what = if at.access.credential.is_some() {
+                "refuses the credentials: correct"
+            } else {
+                "demands credentials: name"
+            };
             Err(Problem::new(PlatformReason::Unauthorized, format!("{host} {what} the Secret in secretRef")))
         }
         Err(error) => Err(error.during(registry::Action::Pull, &at, "").into()),

@@ -114,7 +114,7 @@ fn k89_a_registry_is_probed_on_change_and_every_five_minutes() {
     bakery.assert_ready::<Registry>(name, "Unreachable", "registry.example: dns");
     bakery.registry.configure("mill.example", |it| it.readers = vec![Credential::password("baker", "rye")]);
     bakery.spec::<Registry>(name, json!({"url": "oci://mill.example"}));
-    bakery.assert_ready::<Registry>(name, "Unauthorized", "demands a login");
+    bakery.assert_ready::<Registry>(name, "Unauthorized", "demands credentials");
 }
 
 #[test]

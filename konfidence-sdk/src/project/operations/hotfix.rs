@@ -53,7 +53,7 @@ impl<'a> Operations<'a> {
         self.pushes.clone().reaching(name).await.map_err(|error| match error {
             PushesError::Store(StoreError::Forbidden { .. })
             | PushesError::Policy(policy::Refusal::Store(StoreError::Forbidden { .. })) => {
-                error.within("", format!("; use the login of the job that pushes to {name}"))
+                error.within("", format!("; use the credentials of the job that pushes to {name}"))
             }
             other => other,
         })
@@ -88,7 +88,7 @@ impl<H: PushHost> Course<'_, H> {
         }
         self.store(candidate).await?;
         let noted = pushes.note_hotfix(origin).await;
-        noted.map_err(|error| error.within("a hotfix needs the rights of a push: ", "; it was not promoted"))?;
+        noted.map_err(|error| error.within("a hotfix needs the permissions of a push: ", "; it was not promoted"))?;
         // A CI job may not promote.
         if !self.host.may("create", &ApiResource::erase::<VectorPromotion>(&()), pushes.project, None).await? {
             return Ok(PushOutcome::AwaitsPromotion(pushes.flow_into(name).await?));

@@ -144,7 +144,7 @@ impl<H: PushHost> Course<'_, H> {
             return Ok(());
         }
         Err(PushesError::Refused(format!(
-            "--replace has to abort the rollout of {other} in {name}, which needs the right patch on stages in {namespace}: have \
+            "--replace has to abort the rollout of {other} in {name}, which needs the permission patch on stages in {namespace}: have \
              an approver run `konfidence abort stage/{name} -n {}`, or push without --replace; nothing was pushed",
             self.pushes.project
         )))

@@ -269,8 +269,8 @@ fn way_back(stage: &DeliveredStage, vector: &str, failure: &str, is_first: bool)
         (Ok(ReturnReason::Returning), _) => {
             return Standing::Moves(format!("the release has failed: {}", returned.message));
         }
-        (Ok(ReturnReason::ReturnFailed), _) => format!("the return has failed too: {}", returned.message),
-        (_, Some(incomplete)) => format!("the return is incomplete: {}", incomplete.message),
+        (Ok(ReturnReason::ReturnFailed), _) => format!("the automatic rollback has failed too: {}", returned.message),
+        (_, Some(incomplete)) => format!("the automatic rollback is incomplete: {}", incomplete.message),
         (_, None) => returned.message.clone(),
     };
     Standing::Failed(format!("{failure}; {end}{again}"))

@@ -131,7 +131,7 @@ fn a_failed_return_is_announced_and_holds_no_vector_back() {
     assert_has(&landscape.says("Returned"), "False/ReturnFailed");
     assert_has(&landscape.says("Serving"), "vector:2 answers");
     let notices: Vec<_> = landscape.world.sent().into_iter().filter(|request| request.body.is_some()).collect();
-    assert_eq!(titles(&notices), ["The return has failed in eu/prod"]);
+    assert_eq!(titles(&notices), ["The automatic rollback has failed in eu/prod"]);
 
     landscape.world.roll_back();
     landscape.wait(HOUR);

@@ -251,7 +251,7 @@ fn l15_each_obstacle_has_its_reason_and_remedy() {
         ("protocol: 0", "VersionSkew", "upgrade the agent"),
         ("skew: -170", "ClockSkew", "up to 3 min behind the hub's; synchronize"),
         ("namespaces: [mill]", "NamespaceNotAllowed", "has not allowed the namespace"),
-        (&forbidden, "NamespaceNotAllowed", "has no rights in the namespace"),
+        (&forbidden, "NamespaceNotAllowed", "has no permissions in the namespace"),
         ("problem: it lacks a kind", "AgentNotReady", "it lacks a kind"),
     ] {
         world.renew(report);

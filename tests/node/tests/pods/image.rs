@@ -113,7 +113,7 @@ fn the_console_answers_from_its_pod(it: &Project) {
     assert!(page.contains("<html") && page.contains("upgraded-to-dev"), "{page}");
     // The explanation of a Stage reads its Gateway, with the rights that the chart gives the API.
     let stage = run(&format!("{curl}/p/{}/stages/lab/dev", it.name));
-    assert!(stage.contains("Serving") && !stage.contains("needs more rights"), "{stage}");
+    assert!(stage.contains("Serving") && !stage.contains("needs more permissions"), "{stage}");
 }
 
 /// Applies the AppProject of `docs/routing/deployer.md` for a project, after the `sed` script `edit`.

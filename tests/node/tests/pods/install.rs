@@ -56,9 +56,9 @@ fn clients() -> Requests {
 fn the_readme_reaches_prod_and_a_mistake_changes_nothing() {
     let install = "konfidence install --registry $REGISTRY";
     let wrong = r#"echo '{"auths": {"registry.test": {"auth": "YTpi"}}}' >config.json; DOCKER_CONFIG=$PWD"#;
-    refuses(&format!("{wrong} {install}"), &["refuses your login", "docker login registry.test"]);
+    refuses(&format!("{wrong} {install}"), &["refuses your credentials", "docker login registry.test"]);
     refuses(&format!("{install} --image $KONFIDENCE_IMAGE:typo"), &["konfidence:typo does not exist"]);
-    refuses(&format!("DOCKER_CONFIG=$PWD/none {install}"), &["the image needs a login"]);
+    refuses(&format!("DOCKER_CONFIG=$PWD/none {install}"), &["the image needs credentials"]);
     assert_eq!(run("kubectl get namespace konfidence-system --ignore-not-found"), "");
 
     let commands = README

@@ -102,7 +102,7 @@ impl<'a> Objects<'a> {
             &status["conditions"][0]["message"],
         ];
         Err(Failure::Refused(format!(
-            "the pod with the image {image} has not started in namespace {} ({}); give the account `default` there a pull secret, or name this release's image with --image",
+            "the pod with the image {image} has not started in namespace {} ({}); give the ServiceAccount `default` there a pull secret, or name this release's image with --image",
             self.namespace(),
             OneLine(causes.into_iter().find_map(Value::as_str).unwrap_or("no cause is reported"))
         )))

@@ -54,7 +54,7 @@ impl Trials<'_> {
                 "route",
                 Err(why),
                 State::Missing,
-                "check --address, and name a private authority with --ca-file",
+                "check --address, and name a private CA with --ca-file",
             )];
         }
         let remedy = format!(

@@ -38,7 +38,7 @@ pub(super) fn admit(pass: &mut Pass<'_>, release: &Release) -> Result<(), Verdic
     if release.plan.is_shared() && !pass.has_right_in(wanted) {
         pass.draft.plan.wake_at(after(pass.now, PACE));
         let lack = format!(
-            "Konfidence cannot prove that the account konfidence-deployer of {landscape} may deploy to {wanted}"
+            "Konfidence cannot prove that the ServiceAccount konfidence-deployer of {landscape} may deploy to {wanted}"
         );
         let remedy = "run `konfidence init --setup-only`, and have an admin apply the file for this cluster";
         return Err((InvalidLandscape, format!("{lack}; {remedy}")));

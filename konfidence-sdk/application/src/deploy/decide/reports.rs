@@ -147,7 +147,7 @@ fn verdict_on_attempt(pass: &Pass<'_>, attempt: &Attempt) -> Verdict {
         Phase::Fetch | Phase::Inspected(_) => (Deploying, FETCHING.to_owned()),
         Phase::Handover => (Updating, "the update is being prepared".into()),
         Phase::Stores(_) if !attempt.course.is_in_place => {
-            (Preparing, "new stores and accounts are being created".into())
+            (Preparing, "new stateful workloads and ServiceAccounts are being created".into())
         }
         Phase::Stores(_) => (Migrating, "what the migrations need is being created".into()),
         Phase::Migration(index) => (Migrating, format!("the migration {} runs", release.migration(index))),
@@ -164,7 +164,7 @@ fn verdict_on_attempt(pass: &Pass<'_>, attempt: &Attempt) -> Verdict {
         Phase::Switch => (VectorDeployed, "the application's Services move to the vector".into()),
         Phase::Drain => (VectorDeployed, "the pods that ran in place finish their requests".into()),
         Phase::HandoverToSettle | Phase::Settle => {
-            (VectorDeployed, "the application's Services, workers and stores move to the vector".into())
+            (VectorDeployed, "the application's Services, workers and stateful workloads move to the vector".into())
         }
     };
     match &pass.awaited_by_attempt {

@@ -233,10 +233,12 @@ pub(super) fn describe_failure(pass: &Pass<'_>, attempt: &Attempt, release: &Rel
         }
         Phase::Fetch | Phase::Inspected(_) => {
             format!(
-                "Flux cannot fetch the vector, and nothing has changed: {why}; `konfidence doctor` checks its login"
+                "Flux cannot fetch the vector, and nothing has changed: {why}; `konfidence doctor` checks its credentials"
             )
         }
-        Phase::Stores(_) => format!("the stores for the migrations are not ready: {why}; see `{kubectl} get pods`"),
+        Phase::Stores(_) => {
+            format!("the stateful workloads for the migrations are not ready: {why}; see `{kubectl} get pods`")
+        }
         Phase::Migration(index) => {
             let name = release.migration(index);
             format!(

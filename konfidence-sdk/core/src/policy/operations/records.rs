@@ -130,7 +130,7 @@ impl Reconciler<Policies> {
             view.unknown_policy().filter(|_| gates.iter().all(|it| counts(it, promotion, &author).is_err()))
         {
             let message = format!(
-                "no vote for promotion {} can be cast while policy {policy} is missing or unreadable: approve it again once that is mended",
+                "no vote for promotion {} can be cast while policy {policy} is missing or unreadable: approve it again once that is fixed",
                 Key::of(promotion)
             );
             return Err(refused("VoteWouldNotCount", message));

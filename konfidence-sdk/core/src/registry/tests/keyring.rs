@@ -113,7 +113,9 @@ fn a59_docker_logins_match_as_for_the_kubelet() {
     assert_eq!(hosts.map(|host| login(&keyring, &format!("{host}/web"))), keys.map(|key| format!(":{key}")));
     let failure =
         RegistryError::Unauthorized.during(Action::Pull, &keyring.location(&reference("a.b.cr.example/web")), "");
-    assert!(failure.to_string().ends_with("anonymously (no entry of the given logins matches a.b.cr.example/web)"));
+    assert!(
+        failure.to_string().ends_with("anonymously (no entry of the given credentials matches a.b.cr.example/web)")
+    );
 }
 
 #[test]

@@ -28,7 +28,7 @@ fn a3_a_broken_reference_is_refused_with_its_fault() {
         ("shop/web:latest", "needs a registry's host"),
         ("https://.../service-a:latest", "neither a DNS name"),
         ("ftp://r.example/web", "the scheme"),
-        ("user:secret@r.example/web", "belongs in a Secret"),
+        ("user:secret@r.example/web", "belong in a Secret"),
         ("r.example:0/web", "the port"),
         ("r.example/Web", "lower-case"),
         ("r.example/a/../b", "lower-case"),

@@ -101,7 +101,7 @@ impl CommandLine {
         });
         if items(&release["chart"]["files"]).iter().any(|file| text(&file["name"]).starts_with("crds/")) {
             let fate = if is_first { "were not tried" } else { "are not compared, and Helm does not upgrade them" };
-            proposal.unseen.push(format!("the definitions in the chart's folder crds {fate}"));
+            proposal.unseen.push(format!("the CRDs in the chart's folder crds {fate}"));
         }
         let later = self.values("set").chain(self.values("set-string")).flat_map(|entries| entries.split(',').skip(1));
         proposal.doubtful_keys = later.filter_map(|entry| Some(entry.split_once('=')?.0.to_owned())).collect();

@@ -154,7 +154,7 @@ fn canaries_lose_their_users(hub: &Hub, users: &Requests) {
     assert_they_get(users, &[1, 3], 240);
     hub.run("kubectl -n shop-eu get rolebinding agent.eu -o yaml | grep -v 'uid:\\|resourceVersion:' >binding.yaml; kubectl delete -f binding.yaml");
     let abort = hub.run("! konfidence abort stage/eu -n shop 2>&1");
-    assert!(abort.contains("has no rights in the namespace shop-eu"), "{abort}");
+    assert!(abort.contains("has no permissions in the namespace shop-eu"), "{abort}");
     assert_they_get(users, &[1], 20);
     hub.run("kubectl create -f binding.yaml");
     hub.until_it_is("ActivationFailed");

@@ -174,5 +174,5 @@ fn nothing_moves_and_nobody_enters() {
         "! kubectl -n shop-dev get helmrelease konfidence -o json | grep -v '\"resourceVersion\"\\|\"uid\"' |
             sed 's/\"namespace\": \"shop-dev\"/\"namespace\": \"guest-dev\"/' | {as_controllers} create -f - 2>&1"
     ));
-    assert!(entering.contains("in one in which the account konfidence-deployer has rights"), "{entering}");
+    assert!(entering.contains("in one in which the ServiceAccount konfidence-deployer has permissions"), "{entering}");
 }
