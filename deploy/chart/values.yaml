@@ -65,7 +65,7 @@ domains:
     hosts: []
     # The URL of the console, for the links in messages.
     consoleUrl: ""
-    # A Secret in the release's namespace with `ca.crt`, for receivers with an authority of their own.
+    # A Secret in the release's namespace with `ca.crt`, for receivers with a CA of their own.
     credentialsSecret: ""
     # The rule of the NetworkPolicy for those hosts, with `to` and `ports`. Empty: all, while there are any hosts.
     egress: {}
@@ -79,7 +79,7 @@ domains:
     cluster: ""
     # The namespaces that the hub may fill.
     namespaces: []
-    # The hub's `url`, its authority `ca` as PEM, the `namespace` of its controllers, and the agent's `token`.
+    # The hub's `url`, its `ca` as PEM, the `namespace` of its controllers, and the agent's `token`.
     hub: {}
     # In place of `hub`: a Secret in the release's namespace whose key `kubeconfig` has all of that.
     hubSecret: ""
@@ -112,7 +112,7 @@ registries:
   ports: [443]
   peers: []
   # aws, gcp or azure: the controllers and the API log in to that cloud's registries with the identity of their service
-  # accounts, wherever no Secret has a login. See serviceAccountAnnotations.
+  # accounts, wherever no Secret has credentials. See serviceAccountAnnotations.
   provider: ""
   # A Secret of the type kubernetes.io/dockerconfigjson in the release's namespace, with the controllers' own logins or
   # credential helpers: see docs/assembly/registries.md.
@@ -130,7 +130,7 @@ registries:
 # Annotations of the controllers' service accounts, by which a cloud gives them an identity.
 serviceAccountAnnotations: {}
 
-# combined: one Deployment for all domains. separate: a Deployment and a service account for each.
+# combined: one Deployment for all domains. separate: a Deployment and a ServiceAccount for each.
 layout: combined
 
 # Limits the release to these namespaces: those of its projects and of their Landscapes. Empty: the whole cluster.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use futures::TryFutureExt;
+use konfidence_sdk::git::project::versions_in_name;
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::project::Endorsed;
 use konfidence_sdk::promotion::{awaits_clearance, is_version};
@@ -204,6 +205,7 @@ impl Promote {
                 ))
             })
             .await?;
+        let is_known = is_known || versions_in_name(&created.spec.vector).is_some();
         // Only its origin names a hotfix that a CI job has stored.
         if !is_known && application::origins::read(&cluster).await.of(&created.spec.vector).is_none() {
             complain(format!(

@@ -355,11 +355,16 @@ fn serving_notes(overview: &ServingOverview) -> Vec<String> {
     let reports = stage_reports(&overview.conditions);
     // The table shows that a stage has no vector, and that it has never had an active one.
     let ready = unmet(overview, condition_type::READY).filter(|it| it.reason != StageReason::VectorEmpty.as_str());
+    // A hotfix in git is the cause of both conditions, and has a line of its own.
+    let edit = condition(&overview.conditions, CHANGED_BY_HAND);
+    let repeats_edit = |other: &Condition| edit.is_some_and(|edit| other.message.ends_with(&edit.message));
+    let ready = ready.filter(|ready| !repeats_edit(ready));
     let serving = condition(&overview.conditions, condition_type::SERVING).and_then(|serving| {
         if serving.status == "True" {
             return condition(&overview.conditions, GATEWAY_PENDING).map(|pending| pending.message.clone());
         }
-        let is_repeated = ready.is_some_and(|ready| ready.message.contains(&serving.message))
+        let is_repeated = repeats_edit(serving)
+            || ready.is_some_and(|ready| ready.message.contains(&serving.message))
             || reports.iter().any(|report| report.text.contains(&serving.message));
         (!is_repeated && serving.reason != ServingReason::NeverActivated.as_str()).then(|| line(serving))
     });

@@ -10,6 +10,7 @@ mod data_dir;
 mod demo;
 mod dev;
 mod envoy;
+mod git;
 mod impact;
 mod kinds;
 mod pipeline;

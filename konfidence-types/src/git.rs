@@ -1,14 +1,12 @@
 //! Promotion through a team's git repository: where a stage's versions stand in git, and what a project may write.
 
-use std::collections::BTreeMap;
-
 use k8s_openapi::api::apps::v1::StatefulSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::catalogue::Kind;
 use crate::extension::Extension;
-use crate::{GoDuration, VectorTemplate, condition, schema};
+use crate::{GoDuration, schema};
 
 /// Type of the DeploymentTarget whose Stage is released by commits.
 pub const GIT_TYPE: &str = "konfidence.cloud/git";
@@ -22,17 +20,6 @@ pub const GIT_ACCESS: Extension<Vec<GitAccess>> = Extension::new("konfidence.clo
 
 /// On a VectorTemplate: `true` if the version of each component is the tag that was resolved, and CI may name versions.
 pub const RECORD_TAGS: Extension<bool> = Extension::new("konfidence.cloud/record-tags");
-
-/// The condition of such a template whose message has the versions that CI has named, as a JSON map.
-#[doc(hidden)]
-pub const NAMED: &str = "Named";
-
-/// Returns the versions that CI has named, each as `TAG` or `TAG@DIGEST`, by component.
-#[doc(hidden)]
-pub fn named_versions(template: &VectorTemplate) -> BTreeMap<String, String> {
-    let named = template.status.as_ref().and_then(|status| condition(&status.conditions, NAMED));
-    named.and_then(|named| serde_json::from_str(&named.message).ok()).unwrap_or_default()
-}
 
 pub(crate) fn kinds() -> Vec<Kind> {
     vec![Kind::foreign::<StatefulSet>()]

@@ -22,6 +22,7 @@
 //! | `cargo xtask bench assembly [--templates N]` | measures the assembly of vectors in a real registry |
 //! | `cargo xtask bench chain [--pushes N]` | measures unused domains, and the time from a push to a response |
 //! | `cargo xtask bench cluster [--agents N]` | measures flips through an agent, and what agents cost their hub |
+//! | `cargo xtask bench git` | measures the time from an approval to its commit on Gitea, beside a script |
 //! | `cargo xtask bench pipeline [--products N]` | measures renders, the end of a soak, and the cost of Orders at rest |
 //! | `cargo xtask bench console [--flows N]` | measures the time and the size of the console's pages |
 //! | `cargo xtask bench routing [--stages N]` | measures flips of routes, and the cost of settled stages |
@@ -245,6 +246,12 @@ fn main() -> ExitCode {
 /// Builds the benchmarks and the programs that they measure as those are published, and runs them.
 fn bench(root: &Path, arguments: &[OsString]) -> TaskResult {
     test::fetch_with_pinned_server()?;
+    if arguments.first().is_some_and(|name| name == "git") {
+        program::succeed(&mut program::cargo(root, &["build", "--release", "--package=konfidence-cli"]))?;
+        let gitea = real_apiserver::tools::gitea().map_err(|error| TaskError::new(error.to_string()))?;
+        let programs = [program::target_directory()?.join("release/konfidence"), gitea];
+        return program::succeed(program::command(root.join("tests/bench/git.sh"), root).args(programs));
+    }
     let build = ["build", "--profile=dist", "--package=bench", "--package=konfidence-controllers"];
     program::succeed(program::cargo(root, &build).args([
         "--bin=bench",

@@ -15,13 +15,16 @@ use crate::vector::Reader;
 #[derive(Args)]
 pub(super) struct ImageArgs {
     /// Run REF in place of an image; NAME is the image as the files have it, or its repository, or the last part of that
+    ///
+    /// For a project that is released through git, write COMPONENT=TAG.
     #[arg(long = "image", value_name = "NAME=REF", value_parser = replacement)]
     replacements: Vec<(String, String)>,
 }
 
 fn replacement(text: &str) -> Result<(String, String), String> {
     let (name, image) = text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("NAME=REF is expected")?;
-    parse_image(image)?;
+    // A project that is released through git takes a tag or a chart's version alone.
+    parse_image(image).or_else(|why| parse_image(&format!("image:{}", image.replace('+', "_"))).map_err(|_| why))?;
     Ok((name.to_owned(), image.to_owned()))
 }
 
@@ -33,9 +36,18 @@ impl ImageArgs {
         stages: Vec<RenderedStage>,
         reader: Option<&Reader>,
     ) -> Result<Pinned, Failure> {
+        self.require_images()?;
         let unpinned = Unpinned::new(config, stages, &self.replacements).map_err(usage)?;
         let digests = digests(config, &unpinned, reader).await?;
         Ok(unpinned.pin(&digests))
+    }
+
+    /// Refuses a tag that stands without its image.
+    pub(super) fn require_images(&self) -> Result<(), Failure> {
+        for (name, image) in &self.replacements {
+            parse_image(image).map_err(|why| Failure::Usage(format!("--image {name}={image}: {why}")))?;
+        }
+        Ok(())
     }
 
     pub(super) fn replacements(&self) -> &[(String, String)] {

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use konfidence_sdk::condition::{Moves, merge, with};
-use konfidence_sdk::git::project::{Project, TEMPLATE, leave_out_aborted};
+use konfidence_sdk::git::project::{Choices, TEMPLATE, named};
 use konfidence_sdk::policy::StageName;
 use konfidence_sdk::registry::{Logins, RegistryExt};
-use konfidence_types::git::{NAMED, named_versions};
-use konfidence_types::{GoDuration, VectorTemplate, condition};
-use kube::api::{Patch, PatchParams};
+use konfidence_types::git::RECORD_TAGS;
+use konfidence_types::{GoDuration, SourceRef, VectorPromotionConfig, VectorTemplate, condition};
+use kube::api::{ListParams, Patch, PatchParams};
 use serde_json::json;
 
 use crate::cluster::Cluster;
@@ -42,14 +41,19 @@ async fn template(cluster: &Cluster) -> Result<VectorTemplate, Failure> {
     })
 }
 
+/// Returns whether the project of `cluster` is released through git.
+pub(crate) async fn is_set_up(cluster: &Cluster) -> bool {
+    template(cluster).await.is_ok_and(|template| RECORD_TAGS.read(&template.metadata).is_some())
+}
+
 /// Changes the named versions by a conditional write, so that the push of another component is not lost.
-pub(super) async fn name(cluster: &Cluster, change: impl Fn(&mut BTreeMap<String, String>)) -> Result<(), Failure> {
+pub(super) async fn name(cluster: &Cluster, change: impl Fn(&mut Choices)) -> Result<(), Failure> {
     until(PATIENCE, async || {
-        let template = template(cluster).await?;
-        let mut versions = named_versions(&template);
-        change(&mut versions);
-        let named = merge(None, NAMED, ("True", NAMED), json!(versions).to_string(), None, Moves::OnStatus, cluster.clock.now());
-        let conditions = with(&template.status.unwrap_or_default().conditions, named);
+        let mut template = template(cluster).await?;
+        let mut choices = Choices::of(&template);
+        change(&mut choices);
+        choices.put(&mut template, cluster.clock.now());
+        let conditions = template.status.unwrap_or_default().conditions;
         let patch = json!({"metadata": {"resourceVersion": template.metadata.resource_version}, "status": {"conditions": conditions}});
         match cluster.api::<VectorTemplate>().patch_status(TEMPLATE, &PatchParams::default(), &Patch::Merge(patch)).await {
             Err(kube::Error::Api(status)) if status.code == 409 => Ok(Err(status.message)),
@@ -83,13 +87,13 @@ pub(super) async fn assembled(
 pub(crate) async fn run(
     cluster: &Cluster,
     reader: &Reader,
-    project: &Project,
     images: &[(String, String)],
     limit: Option<GoDuration>,
 ) -> Result<String, Failure> {
+    let template = template(cluster).await?;
     let mut wanted = BTreeMap::new();
     for (component, given) in images {
-        let (mut version, image) = project.named(component, given).map_err(Failure::Usage)?;
+        let (mut version, image) = named(&template, component, given).map_err(Failure::Usage)?;
         if let Some(image) = image {
             reader.admit(&image)?;
             let digest = reader.registry.resolve(&reader.location(&image), &version).await?;
@@ -99,32 +103,47 @@ pub(crate) async fn run(
             return Err(Failure::Usage(format!("--image names {component} twice: leave one out")));
         }
     }
-    let first = &project.stages[0];
-    let stage = StageName::new(&cluster.namespace, &first.name, &first.name);
-    let present =
-        cluster.policies().stage(&stage).await.ok().zip(super::target_in(cluster, &project.namespace_of(first)).await);
-    name(cluster, |versions| {
-        if let Some((stage, holder)) = &present {
-            leave_out_aborted(versions, stage, holder);
-        }
-        versions.extend(wanted.clone());
-    })
-    .await?;
-    let vector = assembled(cluster, async |vector| {
+    name(cluster, |choices| wanted.iter().for_each(|(component, version)| choices.name(component, version))).await?;
+    for (component, left_out) in Choices::of(&template).left_out.iter().filter(|(name, _)| !wanted.contains_key(*name))
+    {
+        complain(format!(
+            "note: {component} stays at {} until it has a new version, because the first stage has dropped its last one",
+            left_out.instead
+        ));
+    }
+    let fits = async |vector: &str| {
         let versions = super::versions(reader, vector).await?;
         Ok(wanted.iter().all(|(name, version)| versions.get(name).is_some_and(|has| has.to_string() == *version)))
-    });
-    let vector = vector.await?;
-    if let Some(limit) = limit {
-        complain(format!("assembled {vector}"));
-        until(limit.as_signed_duration().unsigned_abs(), async || {
-            let has_it = cluster.policies().stage(&stage).await?.spec.vector == vector;
-            Ok(has_it.then_some(()).ok_or_else(|| {
-                format!("{vector} has not reached {stage}: `konfidence status` shows what it waits for")
-            }))
-        })
-        .await?;
-        Box::pin(crate::policy::follow(cluster, &stage, &vector, limit)).await?;
+    };
+    let vector = assembled(cluster, &fits).await?;
+    let Some(limit) = limit else { return Ok(vector) };
+    complain(format!("assembled {vector}"));
+    Box::pin(follow(cluster, limit, &fits)).await
+}
+
+/// Waits until the first stage serves a vector that `fits`. The push of another component may replace ours by one with both.
+async fn follow(
+    cluster: &Cluster,
+    limit: GoDuration,
+    fits: impl AsyncFn(&str) -> Result<bool, Failure>,
+) -> Result<String, Failure> {
+    let flows = cluster.api::<VectorPromotionConfig>().list(&ListParams::default()).await?;
+    let flow = flows.into_iter().find(|flow| flow.spec.source == SourceRef::template(TEMPLATE));
+    let target = flow
+        .ok_or_else(|| Failure::NotFound("the project has no first stage: run `konfidence setup`".into()))?
+        .spec
+        .target;
+    let stage = StageName::new(&cluster.namespace, target.landscape, target.name);
+    let mut seen = String::new();
+    let mut next_fitting = async || {
+        let vector = cluster.policies().stage(&stage).await?.spec.vector.clone();
+        let is_new = std::mem::replace(&mut seen, vector.clone()) != vector;
+        let why = || format!("the vector has not reached {stage}: `konfidence status` shows what it waits for");
+        Ok((is_new && fits(&vector).await?).then_some(vector).ok_or_else(why))
+    };
+    let mut vector = until(limit.as_signed_duration().unsigned_abs(), &mut next_fitting).await?;
+    while let Err(failure) = crate::policy::follow(cluster, &stage, &vector, limit).await {
+        vector = next_fitting().await?.map_err(|_| failure)?;
     }
     Ok(vector)
 }

@@ -151,12 +151,12 @@ impl<'a> Plan<'a> {
         for object in [json!(self.secret)].iter().chain(&project.objects()).chain(&self.grants) {
             self.write(object).await?;
         }
-        push::name(cluster, |named| {
+        push::name(cluster, |choices| {
             if is_changed {
-                named.clear();
+                choices.named.clear();
             }
             for (component, version) in self.versions[0].iter().filter(|(component, _)| project.is_named(component)) {
-                named.entry(component.clone()).or_insert_with(|| version.to_string());
+                choices.named.entry(component.clone()).or_insert_with(|| version.to_string());
             }
         })
         .await?;

@@ -7,6 +7,7 @@ use konfidence_sdk::policy::{RolloutState, StageName, failed_watch, is_active, i
 use konfidence_types::condition_type::{READY, STALLED};
 use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::{RETURN_INCOMPLETE, RETURNED};
+use konfidence_types::git::COMMIT;
 use konfidence_types::{Condition, GoDuration, Stage, StageReason, condition};
 use tokio::time::timeout;
 
@@ -103,12 +104,19 @@ async fn look(
             return Err(Failure::Unsuccessful(format!("{vector} {}{now}", rollout.position())));
         }
         (_, Some(gate)) => gate.fact().to_string(),
+        (None, None) if let Some(awaited) = awaited_after_commit(&stage) => awaited.into(),
         (rollout, None) => rollout.as_ref().map(progress).unwrap_or_default(),
     }))
 }
 
 fn conditions(stage: &Stage) -> &[Condition] {
     stage.status.as_ref().map_or(&[], |status| &status.conditions)
+}
+
+/// Returns what a release through git waits for, such as a merge or a sync.
+fn awaited_after_commit(stage: &Stage) -> Option<&str> {
+    let ready = condition(conditions(stage), COMMIT).and(condition(conditions(stage), READY))?;
+    (ready.status != "True").then_some(&ready.message)
 }
 
 /// Returns the condition of a return that has not been verified. The record names its vector all that time (D95).

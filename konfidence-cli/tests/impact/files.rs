@@ -140,6 +140,19 @@ fn the_recipes_for_argo_cd_flux_and_helmfile_run() {
 }
 
 #[test]
+fn slips_in_a_file_are_named() {
+    let Some(team) = Repository::new() else { return };
+    team.bash(RENDER).ok();
+    for (edit, options, code, text) in [
+        (r"s/image: web:1/&\n        resources: {limits: {memory: 512m}}/", "", 3, "less than a megabyte"),
+        (r"$a---\napiVersion: v1\nkind: Secret\nmetadata: {name: a}\nkind: ConfigMap", "", 0, "`---`"),
+        ("s/web:1/web:${TAG}/", "--applied-by flux", 0, "nothing was found"),
+    ] {
+        team.expect(&format!("sed '{edit}' main.yaml >branch.yaml; {COMPARE} {options}"), code, &[text]);
+    }
+}
+
+#[test]
 fn f31_a_forge_gets_each_finding_with_its_place() {
     let Some(team) = Repository::new() else { return };
     team.write(

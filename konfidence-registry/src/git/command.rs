@@ -16,8 +16,8 @@ const MAX_OUTPUT: u64 = 4 << 20;
 const INHERITED: [&str; 6] = ["PATH", "https_proxy", "HTTPS_PROXY", "no_proxy", "NO_PROXY", "TMPDIR"];
 
 const CREDENTIALS: &str = "the host does not accept the credentials; give the Secret a token that may read and push";
-/// What git says about a request that has had no effect, and the remedy.
-const REFUSALS: [(&str, &str); 10] = [
+/// What git says about a request that has had no effect, and the remedy. It has no codes for these, and no rule depends on them.
+const REFUSALS: [(&str, &str); 8] = [
     ("Authentication failed", CREDENTIALS),
     ("could not read Username", CREDENTIALS),
     ("error: 403", CREDENTIALS),
@@ -26,11 +26,6 @@ const REFUSALS: [(&str, &str); 10] = [
     ("' not found", "the repository does not exist, or the token may not see it"),
     ("not appear to be a git repository", "the repository does not exist; correct its URL"),
     ("certificate", "the host's certificate is not trusted; add its CA to the Secret as ca.crt"),
-    ("[rejected]", "the branch has moved"),
-    (
-        "[remote rejected]",
-        "the host rejects the commit; follow its rules, or set `pullRequest: true` for a protected branch",
-    ),
 ];
 
 /// Returns the configuration. It is passed in the environment, because arguments are visible to other users.
@@ -96,6 +91,16 @@ pub(super) async fn run(
     }
     let said =
         without_token(&String::from_utf8_lossy(&errors).split_whitespace().collect::<Vec<_>>().join(" "), remote);
+    // With `--porcelain`, this flag marks a reference that was not updated. After a remote failure, that is not known.
+    let output = without_token(&String::from_utf8_lossy(&output), remote);
+    let summary = output.lines().find_map(|line| line.strip_prefix("!\t")?.split('\t').nth(1));
+    if let Some(summary) = summary.filter(|summary| !summary.starts_with("[remote failure]")) {
+        let remedy = "follow its rules, or set `pullRequest: true` for a protected branch";
+        return Ok(Err(GitError::Rejected(format!(
+            "{}: the host rejects the commit; {remedy} ({summary} {said})",
+            remote.url
+        ))));
+    }
     Ok(Err(match REFUSALS.iter().find(|(sign, _)| said.contains(sign)) {
         Some((_, remedy)) => GitError::Refused(format!("{}: {remedy} ({said})", remote.url)),
         None => GitError::Unavailable(format!("{} is not available: {said}", remote.url)),

@@ -63,6 +63,22 @@ impl Mirror {
         self.head.clone().filter(|(at, _)| *at >= not_before).map(|(_, head)| head)
     }
 
+    /// Returns the commit of a reference. With version 0 of the protocol that is one request, where a fetch takes three.
+    async fn advertised(&mut self, reference: &str) -> Result<Option<String>, GitError> {
+        let listed = self.git(&["-c", "protocol.version=0", "ls-remote", "origin", reference], "").await?;
+        Ok(listed.lines().find_map(|line| line.strip_suffix(reference)?.strip_suffix('\t')).map(str::to_owned))
+    }
+
+    /// Returns the head, which has probably not moved.
+    pub(super) async fn poll(&mut self, not_before: Instant) -> Result<String, GitError> {
+        if self.head.is_some() && self.known_head(not_before).is_none() {
+            let began = Instant::now();
+            let head = self.advertised(&format!("refs/heads/{}", self.remote.branch)).await?;
+            self.head = head.filter(|head| self.commits.contains(head)).map(|head| (began, head));
+        }
+        self.head(not_before).await
+    }
+
     pub(super) async fn head(&mut self, not_before: Instant) -> Result<String, GitError> {
         if let Some(head) = self.known_head(not_before) {
             return Ok(head);
@@ -120,8 +136,8 @@ impl Mirror {
     }
 
     /// Stores a commit without an index, so that its cost does not grow with the number of files.
-    async fn store(&mut self, commit: &Commit) -> Result<String, GitError> {
-        let Commit { parent, author, message, files, .. } = commit;
+    async fn store(&mut self, commit: &Commit, parent: &str) -> Result<String, GitError> {
+        let Commit { author, message, files, .. } = commit;
         let entries = self.entries(parent, &files.keys().cloned().collect::<Vec<_>>()).await?;
         let author = author.replace('\n', " ");
         let mut script = format!(
@@ -148,28 +164,36 @@ impl Mirror {
         Ok(id.trim().into())
     }
 
+    /// Pushes commits with one parent on top of each other, and returns their ids, or none after a lost race.
+    ///
     /// A plain push would succeed after the branch was reset to an ancestor, and restore the removed commits.
-    pub(super) async fn push(&mut self, commit: &Commit, asked: Instant) -> Result<Option<String>, GitError> {
-        let is_new = commit.new_branch.is_some();
-        if !is_new && self.known_head(asked).is_some_and(|head| head != commit.parent) {
-            return Ok(None);
+    pub(super) async fn push(&mut self, commits: &[Commit], asked: Instant) -> Result<Vec<String>, GitError> {
+        let mut ids = Vec::new();
+        let Some(Commit { parent, new_branch, .. }) = commits.first() else { return Ok(ids) };
+        let is_new = new_branch.is_some();
+        if !is_new && self.known_head(asked).is_some_and(|head| head != *parent) {
+            return Ok(ids);
         }
-        let id = self.store(commit).await?;
-        let branch = format!("refs/heads/{}", commit.new_branch.as_ref().unwrap_or(&self.remote.branch));
-        let lease = format!("--force-with-lease={branch}:{}", if is_new { "" } else { &commit.parent });
+        let mut last = parent.clone();
+        for commit in commits {
+            last = self.store(commit, &last).await?;
+            ids.push(last.clone());
+        }
+        let branch = format!("refs/heads/{}", new_branch.as_ref().unwrap_or(&self.remote.branch));
+        let lease = format!("--force-with-lease={branch}:{}", if is_new { "" } else { parent });
         let began = Instant::now();
-        match self.git(&["push", "--no-thin", &lease, "origin", &format!("{id}:{branch}")], "").await {
-            Ok(_) if is_new => Ok(Some(id)),
-            Ok(_) => Ok(Some(self.head.insert((began, id)).1.clone())),
+        match self.git(&["push", "--porcelain", "--no-thin", &lease, "origin", &format!("{last}:{branch}")], "").await {
+            Ok(_) if is_new => {}
+            Ok(_) => self.head = Some((began, last)),
             // Hosts word a lost race in many ways, so the branch decides.
-            Err(GitError::Refused(_))
-                if is_new && !self.git(&["ls-remote", "origin", &branch], "").await?.is_empty() =>
-            {
-                Ok(None)
+            Err(GitError::Rejected(_)) if is_new && self.advertised(&branch).await?.is_some() => ids.clear(),
+            Err(GitError::Rejected(_)) if !is_new && self.head(began).await? != *parent => ids.clear(),
+            Err(error) => {
+                self.head = None;
+                return Err(error);
             }
-            Err(GitError::Refused(_)) if !is_new && self.head(began).await? != commit.parent => Ok(None),
-            Err(error) => Err(error),
         }
+        Ok(ids)
     }
 
     pub(super) async fn try_push(&mut self) -> Result<(), GitError> {

@@ -3,9 +3,12 @@
 #![expect(clippy::disallowed_methods, reason = "the age of a fetch and the life of a token are real time")]
 
 mod app;
+mod branch;
 mod command;
 mod hosts;
 mod mirror;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -15,14 +18,13 @@ use async_trait::async_trait;
 use konfidence_sdk::git::{Commit, Files, Git, GitError, PullRequest, Remote};
 use tokio::sync::OwnedMutexGuard;
 
+use self::branch::Branch;
 use self::hosts::Host;
 use self::mirror::Mirror;
 use crate::lock;
 
 /// A clone that nothing has used for so long is deleted.
 const IDLE: Duration = Duration::from_hours(1);
-
-type Shared = Arc<tokio::sync::Mutex<Mirror>>;
 
 /// Runs the program `git` in bare, shallow clones below the system's temporary folder.
 ///
@@ -32,7 +34,7 @@ type Shared = Arc<tokio::sync::Mutex<Mirror>>;
 pub struct GitProgram {
     allows_plain: bool,
     tokens: app::AppTokens,
-    mirrors: Mutex<BTreeMap<Remote, (Instant, Shared)>>,
+    branches: Mutex<BTreeMap<Remote, (Instant, Arc<Branch>)>>,
 }
 
 impl GitProgram {
@@ -55,19 +57,18 @@ impl GitProgram {
         Err(GitError::Refused("the repository's URL has to begin with https://; correct it".into()))
     }
 
+    async fn branch(&self, remote: &Remote) -> Result<Arc<Branch>, GitError> {
+        let remote = self.admit(remote).await?;
+        let mut branches = lock(&self.branches);
+        branches.retain(|_, (used, _)| used.elapsed() < IDLE);
+        let (used, branch) =
+            branches.entry(remote).or_insert_with_key(|remote| (Instant::now(), Arc::new(Branch::new(remote))));
+        *used = Instant::now();
+        Ok(branch.clone())
+    }
+
     async fn mirror(&self, remote: &Remote) -> Result<OwnedMutexGuard<Mirror>, GitError> {
-        let remote = &self.admit(remote).await?;
-        let shared = {
-            let mut mirrors = lock(&self.mirrors);
-            mirrors.retain(|_, (used, _)| used.elapsed() < IDLE);
-            let entry = mirrors.entry(remote.clone());
-            let (used, shared) = entry.or_insert_with(|| (Instant::now(), Arc::new(Mirror::new(remote).into())));
-            *used = Instant::now();
-            shared.clone()
-        };
-        let mut mirror = shared.lock_owned().await;
-        mirror.prepare().await?;
-        Ok(mirror)
+        self.branch(remote).await?.mirror().await
     }
 }
 
@@ -75,7 +76,7 @@ impl GitProgram {
 impl Git for GitProgram {
     async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError> {
         let asked = Instant::now();
-        self.mirror(remote).await?.head(asked.checked_sub(max_age).unwrap_or(asked)).await
+        self.mirror(remote).await?.poll(asked.checked_sub(max_age).unwrap_or(asked)).await
     }
 
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
@@ -83,8 +84,7 @@ impl Git for GitProgram {
     }
 
     async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {
-        let asked = Instant::now();
-        self.mirror(remote).await?.push(commit, asked).await
+        self.branch(remote).await?.push(commit).await
     }
 
     async fn pull_request(

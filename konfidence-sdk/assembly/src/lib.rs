@@ -39,7 +39,6 @@ mod hint;
 mod keys;
 mod load;
 mod memory;
-mod named;
 mod operations;
 mod push;
 mod record;

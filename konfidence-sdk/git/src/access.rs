@@ -48,6 +48,10 @@ pub(crate) fn validate(target: &GitTarget) -> Result<(), String> {
     {
         return Err("the author needs the form `Name <address>`".into());
     }
+    let title = target.message.clone().unwrap_or_default();
+    if ["{action}", "{stage}", "{versions}"].iter().fold(title, |title, name| title.replace(name, "")).contains('{') {
+        return Err("the message has an unknown placeholder; use {action}, {stage} or {versions}".into());
+    }
     if target.fields.is_empty() || target.observe.is_empty() {
         return Err("a stage needs a field, and an Application or an object of Flux to observe".into());
     }

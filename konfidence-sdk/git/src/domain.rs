@@ -11,8 +11,8 @@ use konfidence_sdk_core::kernel::{
     Background, CheckResult, Decision, Domain, Facts, Failure, Keys, KindUse, KindVisitor, NoCheck, Plan, domain_store,
 };
 use konfidence_sdk_core::store::{Key, Namespace, Object, Query, StoreError, Strict};
-use konfidence_types::VectorPromotion;
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
+use konfidence_types::{VectorPromotion, VectorTemplate};
 
 use crate::exchange::{Answer, Exchange};
 use crate::load::{self, Read};
@@ -23,7 +23,7 @@ use crate::{GitReleases, Snapshot, decide};
 domain_store! {
     /// The kinds that this domain reads and writes.
     pub trait GitStore: DeliveredStage, DeploymentTarget, VectorDeployment, Strict<VectorPromotion>, Namespace, Secret,
-        Application, HelmRelease, Kustomization, Deployment, StatefulSet
+        VectorTemplate, Application, HelmRelease, Kustomization, Deployment, StatefulSet
 }
 
 /// Meaning of a step.
@@ -44,6 +44,8 @@ pub enum Action {
     Abort,
     /// Writes the conditions of a VectorDeployment.
     Report,
+    /// Notes on the VectorTemplate which versions later vectors leave out.
+    LeaveOut,
 }
 
 /// Work that runs in the background.
@@ -134,6 +136,7 @@ impl Domain for GitReleases {
         kinds.kind(of_landscape::<VectorDeployment>().writing_status());
         kinds.kind(KindUse::<Secret, Self>::live().only_in(|domain| &domain.settings.namespace));
         kinds.kind::<Strict<VectorPromotion>>(KindUse::live());
+        kinds.kind::<VectorTemplate>(KindUse::live().writing_status());
         kinds.kind::<Namespace>(KindUse::live());
         // The permission to patch an Application is optional, and is granted for single ones (V16).
         kinds.kind::<Application>(KindUse::live().optional());

@@ -40,6 +40,7 @@ pub(crate) struct Answer {
     /// The values at those of the revisions that could be read.
     pub(crate) earlier: BTreeMap<String, Values>,
     pub(crate) pull_request: Option<PullRequest>,
+    pub(crate) auto_merge_refusal: Option<String>,
 }
 
 impl Exchange {
@@ -51,7 +52,12 @@ impl Exchange {
             self.act(git, pending, &mut answer).await.map_err(|error| error.to_string())?;
         }
         if answer.head.is_empty() {
-            let max_age = if self.question.pending.is_some() { Duration::ZERO } else { self.max_age };
+            let max_age = match self.question.pending.as_ref().map(|pending| pending.phase) {
+                // The push has lost its race, and so has just shown the head.
+                Some(Phase::Pushing) => Duration::from_secs(5),
+                Some(_) => Duration::ZERO,
+                None => self.max_age,
+            };
             answer.head = git.head(&self.question.remote, max_age).await.map_err(|error| error.to_string())?;
         }
         answer.values = self.values(git, &answer.head).await?;
@@ -74,11 +80,11 @@ impl Exchange {
         match pending.phase {
             Phase::Pushing => answer.head = self.push(git, pending).await?.unwrap_or_default(),
             Phase::Fencing => match self.push(git, pending).await {
-                // A host that refuses this push refuses the one that it is to prevent as well.
-                Err(GitError::Refused(_)) => {}
+                // A branch that is protected from this commit is protected from the one that it is to prevent as well.
+                Err(GitError::Rejected(_)) => {}
                 pushed => answer.head = pushed?.unwrap_or_default(),
             },
-            Phase::Proposing => answer.pull_request = Some(self.propose(git, pending).await?),
+            Phase::Proposing => answer.pull_request = Some(self.propose(git, pending, answer).await?),
             Phase::Closing => {
                 answer.pull_request = git.pull_request(remote, &pending.branch, pending.number).await?;
                 if let Some(request) = answer.pull_request.as_ref().filter(|request| is_open(request)) {
@@ -105,7 +111,7 @@ impl Exchange {
         git.push(remote, &commit).await
     }
 
-    async fn propose(&self, git: &dyn Git, pending: &Pending) -> Result<PullRequest, GitError> {
+    async fn propose(&self, git: &dyn Git, pending: &Pending, answer: &mut Answer) -> Result<PullRequest, GitError> {
         let remote = &self.question.remote;
         let Some(mut request) = git.pull_request(remote, &pending.branch, pending.number).await? else {
             self.push(git, pending).await?;
@@ -125,7 +131,7 @@ impl Exchange {
         }
         if self.question.target.auto_merge && self.question.are_gates_open && request.state == PullRequestState::Open {
             // Hosts refuse that while they are checking the pull request, so each read asks again.
-            _ = git.auto_merge(remote, &request).await;
+            answer.auto_merge_refusal = git.auto_merge(remote, &request).await.err().map(|why| why.to_string());
         }
         Ok(request)
     }

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Secret;
-use konfidence_sdk_core::internal::marks::{Abort, CLEARANCE, Marked, wanted_generation};
+use konfidence_sdk_core::internal::marks::{Abort, CLEARANCE, Marked, ROLLBACK, wanted_generation};
 use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_sdk_core::internal::stages::git_target;
 use konfidence_sdk_core::internal::{split_vector_id, vector_id};
 use konfidence_sdk_core::kernel::Reader;
 use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError, Strict};
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
-use konfidence_types::git::{GIT_ACCESS, GitTarget};
-use konfidence_types::{VectorPromotion, annotation, label};
+use konfidence_types::git::{GIT_ACCESS, GitTarget, RECORD_TAGS};
+use konfidence_types::{SourceKind, VectorPromotion, VectorTemplate, annotation, label};
 use kube::ResourceExt;
 
 use crate::exchange::{Answer, Exchange};
@@ -48,6 +48,8 @@ pub(crate) struct View {
     pub(crate) observed: Vec<Observed>,
     /// The promotion that has written the wanted vector.
     pub(crate) promotion: Option<Arc<Strict<VectorPromotion>>>,
+    /// The source of that promotion, if that is a template which records tags.
+    pub(crate) template: Option<Arc<VectorTemplate>>,
     pub(crate) exchange: Option<(Exchange, JobAttempt<Arc<Answer>, String>)>,
     pub(crate) reading: Option<(ReadVector, JobAttempt<Versions, String>)>,
 }
@@ -60,6 +62,10 @@ impl View {
     /// Returns the abort of the wanted vector. An active vector has none.
     pub(crate) fn abort(&self) -> Option<Abort> {
         Abort::of(&*self.stage, &self.wanted.vector).filter(|_| !self.is_active(&self.wanted.id))
+    }
+
+    pub(crate) fn is_rollback(&self) -> bool {
+        self.promotion.as_ref().is_some_and(|promotion| promotion.has(&ROLLBACK))
     }
 
     pub(crate) fn approvers(&self) -> Vec<String> {
@@ -106,6 +112,7 @@ pub(crate) async fn load(
         record: Record::of(&holder),
         observed: Vec::new(),
         promotion: None,
+        template: None,
         exchange: memory.exchange.as_ref().map(|(exchange, job)| (exchange.clone(), job.attempt())),
         reading: memory.reading.as_ref().map(|(reading, job)| (reading.clone(), job.attempt())),
         stage,
@@ -123,6 +130,11 @@ pub(crate) async fn load(
     if let Some(name) = view.stage.annotations().get(annotation::PROMOTED_BY).and_then(|name| name.rsplit('/').next()) {
         let promotion = read.live().get(&Key::<Strict<VectorPromotion>>::new(parent, name)).await?;
         view.promotion = promotion.found().filter(|promotion| promotion.spec.vector == view.wanted.vector).cloned();
+    }
+    let source = view.promotion.as_ref().map(|promotion| &promotion.spec.source);
+    if let Some(source) = source.filter(|source| source.kind == SourceKind::VectorTemplate) {
+        let template = read.live().get(&Key::<VectorTemplate>::new(parent, &source.name)).await?;
+        view.template = template.found().filter(|template| template.value(&RECORD_TAGS) == Some(true)).cloned();
     }
     Ok(Some(Box::new(view)))
 }

@@ -75,6 +75,7 @@ fn v10_a_target_needs_the_admins_entry() {
         (json!({"branch": "prod"}), "may not write the branch prod"),
         (json!({"fields": [{"component": "web", "file": "devil.yaml"}]}), "may not write devil.yaml"),
         (json!({"fields": [{"component": "web", "file": "dev/../a"}]}), "plain path"),
+        (json!({"message": "{tag}"}), "unknown placeholder"),
         (json!({"observe": ["Deployment/bank/web"]}), "may not observe"),
         (json!({"url": "git@git.example:deploy.git"}), "write https://git.example/deploy"),
     ] {
@@ -106,6 +107,7 @@ fn v13_v14_v15_only_this_attempts_evidence_counts() {
         (json!({"sync": {"revision": format!("{:040}", 1)}}), "v2", "v1", "yet to fetch"),
         (json!({"sync": {"comparedTo": {"source": {"path": "old"}}}}), "v2", "v1", "has changed since"),
         (json!({"sync": {"status": "Unknown", "revision": "main"}}), "v1", "v1", "cannot be compared"),
+        (json!({"sync": {"status": "Unknown"}, "health": {"status": "Degraded"}}), "v1", "v1", "is Degraded"),
         (json!({"reconciledAt": "0"}), "v1", "v1", "not been assessed"),
         (json!({"summary": {"images": ["web:v1"]}}), "v2", "v1", "unconfirmed"),
         (json!({"health": {"status": "Suspended"}}), "v2", "v1", "paused"),
@@ -157,12 +159,16 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
-    fn v6_v8_v13_hold_with_restarts_and_late_pushes(events in prop::collection::vec(0..12, 20)) {
+    fn v6_v8_v13_hold_with_crashes_stale_caches_and_late_pushes(
+        events in prop::collection::vec((0..12, prop::array::uniform3(prop_oneof![Just(0), 1..30u64])), 20),
+    ) {
         let world = World::new(&json!({}));
         let mut synced = BTreeSet::from([world.tag()]);
         let mut allowed = synced.clone();
         let (mut wanted, mut is_closed, mut foreign, mut late) = (world.tag(), false, None, Vec::new());
-        for (number, event) in events.into_iter().enumerate() {
+        for (number, (event, lags)) in events.into_iter().enumerate() {
+            world.lags.set(Some(lags));
+            let before = [world.tag(), world.active()];
             match event {
                 0..3 => {
                     wanted = format!("n{number}");
@@ -187,6 +193,10 @@ proptest! {
             }
             allowed.extend((!is_closed).then(|| wanted.clone()));
             prop_assert!(foreign.as_ref().map_or(allowed.contains(&world.tag()), |foreign| *foreign == world.tag()));
+            for tag in world.seen.take() {
+                let is_release = tag == wanted && allowed.contains(&tag) && foreign.is_none();
+                prop_assert!(tag == before[0] || (tag == before[1] && foreign.is_none()) || is_release, "a stale controller wrote {tag}");
+            }
             prop_assert!(synced.contains(&world.active()));
         }
     }

@@ -1,5 +1,6 @@
 //! A Stage with the domains git and delivery, a repository whose pushes can arrive late, and an Application that tests set.
 
+use std::cell::{Cell, RefCell};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -12,9 +13,9 @@ use konfidence_sdk::git::{
 };
 use konfidence_sdk::kernel::Runner;
 use konfidence_sdk::registry::MemoryRegistry;
-use konfidence_sdk::store::{Key, MemoryStore, Namespace, Object, ObjectStore, Patch};
+use konfidence_sdk::store::{Fault, FaultyStore, Key, MemoryStore, Namespace, Object, ObjectStore, Patch, StaleStore};
 use konfidence_sdk::types::Stage;
-use konfidence_sdk::types::delivery::DeploymentTarget;
+use konfidence_sdk::types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
 use serde_json::{Value, json};
 
 pub(crate) const URL: &str = "https://git.example/deploy";
@@ -71,6 +72,10 @@ pub(crate) struct World {
     pub(crate) host: Arc<Host>,
     pub(crate) registry: MemoryRegistry,
     pub(crate) clock: Arc<ManualClock>,
+    /// If set, each run begins with a controller that crashes, and whose caches are so many writes behind.
+    pub(crate) lags: Cell<Option<[u64; 3]>>,
+    /// The tag that git had after each such controller.
+    pub(crate) seen: RefCell<Vec<String>>,
 }
 
 impl World {
@@ -82,6 +87,8 @@ impl World {
             host: Arc::default(),
             registry: MemoryRegistry::new(),
             clock,
+            lags: Cell::default(),
+            seen: RefCell::default(),
         };
         let observe = ["Application/shop/dev"];
         let access = json!([{"url": URL, "branch": "main", "paths": ["dev/"], "observe": observe}]).to_string();
@@ -128,6 +135,19 @@ impl World {
         self.clock.advance(jiff::SignedDuration::from_secs(seconds));
         let source = VectorSource::new(Arc::new(self.registry.clone()), vec!["registry.example".parse().unwrap()]);
         let domain = || GitReleases::new(self.host.clone(), Settings::default()).with_vectors(source.clone());
+        if let Some(lags) = self.lags.get() {
+            let revision = self.store.engine().revision();
+            let cache = StaleStore::new(self.store.clone());
+            cache.move_to::<DeliveredStage>(revision.saturating_sub(lags[0]));
+            cache.move_to::<DeploymentTarget>(revision.saturating_sub(lags[1]));
+            cache.move_to::<VectorDeployment>(revision.saturating_sub(lags[2]));
+            let store = FaultyStore::new(cache, revision);
+            store.fail_at_random(60, &[Fault::AnswerLost, Fault::Unavailable]);
+            let lagging = domain().over(store).with_clock(self.clock.clone());
+            // It ends at its first fault, with whatever it has begun.
+            _ = block_on(Runner::new(&lagging, self.store.clone()).run_until_idle());
+            self.seen.borrow_mut().push(self.tag());
+        }
         let releases =
             [domain(), domain()].map(|domain| domain.over(self.store.clone()).with_clock(self.clock.clone()));
         let delivery = Delivery::over(self.store.clone(), delivery::Settings::default()).with_clock(self.clock.clone());

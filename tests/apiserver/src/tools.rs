@@ -58,6 +58,7 @@ pub const TOOLS: &[Tool] = &[
     tool("promtool", "--version", "", System("prometheus")),
     tool("prometheus", "--version", "", System("prometheus")),
     tool("skopeo", "--version", "", System("skopeo")),
+    tool("git", "--version", "git version", System("git")),
     tool("openssl", "version", "OpenSSL 3", System("openssl")),
     tool("docker-registry", "--version", "", System("docker-registry")),
     tool("chromium", "--version", "", System("chromium")),
@@ -117,6 +118,11 @@ pub fn has(names: &[&str], what: &str) -> bool {
 /// As [`skip`].
 pub fn helm_3() -> Option<PathBuf> {
     install("kubernetes-helm=3.19.0").inspect_err(|error| skip(&format!("the cases with Helm 3: {error}"))).ok()
+}
+
+/// Installs Gitea, which only some parts need, and returns its path.
+pub fn gitea() -> Result<PathBuf, Error> {
+    Ok(install("gitea=1.25.5")?.join("gitea"))
 }
 
 /// Reports a skip.

@@ -4,29 +4,8 @@ set -euo pipefail
 home=$KONFIDENCE_NODE/gitea
 mkdir "$home"
 cp "$KONFIDENCE_NODE"/tls.{crt,key} "$home"
-cat >"$home/app.ini" <<END
-WORK_PATH = $home
-[server]
-PROTOCOL = https
-DOMAIN = registry.test
-HTTP_PORT = 3443
-CERT_FILE = $home/tls.crt
-KEY_FILE = $home/tls.key
-DISABLE_SSH = true
-[database]
-DB_TYPE = sqlite3
-SQLITE_JOURNAL_MODE = WAL
-[security]
-INSTALL_LOCK = true
-[cron.update_checker]
-ENABLED = false
-END
-# Gitea refuses to run as root.
-gitea=(unshare --user --map-user 65534 env USER=nobody "HOME=$home" "$1" --config "$home/app.ini")
-"${gitea[@]}" migrate >/dev/null
-"${gitea[@]}" admin user create --username team --random-password --email team@example.com >/dev/null
-"${gitea[@]}" admin user generate-access-token --username team --scopes all --raw | tail -n 1 >"$home/token"
-setsid "${gitea[@]}" web &>"$KONFIDENCE_NODE/log/gitea.log" </dev/null &
+ln -s "$1" "$home/gitea"
+"$(dirname "$0")/gitea.sh" "$home" registry.test 0.0.0.0 3443
 
 # shellcheck source-path=SCRIPTDIR
 source "$(dirname "$0")/common.sh"

@@ -1,75 +1,50 @@
 #!/bin/bash
 # A team's releases with `argocd` or `flux`, while another writer keeps committing. A second argument names the project.
 # shellcheck source-path=SCRIPTDIR
-source "$(dirname "$0")/common.sh"
-applier=$1 project=${2:-shop-$1}
-web=$REGISTRY/$project/web
+source "$(dirname "$0")/team.sh" "${2:-shop-$1}"
+applier=$1
 
-step() { echo "== $SECONDS s: $*"; }
-answer() { curl -sf -m 3 "http://$(kubectl -n "$project-$1" get service web -o 'jsonpath={.spec.clusterIP}')"; }
-conditions() { kubectl -n "$project-$1-stage" get stage "$1" -o 'jsonpath={range .status.conditions[*]}{.type}={.status} {.reason}: {.message}{"\n"}{end}'; }
-in_git() { api GET "repos/team/$project/raw/$1/kustomization.yaml"; }
-serves() { await "^$2\$" answer "$1"; in_git "$1" | grep -q "newTag: $2 # stays"; await '^Serving=True InPlace' conditions "$1"; }
-waiting() { konfidence status | grep -oP 'konfidence approve \K\S+' | sort -V | tail -n 1; }
-approve() { await . waiting; konfidence approve "$(waiting)" "$@"; }
-pull_request() { await "pulls/$1 waits for its merge" conditions prod; }
-merge() { await '' api POST "repos/team/$project/pulls/$1/merge" "{\"Do\": \"$2\"}"; }
-hotfix() { git pull -q --rebase; sed -i "s/newTag: [^ ]*/newTag: $1/" dev/kustomization.yaml; publish; }
+checks() {
+    kubectl apply -f - <<END
+{apiVersion: konfidence.cloud/v1alpha1, kind: StagePolicy, metadata: {namespace: $project, name: $1}, spec: {
+  target: {landscape: $1, stages: [$1]},
+  rollout: {steps: [{traffic: 100, checks: [answers]}], checks: [{name: answers, http: {service: web, port: 80, path: /, contains: v}}]}}}
+END
+    await konfidence.cloud/mark kubectl -n "$project-$1-stage" get stage "$1" -o yaml
+}
 
-cd "$(mktemp -d -p "$KONFIDENCE_NODE")"
-for tag in v{1..6} wrong; do
-    rm -f index.html; echo "$tag" >index.html
-    node-image push "$web:$tag" /bin/httpd,-f,-p,8080,-h,/ busybox index.html
-done
-node-image push "$web:crashes" /bin/false busybox
-
+images v{1..6} wrong
 repository "$project"
 mkdir base dev prod
 echo 'resources: [web.yaml]' >base/kustomization.yaml
-cat >base/web.yaml <<END
-apiVersion: v1
-kind: Service
-metadata: {name: web}
-spec: {selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}
----
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: web}
-spec: {progressDeadlineSeconds: 30, selector: {matchLabels: {app: web}}, template: {metadata: {labels: {app: web}}, spec: {
-  imagePullSecrets: [{name: login}], terminationGracePeriodSeconds: 1,
-  containers: [{name: web, image: $web, readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 2}}]}}}
-END
+manifests "$web" 30 >base/web.yaml
 for stage in dev:v1 prod:v2; do
     printf 'resources: [../base]\nimages:\n- name: %s\n  newTag: %s # stays\n' "$web" "${stage#*:}" >"${stage%:*}/kustomization.yaml"
 done
 publish
 options=()
 for stage in dev prod; do
-    kubectl create namespace "$project-$stage"
-    kubectl -n "$project-$stage" create secret docker-registry login --from-file ".dockerconfigjson=$DOCKER_CONFIG/config.json"
+    namespace $stage
     "${applier}_applies" "$project-$stage" $stage | kubectl apply -f -
     options+=(--git "$stage=$stage")
     [ "$applier" = argocd ] || options+=(--observe="$stage="{"Kustomization/flux-system/$project-$stage","Deployment/$project-$stage/web"})
 done
-git clone -q "$url" "../$project-noise"
-(cd "../$project-noise"; while sleep 8; do echo line >>noise; publish; done) &>/dev/null &
-trap 'kill %1' EXIT
+another_writer
 
 step "the set-up refuses mistakes, and does not downgrade prod"
 konfidence init --registry "$REGISTRY/$project" "${options[@]}"
 sed -i 's/branch: main/&, provider: gitea/' konfidence.yaml
-setup=(konfidence setup --yes --allow-refresh --ca-file "$REGISTRY_CA")
-KONFIDENCE_GIT_TOKEN=wrong refuses 'does not accept the credentials' "${setup[@]}"
+KONFIDENCE_GIT_TOKEN=wrong refuses 'does not accept the credentials' setup
 ln -s /etc/passwd link
 publish
 for mistake in 's/: main/: mian/|branch does not exist' 's/newTag/tag/|has no value' 's,dev/kustomization.yaml,link,|symbolic link'; do
     sed -i "${mistake%|*}" konfidence.yaml
-    refuses "${mistake#*|}" "${setup[@]}"
+    refuses "${mistake#*|}" setup
     git checkout -q konfidence.yaml
 done
 rm link
 publish
-"${setup[@]}"
+setup
 serves dev v1
 serves prod v2
 await 'prod may push' konfidence doctor
@@ -84,28 +59,17 @@ serves prod v3
 konfidence rollback stage/prod -m "a test" --wait
 serves prod v2
 
-step "an image that fails a check, and one that crashes while the host refuses pushes"
-kubectl apply -f - <<END
-{apiVersion: konfidence.cloud/v1alpha1, kind: StagePolicy, metadata: {namespace: $project, name: checks}, spec: {
-  target: {landscape: dev, stages: [dev]},
-  rollout: {steps: [{traffic: 100, checks: [answers]}], checks: [{name: answers, http: {service: web, port: 80, path: /, contains: v}}]}}}
-END
-await konfidence.cloud/mark kubectl -n "$project-dev-stage" get stage dev -o yaml
+step "an image that fails a check is reverted"
+checks dev
 refuses 'answers' konfidence push --image web=wrong --wait
-await '^Returned=True' conditions dev
-serves dev v3
-konfidence push --image web=crashes
-await crashes in_git dev
-api PATCH "repos/team/$project" '{"archived": true}' >/dev/null
-await 'the failed version still runs' conditions dev
-api PATCH "repos/team/$project" '{"archived": false}' >/dev/null
 await '^Returned=True' conditions dev
 serves dev v3
 
 step "a pull request is closed, retried, replaced and squashed, and the next one is merged"
+checks prod
 sed -i 's/^  prod:/&\n    pullRequest: true/' konfidence.yaml
 publish
-"${setup[@]}"
+setup
 konfidence push --image web=v4 --wait
 approve
 pull_request 1
@@ -136,7 +100,7 @@ konfidence promote to-dev git//versions:web=v6 --wait
 serves dev v6
 
 step "detach changes nothing"
-konfidence history stage/prod
+konfidence history stage/prod -o json | grep "$host/team/$project/pulls/3"
 konfidence detach stage/prod
 [ "$(answer prod)" = v2 ]
 git pull -q --rebase

@@ -25,6 +25,7 @@ pub(super) enum Domain {
     Assembly,
     Delivery,
     Deployer,
+    Git,
     History,
     Landscape,
     Notification,
@@ -45,6 +46,7 @@ impl Domain {
             Self::Assembly => &[("assembly", &[])],
             Self::Delivery => &[("delivery", &[])],
             Self::Deployer => &[("deployer", &[])],
+            Self::Git => &[("git", &[]), (WHOLE, &[])],
             Self::History => &[(WHOLE, &["history::"])],
             Self::Landscape => &[("landscape", &[]), ("sim", &["landscape::"])],
             Self::Notification => &[(WHOLE, &["notification::"])],
@@ -62,6 +64,7 @@ impl Domain {
         let profile = if is_small { "--profile=domain" } else { "--profile=test" };
         self.tests().iter().try_for_each(|(part, names)| {
             let (package, target) = match *part {
+                WHOLE if self == Self::Git => ("--package=konfidence-sdk".to_owned(), "--test=git"),
                 WHOLE => ("--package=konfidence-sdk".to_owned(), "--test=sdk"),
                 part => (format!("--package=konfidence-sdk-{part}"), "--lib"),
             };

@@ -11,6 +11,16 @@ policies:
     - reserved: the record of a DeploymentTarget (status.git)
       when: "object.?status.?git != oldObject.?status.?git"
 
+  # CI names versions in this status, and must not publish a vector of its own there (V2).
+  git-vectors:
+    resources: [vectortemplates/status]
+    operations: [UPDATE]
+    admits: [assembly]
+    rules:
+    - reserved: the latest vector of a template that records tags
+      when: >-
+        oldObject.metadata.?annotations[?'konfidence.cloud/record-tags'].orValue('') == 'true'
+        && object.?status.?latestVector != oldObject.?status.?latestVector
   # A patch could point an Application at another repository (V16).
   git-applications:
     group: argoproj.io

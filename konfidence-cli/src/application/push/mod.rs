@@ -7,7 +7,6 @@ mod origin;
 use clap::Args;
 use konfidence_sdk::application::services::Composition;
 use konfidence_sdk::application::{Artifacts, Config, RenderedStage, shared_hosts, warnings};
-use konfidence_sdk::git::project::Project;
 use konfidence_sdk::project::operations::{Candidate, PushOutcome, PushRequest, Pushed};
 use konfidence_sdk::promotion::split_vector;
 use kube::ResourceExt;
@@ -118,7 +117,7 @@ pub(crate) struct Push {
 }
 
 impl Push {
-    async fn run_for_git(mut self, project: &Project, reader: &Reader) -> Result<(), Failure> {
+    async fn run_for_git(self, cluster: &Cluster, reader: &Reader) -> Result<(), Failure> {
         let names_more = [&self.version, &self.stage, &self.hotfix].iter().any(|option| option.is_some())
             || !self.forget_image.is_empty();
         if names_more
@@ -132,10 +131,8 @@ impl Push {
                 "this project is released through git: give only --image COMPONENT=TAG, and --wait".into(),
             ));
         }
-        self.cluster.namespace = Some(project.name.clone());
-        let cluster = self.cluster.connect().await?;
-        let vector =
-            crate::git::push::run(&cluster, reader, project, self.images.replacements(), self.wait.limit()).await?;
+
+        let vector = crate::git::push::run(cluster, reader, self.images.replacements(), self.wait.limit()).await?;
         self.output
             .map_or_else(|| crate::format::say(&vector), |format| format.print(&serde_json::json!({"vector": vector})))
     }
@@ -146,13 +143,20 @@ impl Push {
         if self.project.is_none()
             && let Some(project) = crate::git::project_in(&self.file.path())?
         {
-            return self.run_for_git(&project, &reader).await;
+            self.cluster.namespace = Some(project.name);
+            let cluster = self.cluster.connect().await?;
+            return self.run_for_git(&cluster, &reader).await;
         }
         let files = self.files(&reader).await?;
         if let Some((file, line)) = files.as_ref().filter(|_| self.no_publish) {
+            self.images.require_images()?;
             return self.only_store(line, render(file, line).await?, &reader).await;
         }
         let cluster = self.cluster.connect().await?;
+        if files.is_none() && crate::git::push::is_set_up(&cluster).await {
+            return self.run_for_git(&cluster, &reader).await;
+        }
+        self.images.require_images()?;
         let terminal = Terminal::new(&self, &cluster, &reader);
         let mut request = self.request();
         if let Some((file, line)) = files {

@@ -5,14 +5,13 @@ use std::sync::Arc;
 
 use konfidence_sdk_core::registry::Reference;
 use konfidence_sdk_core::registry::vector::{Component, Config, Content, Format};
-use konfidence_types::VectorTemplateReason as Reason;
+use konfidence_types::{VectorTemplateReason as Reason, VectorTemplateSpec};
 
-use super::{Decider, Stop};
+use super::{Decider, Stop, named};
 use crate::checks::{Answer, Held, Question};
 use crate::fault::Fault;
 use crate::keys::Keys;
 use crate::load::{Base, MAX_CHAIN};
-use crate::named;
 use crate::push::Desired;
 use crate::wanted::{self, Wanted, WantedComponent};
 
@@ -51,6 +50,7 @@ impl<'a> Decider<'a> {
 
     pub(super) fn desired(
         &mut self,
+        spec: &VectorTemplateSpec,
         wanted: &Wanted<'_>,
         base: Option<BaseVector<'_>>,
         keys: Arc<Keys>,
@@ -75,7 +75,7 @@ impl<'a> Decider<'a> {
             let message = format!("signature {:?}: a plain vector can be signed only with cosign", signature.name);
             return Err(Fault::new(Reason::SigningFailed, message).into());
         }
-        let config = named::spec_of(self.template).vector_config.as_ref().map(Config::new).transpose();
+        let config = spec.vector_config.as_ref().map(Config::new).transpose();
         let config = config.map_err(|why| Fault::new(Reason::VectorCreationFailed, why))?;
         let (components, sources) = all.into_values().unzip();
         let content = Content::new(format, components, config.flatten());

@@ -3,6 +3,7 @@
 //! ```text
 //!   course     a push that has ended is published
 //!   desired    references, rivals, base, Secrets (secrets), components and their signatures
+//!   named      for git: the versions that CI has named, and those that a stage has dropped
 //!   drift      the desired content against the published one; adoption
 //!   course     settle, reserve, push
 //!   ready      the condition and its events
@@ -14,6 +15,7 @@
 mod course;
 mod desired;
 mod drift;
+mod named;
 mod ready;
 mod secrets;
 
@@ -28,7 +30,6 @@ use konfidence_types::VectorTemplateReason as Reason;
 use super::checks::{Answer, Asking, Checked, Question};
 use super::fault::Fault;
 use super::memory::requests;
-use super::named;
 use super::record::Record;
 use super::steps::{Requests, Work};
 use super::wanted::{self, Wanted};
@@ -106,7 +107,8 @@ impl<'a> Decider<'a> {
         let keys = self.keys()?;
         // The published vector is read beside the components, and its check outlasts their failures.
         let latest = self.latest(&keys);
-        let desired = self.desired(&wanted, base, keys)?;
+        let desired = self.desired(&spec, &wanted, base, keys)?;
+        let desired = self.leave_out(desired, latest.as_ref())?;
         self.converge(desired, latest.as_ref())
     }
 

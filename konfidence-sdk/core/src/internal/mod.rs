@@ -14,6 +14,7 @@ pub mod fixture;
 mod ids;
 pub mod lent;
 pub mod marks;
+pub mod named;
 pub mod pods;
 mod private;
 pub mod retried;

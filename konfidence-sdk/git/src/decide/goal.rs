@@ -1,7 +1,7 @@
 //! Which vector git is to have: the wanted one behind open gates, or the active one after an abort (V6, V17, V18).
 
 use konfidence_sdk_core::internal::deployers::source::RETRIES;
-use konfidence_sdk_core::internal::marks::{ALLOWANCE, MARK, Marked};
+use konfidence_sdk_core::internal::marks::{ALLOWANCE, Allowance, Marked};
 use konfidence_sdk_core::kernel::Step;
 use konfidence_sdk_core::store::Key;
 use konfidence_sdk_impact::object::stores::is_known_store;
@@ -73,15 +73,8 @@ impl<'a> Pass<'a> {
         self.plan.push(Step::effect(Action::ReadVector, Effect::ReadVector(Key::of(&*view.stage), reading)));
     }
 
-    /// Returns whether the policies let this vector begin now. Users arrive with the commit, so windows and freezes count again.
     pub(super) fn are_gates_open(&self, id: &str) -> bool {
-        let stage = &*self.view.stage;
-        let is_allowed = stage.value(&MARK).zip(stage.value(&ALLOWANCE)).is_some_and(|(mark, allowance)| {
-            allowance.activation == id
-                && allowance.digest == mark.digest
-                && allowance.until.is_none_or(|until| self.now < until)
-        });
-        is_allowed || !stage.has(&MARK) || self.view.is_active(id)
+        Allowance::lets_begin(&*self.view.stage, id, self.now) || self.view.is_active(id)
     }
 
     pub(super) fn values_of(&self, placed: &Placed) -> Option<Result<Values, String>> {

@@ -7,9 +7,11 @@
 //! | `watching` | whether the committed release runs or has failed |
 //! | `jobs` | when the repository is asked |
 //! | `reports` | the conditions, from which delivery and users learn all that |
+//! | `dropping` | which versions later vectors leave out |
 //!
 //! A decision that changes the record does little else, so every push and every report follows from a stored record.
 
+mod dropping;
 mod goal;
 mod jobs;
 mod reports;
@@ -83,6 +85,7 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
     } else if pass.next == view.record {
         pass.ask(question);
         pass.report();
+        pass.tell_assembly();
     } else {
         pass.record();
     }

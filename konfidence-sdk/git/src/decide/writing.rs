@@ -1,5 +1,6 @@
 //! The next commit or pull request, and the end of the last one (V6 to V12).
 
+use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::marks::Marked;
 use konfidence_sdk_core::internal::marks::incidents::{DRIFT_CORRECTION, SUSPENDED};
 use konfidence_sdk_core::naming::fnv;
@@ -75,9 +76,12 @@ impl Pass<'_> {
             }
             Phase::Proposing if !is_wanted => pending.phase = Phase::Closing,
             Phase::Proposing if pending.number.is_some() => {
+                let refusal = answer.and_then(|answer| answer.auto_merge_refusal.as_ref());
+                let refusal =
+                    refusal.map(|why| format!("; auto-merge is refused: {}", foreign(why))).unwrap_or_default();
                 self.obstacle.get_or_insert((
                     WaitingForMerge,
-                    format!("the pull request {} waits for its merge", pending.release.link),
+                    format!("the pull request {} waits for its merge{refusal}", pending.release.link),
                 ));
             }
             _ => {}
@@ -137,12 +141,19 @@ impl Pass<'_> {
         if is_edited {
             return;
         }
+        let action = if self.view.is_active(&goal.id) {
+            "revert to"
+        } else if self.view.is_rollback() {
+            "roll back to"
+        } else {
+            "promote"
+        };
         let attempt = fnv(&format!("{:?} {} {}", self.view.holder.uid(), self.next.serial, answer.head), 8);
         self.next.pending = Some(Pending {
             phase: if self.view.target.pull_request { Phase::Proposing } else { Phase::Pushing },
             parent: answer.head.clone(),
             replaced: answer.values.clone(),
-            message: self.message(if self.view.is_active(&goal.id) { "revert to" } else { "promote" }, &release),
+            message: self.message(action, &release),
             branch: format!("konfidence/{}-{attempt}", goal.id),
             number: None,
             release,

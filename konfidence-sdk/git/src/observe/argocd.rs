@@ -108,6 +108,10 @@ pub(super) fn report(application: &Body, own_workloads: &[Body], before: &Before
         _ if !application.operation.is_null() => return (Working, "is about to be synced".into()),
         _ => {}
     }
+    // While git is down, Argo CD still assesses what runs.
+    if cannot_compare(application) && is_degraded(application) && !before.was_degraded {
+        return health(application, own_workloads, before);
+    }
     if cannot_compare(application) {
         return (
             if before.was_degraded { Waiting } else { Working },

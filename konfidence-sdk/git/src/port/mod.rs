@@ -117,6 +117,9 @@ pub enum GitError {
     /// The request has had no effect.
     #[error("{0}")]
     Refused(String),
+    /// The host has received a commit, and its rules for the branch do not accept that.
+    #[error("{0}")]
+    Rejected(String),
     /// There was no answer, so a push may have arrived, or may still arrive.
     #[error("{0}")]
     Unavailable(String),
@@ -125,13 +128,15 @@ pub enum GitError {
 /// Git repositories and their pull requests. [`check_conformance`] tests an implementation.
 #[async_trait]
 pub trait Git: Send + Sync + 'static {
-    /// Returns the id of the branch's head, as it was at most `max_age` before this call.
+    /// Returns the id of the branch's head, as it was at most `max_age` before this call, and after any push that has ended.
     async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError>;
 
     /// Returns those of `paths` that `commit` has. A folder has its entries' names as lines, and a link is refused.
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError>;
 
     /// Pushes a commit, and returns its id. Returns `None` if its parent is not the head, or if its new branch exists.
+    ///
+    /// Commits of different files on the same parent may be pushed together, one on top of the other.
     async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError>;
 
     /// Returns the pull request from `branch` into the remote's branch, in any state. `number` is given once it is known.

@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use konfidence_sdk_base::{located, yaml};
 use konfidence_sdk_core::registry::Reference;
-use konfidence_types::GoDuration;
 use konfidence_types::git::{GitField, GitTarget};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::versions::Version;
+use super::naming::is_unversioned;
 use crate::{access, fields};
 
 /// Stands in `components` for a chart whose version CI or a person names.
@@ -47,7 +46,7 @@ struct StageEntry {
     approval: Option<bool>,
     pull_request: bool,
     auto_merge: bool,
-    timeout: Option<GoDuration>,
+    timeout: Value,
 }
 
 /// A checked `konfidence.yaml`.
@@ -121,7 +120,8 @@ impl File {
         target.message.clone_from(&self.git.message);
         target.pull_request = entry.pull_request || entry.auto_merge;
         target.auto_merge = entry.auto_merge;
-        target.timeout = entry.timeout;
+        target.timeout = serde_json::from_value(entry.timeout)
+            .map_err(|_| "`timeout` needs a duration with its unit, such as 10m")?;
         target.observe.extend(one_or_several(&entry.argocd).map(|name| format!("Application/{name}")));
         target.observe.extend(one_or_several(&entry.flux).map(str::to_owned));
         target.fields = entry.fields.iter().map(|field| self.field(field)).collect::<Result<_, _>>()?;
@@ -188,30 +188,6 @@ impl Project {
 
     /// Returns whether CI names the versions of a component, because it has no tag or range to follow.
     pub fn is_named(&self, component: &str) -> bool {
-        self.components
-            .get(component)
-            .is_some_and(|it| it == CHART || it.parse::<Reference>().is_ok_and(|image| image.unversioned() == image))
-    }
-
-    /// Checks `push --image COMPONENT=GIVEN`, and returns the tag and the image whose digest is to be stored. A chart has none.
-    pub fn named(&self, component: &str, given: &str) -> Result<(String, Option<Reference>), String> {
-        let declared = self.components.get(component).filter(|_| self.is_named(component));
-        let declared = declared.ok_or_else(|| {
-            format!("konfidence.yaml has no component {component} without a tag or a range; declare it so")
-        })?;
-        if declared == CHART {
-            let versions = [(component.into(), Version { tag: given.into(), digest: String::new() })].into();
-            return fields::render(&self.stages[0].target.fields, &versions).map(|_| (given.into(), None));
-        }
-        let version = given
-            .strip_prefix(declared.trim_start_matches("http://"))
-            .and_then(|rest| rest.strip_prefix(':'))
-            .unwrap_or(given);
-        let image = format!("{declared}:{version}").parse::<Reference>().ok();
-        let tag = image
-            .as_ref()
-            .and_then(Reference::tag)
-            .ok_or_else(|| format!("{given} is no tag of {declared}; write {component}=TAG"))?;
-        Ok((tag, image))
+        self.components.get(component).is_some_and(|it| it == CHART || is_unversioned(it))
     }
 }

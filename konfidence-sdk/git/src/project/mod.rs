@@ -1,19 +1,19 @@
 //! A team's project that is released through git, as the command line sets it up and examines it.
 
 mod config;
+mod naming;
 mod objects;
 mod proposal;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub use config::Project;
-use konfidence_sdk_core::internal::marks::Abort;
+pub use konfidence_sdk_core::internal::named::Choices;
 use konfidence_sdk_core::kernel::Reader;
 use konfidence_sdk_core::store::StoreError;
-use konfidence_types::Stage;
 use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::{GitAccess, GitTarget};
+pub use naming::named;
 pub use objects::{TEMPLATE, flow_to};
 pub use proposal::{StageFiles, propose};
 
@@ -56,23 +56,6 @@ pub fn diff(holder: &DeploymentTarget, versions: &Versions) -> Result<Vec<String
     let next = fields::render(&target.fields, versions)?;
     let keys = fields::differing(&target.fields, &now, &next).into_iter().map(fields::key);
     Ok(keys.flat_map(|key| [key.clone(), format!("- {}", now[&key]), format!("+ {}", next[&key])]).collect())
-}
-
-/// Gives the `named` versions that `stage` has aborted their active ones again, so that they spoil no later vector (V2).
-pub fn leave_out_aborted(named: &mut BTreeMap<String, String>, stage: &Stage, holder: &DeploymentTarget) {
-    let record = Record::of(holder);
-    let aborted = Abort::of(stage, &stage.spec.vector).and_then(|abort| record.versions.get(&abort.vector));
-    let active = stage.status.as_ref().and_then(|status| record.versions.get(&status.active.as_ref()?.vector));
-    let Some((aborted, active)) = aborted.zip(active) else { return };
-    for (component, version) in named {
-        if let Some((_, good)) = aborted
-            .get(component)
-            .zip(active.get(component))
-            .filter(|(bad, good)| bad.to_string() == *version && bad.tag != good.tag)
-        {
-            *version = good.to_string();
-        }
-    }
 }
 
 /// Returns the name of the Secret with which `project` may use `target`, if it needs one.

@@ -10,25 +10,26 @@ use real_apiserver::tools;
 
 use crate::shell::run;
 
-/// Returns Argo CD, and the folder of Gitea.
+/// Returns Argo CD and Gitea.
 pub(crate) fn programs() -> (Programs, PathBuf) {
-    (argocd::build().unwrap(), tools::install("gitea=1.25.5").unwrap())
+    (argocd::build().unwrap(), tools::gitea().unwrap())
 }
 
-/// V1, V9, V10, V11, V13, V16, V17
+/// V1, V9, V10, V11, V13, V14, V16, V17
 #[test]
 #[ignore = "runs on a node"]
 fn teams_promote_through_their_repositories() {
     let node = PathBuf::from(env::var("KONFIDENCE_NODE").unwrap());
     let (argocd, gitea) = programs();
     let _argocd = ArgoCd::start_for_all_namespaces(&argocd, &node.join("admin.kubeconfig"), &node.join("log")).unwrap();
-    run(&format!("tests/node/git/host.sh {}/gitea; tests/node/git/install.sh", gitea.display()));
+    run(&format!("tests/node/git/host.sh {}; tests/node/git/install.sh", gitea.display()));
     thread::scope(|scope| {
-        for script in ["releases.sh argocd", "releases.sh flux", "impact.sh"] {
+        for script in ["releases.sh argocd", "releases.sh flux", "impact.sh; tests/node/git/apps.sh"] {
             scope.spawn(move || run(&format!("tests/node/git/{script}")));
         }
         the_program_conforms_on_gitea(&node);
     });
+    run("tests/node/git/outage.sh shop-argocd shop-flux");
 }
 
 fn the_program_conforms_on_gitea(node: &std::path::Path) {
@@ -38,6 +39,7 @@ fn the_program_conforms_on_gitea(node: &std::path::Path) {
     let mut remote = Remote::new("https://registry.test:3443/team/conformance.git", "main");
     remote.credentials.password = fs::read_to_string(node.join("gitea/token")).unwrap().trim().into();
     remote.credentials.provider = "gitea".into();
+    remote.credentials.ca = fs::read_to_string(env::var("REGISTRY_CA").unwrap()).unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(check_conformance(&GitProgram::default(), &remote)).unwrap();
 }

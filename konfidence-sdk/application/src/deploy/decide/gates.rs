@@ -1,7 +1,7 @@
 //! What the policies of a Stage allow an attempt: its first change, and its settle (D41, D42, D57).
 
 use konfidence_sdk_core::internal::deployers::Verdict;
-use konfidence_sdk_core::internal::marks::{ALLOWANCE, MARK, Marked};
+use konfidence_sdk_core::internal::marks::{ALLOWANCE, Allowance, MARK, Marked};
 use konfidence_types::delivery::ActivationReason::Settling;
 use konfidence_types::deployer::DeployerReason::WaitingForPolicy;
 use kube::ResourceExt;
@@ -9,17 +9,12 @@ use kube::ResourceExt;
 use super::pass::Pass;
 use crate::deploy::record::{Attempt, Release};
 
-/// Returns the report unless the gates are open now. Users arrive with the update, so windows and freezes count again (D41).
+/// Returns the report unless the gates are open now.
 pub(super) fn holdup(pass: &Pass<'_>, id: &str) -> Option<Verdict> {
-    let stage = &*pass.view.stage;
-    let is_allowed = stage.value(&MARK).zip(stage.value(&ALLOWANCE)).is_some_and(|(mark, allowance)| {
-        allowance.activation == id
-            && allowance.digest == mark.digest
-            && allowance.until.is_none_or(|until| pass.now < until)
-    });
+    let is_allowed = Allowance::lets_begin(&*pass.view.stage, id, pass.now);
     let message =
         "the vector is fetched, and waits for the policies of the Stage; `konfidence status` shows their gates";
-    (stage.has(&MARK) && pass.view.active() != Some(id) && !is_allowed).then(|| (WaitingForPolicy, message.into()))
+    (pass.view.active() != Some(id) && !is_allowed).then(|| (WaitingForPolicy, message.into()))
 }
 
 /// Returns why a vector is aborted that would be updated in place, although a step gives it less than all traffic (D42).

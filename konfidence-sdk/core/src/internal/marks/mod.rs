@@ -191,6 +191,20 @@ pub struct Allowance {
     pub until: Option<Timestamp>,
 }
 
+impl Allowance {
+    /// Returns whether the policies of `stage` let the vector with this id begin an update in place.
+    ///
+    /// Users arrive with that update, so windows and freezes count again (D41, V6).
+    pub fn lets_begin(stage: &impl Resource, id: &str, now: Timestamp) -> bool {
+        let is_allowed = stage.value(&MARK).zip(stage.value(&ALLOWANCE)).is_some_and(|(mark, allowance)| {
+            allowance.activation == id
+                && allowance.digest == mark.digest
+                && allowance.until.is_none_or(|until| now < until)
+        });
+        is_allowed || !stage.has(&MARK)
+    }
+}
+
 /// The end of a rollout. Its author is stored last, because admission compares the end of the text with the caller.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

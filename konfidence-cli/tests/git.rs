@@ -1,0 +1,55 @@
+//! Promotion through a local repository, with the real git and a simulated Argo CD.
+
+use std::path::Path;
+
+use real_apiserver::tools;
+
+use crate::support::{Dev, eventually, run};
+
+const SET_UP: &str = r#"
+git config --global user.name shop; git config --global user.email shop@example.com
+git init -q --bare -b main origin; git init -q -b main; git remote add origin "$PWD/origin"
+for stage in dev prod; do for name in cart web; do echo "$name: {image: $SHOP/$name:1.0.0}"; done >$stage.yaml; done
+git add dev.yaml prod.yaml; git commit -qm begin; git push -qu origin main
+for image in web:1.0.0 cart:{1.0.0,RC1} cart:broken; do oras push --plain-http $SHOP/$image dev.yaml; done
+konfidence init --registry http://$SHOP --git dev=dev.yaml --git prod=prod.yaml
+[ "$(wc -l <konfidence.yaml)" -le 25 ]
+sed -i 's|/web"$|/web:^1"|' konfidence.yaml
+konfidence setup --yes; rm konfidence.yaml"#;
+
+#[test]
+fn v1_v2_what_the_first_stage_has_dropped_stays_out_of_later_vectors() {
+    if !tools::has(&["git", "kubectl", "oras"], "promotion through git") {
+        return;
+    }
+    let dev = Dev::start(&["--simulate-git", "--with-registry", "127.0.0.1:0"]);
+    let programs = Path::new(env!("CARGO_BIN_EXE_konfidence")).parent().expect("a folder");
+    let bash = |script: &str| {
+        let mut shell = std::process::Command::new("bash");
+        shell.args(["-ec", script]).current_dir(&dev.folder).env_clear().env("HOME", &dev.folder);
+        shell.env("KUBECONFIG", dev.folder.join("kubeconfig")).env("SHOP", format!("{}/shop", dev.registry));
+        run(shell.env("PATH", format!("{}:{}", programs.display(), tools::path().display())))
+    };
+    let push = |tag: &str| bash(&format!("konfidence push --project shop --wait --image cart={tag}"));
+    let log = || bash("git -C origin log --reverse --format=%s").ok();
+    bash(SET_UP).ok();
+    assert_eq!(push(r#"$'a"\nb'"#).code, Some(2));
+    push("other.example/cart:1").fails(2, &["is no tag of"]);
+    assert_eq!(log(), "begin\n");
+
+    assert_eq!(push("broken").code, Some(6));
+    eventually("the revert", || log().contains("revert"));
+    bash("oras push --plain-http $SHOP/web:1.1.0 dev.yaml; kubectl -n shop annotate vectortemplate git konfidence.cloud/refresh=1").ok();
+    eventually("the followed tag", || log().contains("web 1.1.0"));
+    bash("kubectl -n shop-dev-stage wait stage/dev --for=condition=Ready --timeout=10m").ok();
+    bash("konfidence rollback stage/dev -n shop -m slow --wait").ok();
+    assert!(push("RC1").stderr.contains("web stays at 1.0.0"));
+    let titles = [
+        "promote cart broken",
+        "revert to cart 1.0.0",
+        "promote web 1.1.0",
+        "roll back to web 1.0.0",
+        "promote cart RC1",
+    ];
+    assert_eq!(log(), format!("begin\ndev: {}\n", titles.join("\ndev: ")));
+}

@@ -1,0 +1,103 @@
+//! One branch that many stages share. Their commits on the same parent go out in one push, under that parent as its lease.
+//!
+//! One at a time, each push would make all the others lose their race, and fifty releases would need over a thousand decisions.
+
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use konfidence_sdk::git::{Commit, GitError, Remote};
+use tokio::sync::{OwnedMutexGuard, oneshot, watch};
+
+use super::mirror::Mirror;
+use crate::lock;
+
+/// How long a push waits for the stages that have just lost a race, and are deciding again.
+const GATHERING: Duration = Duration::from_secs(2);
+
+type Pushed = Result<Option<String>, GitError>;
+type Waiting = (Commit, oneshot::Sender<Pushed>);
+
+pub(super) struct Branch {
+    mirror: Arc<tokio::sync::Mutex<Mirror>>,
+    /// The commits, and when the last one came. Only a head that was read after that shows that they have lost.
+    waiting: Mutex<(Vec<Waiting>, Instant)>,
+    /// The number of pushes that have lost a race and have not been repeated.
+    losers: watch::Sender<usize>,
+}
+
+/// Returns whether `next` can follow `earlier` unchanged. An empty commit is meant to make other pushes fail, so it goes alone.
+fn can_follow(earlier: &Commit, next: &Commit) -> bool {
+    [earlier, next].iter().all(|commit| commit.new_branch.is_none() && !commit.files.is_empty())
+        && earlier.parent == next.parent
+        && next.files.keys().all(|file| !earlier.files.contains_key(file))
+}
+
+impl Branch {
+    pub(super) fn new(remote: &Remote) -> Self {
+        Self {
+            mirror: Arc::new(Mirror::new(remote).into()),
+            waiting: Mutex::new((Vec::new(), Instant::now())),
+            losers: watch::Sender::new(0),
+        }
+    }
+
+    pub(super) async fn mirror(&self) -> Result<OwnedMutexGuard<Mirror>, GitError> {
+        let mut mirror = self.mirror.clone().lock_owned().await;
+        mirror.prepare().await?;
+        Ok(mirror)
+    }
+
+    pub(super) async fn push(&self, commit: &Commit) -> Pushed {
+        let (sender, mut result) = oneshot::channel();
+        {
+            let (waiting, asked) = &mut *lock(&self.waiting);
+            waiting.push((commit.clone(), sender));
+            *asked = Instant::now();
+        }
+        self.losers.send_modify(|losers| *losers = losers.saturating_sub(1));
+        if tokio::time::timeout(GATHERING, self.losers.subscribe().wait_for(|losers| *losers == 0)).await.is_err() {
+            self.losers.send_replace(0);
+        }
+        let mut mirror = self.mirror().await?;
+        loop {
+            match result.try_recv() {
+                Err(oneshot::error::TryRecvError::Empty) => self.push_waiting(&mut mirror).await,
+                answer => return answer.map_err(|_| GitError::Unavailable("the push was interrupted".into()))?,
+            }
+        }
+    }
+
+    /// Takes the commit that has waited longest, and all that can follow it.
+    fn next_batch(&self) -> (Vec<Waiting>, Instant) {
+        let (waiting, asked) = &mut *lock(&self.waiting);
+        let mut batch = Vec::<Waiting>::new();
+        for (commit, caller) in std::mem::take(waiting).into_iter().filter(|(_, caller)| !caller.is_closed()) {
+            if batch.iter().all(|(earlier, _)| can_follow(earlier, &commit)) {
+                batch.push((commit, caller));
+            } else {
+                waiting.push((commit, caller));
+            }
+        }
+        (batch, *asked)
+    }
+
+    async fn push_waiting(&self, mirror: &mut Mirror) {
+        let (batch, asked) = self.next_batch();
+        let (commits, callers): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
+        let together = mirror.push(&commits, asked).await;
+        for (index, caller) in callers.into_iter().enumerate() {
+            let pushed = match &together {
+                // One commit that breaks a rule of the host must not hold up the other stages.
+                Err(GitError::Rejected(_)) if commits.len() > 1 => {
+                    mirror.push(&commits[index..=index], asked).await.map(|mut ids| ids.pop())
+                }
+                Err(error) => Err(error.clone()),
+                Ok(ids) => Ok(ids.get(index).cloned()),
+            };
+            if pushed == Ok(None) && commits.len() > 1 {
+                self.losers.send_modify(|losers| *losers += 1);
+            }
+            _ = caller.send(pushed);
+        }
+    }
+}
