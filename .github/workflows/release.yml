@@ -15,6 +15,7 @@ jobs:
     container: rust:1.95.0-bookworm
     outputs:
       image: ${{ steps.build.outputs.image }}
+      git-image: ${{ steps.build.outputs.git-image }}
     steps:
       - uses: actions/checkout@v5
       - uses: azure/setup-helm@v4
@@ -30,6 +31,7 @@ jobs:
           cargo xtask release --tag "$GITHUB_REF_NAME" --repository "$GITHUB_REPOSITORY" \
             --registry "ghcr.io/$GITHUB_REPOSITORY_OWNER" --arch amd64,arm64
           echo "image=$(cat target/release-files/image.txt)" >>"$GITHUB_OUTPUT"
+          echo "git-image=$(cat target/release-files/image-git.txt)" >>"$GITHUB_OUTPUT"
       - uses: actions/upload-artifact@v4
         with:
           name: linux
@@ -45,9 +47,12 @@ jobs:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       # The program behind `cargo xtask release`, without the other tasks and their tools for Linux.
-      - run: cargo run --locked --package oci-image -- release --repository "$GITHUB_REPOSITORY" --command-for "$IMAGE"
+      - run: |
+          cargo run --locked --package oci-image -- release --repository "$GITHUB_REPOSITORY" \
+            --command-for "$IMAGE" --git-image "$GIT_IMAGE"
         env:
           IMAGE: ${{ needs.linux.outputs.image }}
+          GIT_IMAGE: ${{ needs.linux.outputs.git-image }}
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.runner }}
@@ -72,7 +77,7 @@ jobs:
           echo "$GH_TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
           cargo xtask release --publish
           gh release create "$GITHUB_REF_NAME" target/release-files/* --verify-tag --prerelease="$IS_PRERELEASE" \
-            --notes "The image is \`$(cat target/release-files/image.txt)\`. CHANGELOG.md lists the changes."
+            --notes "The image is \`$(cat target/release-files/image.txt)\`, and with git \`$(cat target/release-files/image-git.txt)\`. CHANGELOG.md lists the changes."
         env:
           GH_TOKEN: ${{ github.token }}
           IS_PRERELEASE: ${{ contains(github.ref_name, '-') }}

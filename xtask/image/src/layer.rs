@@ -1,15 +1,18 @@
-//! The two layers and other tar archives: sorted, owned by root, and without times.
+//! The layers and other tar archives: sorted, owned by root, and without times.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::io::Write;
 use std::path::Path;
+use std::process::Command;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use pem::{EncodeConfig, LineEnding, Pem};
 use tar::{EntryType, Header};
 
-use crate::{API, COMMAND, PROGRAM, Result, helm};
+use crate::command::output;
+use crate::{API, COMMAND, PROGRAM, Result, git, helm};
 
 /// Relative paths and contents, in any order.
 pub(crate) type Files = Vec<(String, Vec<u8>)>;
@@ -48,7 +51,16 @@ pub(crate) fn gzip(archive: &[u8]) -> Result<Vec<u8>> {
 
 /// Returns whether `path` is a program, or the loader that starts a dynamically linked one.
 fn is_executable(path: &str) -> bool {
-    [PROGRAM, API, COMMAND, helm::PATH].contains(&path) || path.contains("/ld-linux-")
+    [PROGRAM, API, COMMAND, helm::PATH].contains(&path) || git::is_program(path) || path.contains("/ld-linux-")
+}
+
+/// Packs the files below `directory`.
+pub(crate) fn of_directory(directory: &Path) -> Result<Vec<u8>> {
+    let mut files = Files::new();
+    for path in output(Command::new("find").current_dir(directory).args([".", "-type", "f"]))?.lines() {
+        files.push((path.trim_start_matches("./").to_owned(), fs::read(directory.join(path))?));
+    }
+    archive(&files)
 }
 
 /// Packs `files` with their directories.

@@ -61,11 +61,11 @@ pub(crate) fn runtime_config(source: &str) -> Value {
     })
 }
 
-/// Writes an image to `directory`. `programs` has the layer of each architecture.
+/// Writes an image to `directory`. `programs` has the layers of each architecture, which follow that with the data.
 pub(crate) fn write(
     directory: &Path,
     revision: &Revision,
-    programs: Vec<(Architecture, Vec<u8>)>,
+    programs: Vec<(Architecture, Vec<Vec<u8>>)>,
     compress: Compress,
 ) -> Result<Image> {
     let blobs = Blobs(directory.join("blobs/sha256"));
@@ -75,22 +75,26 @@ pub(crate) fn write(
         "org.opencontainers.image.revision": format!("{}{suffix}", revision.commit),
         "org.opencontainers.image.version": VERSION,
     });
-    let (data, data_id) = blobs.add_layer(&layer::data()?, compress)?;
+    let data = blobs.add_layer(&layer::data()?, compress)?;
     let (mut descriptors, mut manifests) = (Vec::new(), Vec::new());
-    for (architecture, archive) in programs {
-        let (program, program_id) = blobs.add_layer(&archive, compress)?;
+    for (architecture, archives) in programs {
+        let mut layers = vec![data.clone()];
+        for archive in archives {
+            layers.push(blobs.add_layer(&archive, compress)?);
+        }
+        let (layers, diff_ids): (Vec<_>, Vec<_>) = layers.into_iter().unzip();
         let config = json!({
             "created": revision.time,
             "os": "linux",
             "architecture": architecture.to_string(),
             "config": runtime_config(&revision.source),
-            "rootfs": {"type": "layers", "diff_ids": [data_id, program_id]},
+            "rootfs": {"type": "layers", "diff_ids": diff_ids},
         });
         let manifest = json!({
             "schemaVersion": 2,
             "mediaType": MANIFEST,
             "config": blobs.add(CONFIG, config.to_string())?.0,
-            "layers": [data, program],
+            "layers": layers,
             "annotations": annotations,
         });
         let (mut descriptor, hash) = blobs.add(MANIFEST, manifest.to_string())?;

@@ -2,11 +2,12 @@
 //!
 //! `compile` builds a static program, `layer` packs it with its data and `licenses`, `layout` writes the OCI image
 //! layout, and `attestation` describes it. `verify` reads the result with other programs than this one.
-//! See `docs/image.md`. `release` uses these parts for `cargo xtask release --repository`.
+//! `helm` and `git` add those programs. See `docs/image.md`. `release` uses these parts for `cargo xtask release --repository`.
 
 mod attestation;
 mod command;
 mod compile;
+mod git;
 mod helm;
 mod layer;
 mod layout;
@@ -43,6 +44,23 @@ const OUTPUT: &str = "target/image";
 
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
+/// One of the two images.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Variant {
+    Plain,
+    Git,
+}
+
+impl Variant {
+    /// Returns what a release appends to the image's tag and file names.
+    fn suffix(self) -> &'static str {
+        match self {
+            Self::Plain => "",
+            Self::Git => "-git",
+        }
+    }
+}
+
 /// Builds the image of the controllers into target/image, and runs it in an empty root.
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask image", args_conflicts_with_subcommands = true)]
@@ -53,6 +71,15 @@ struct Arguments {
     /// Add this static helm as /helm, for the domain pipeline; name one for each architecture
     #[arg(long, value_name = "FILE")]
     helm: Vec<PathBuf>,
+    /// Add git and ssh-keygen from pinned Debian packages, for the domain git
+    #[arg(long, conflicts_with = "files")]
+    git: bool,
+    /// Write only the files that --git adds to DIRECTORY, for one architecture, by default this machine's
+    #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["files", "helm", "verify"])]
+    git_files: Option<PathBuf>,
+    /// Pin the current versions of the packages of --git in xtask/image/git.lock
+    #[arg(long, exclusive = true)]
+    renew_git: bool,
     /// Also push the image to a temporary registry and pull it back, then build it again in a new clone and compare
     #[arg(long)]
     verify: bool,
@@ -81,6 +108,18 @@ fn run(arguments: Arguments) -> Result {
     if let Some(Task::Release(release)) = arguments.task {
         return release::run(&checkout, *release);
     }
+    if arguments.renew_git {
+        return git::debian::renew(&checkout);
+    }
+    if let Some(directory) = arguments.git_files {
+        let architecture = match arguments.arch[..] {
+            [] => Architecture::native()?,
+            [architecture] => architecture,
+            _ => return Err("--git-files needs one architecture: correct --arch".into()),
+        };
+        return Ok(tar::Archive::new(&git::layer(architecture)?[..]).unpack(directory)?);
+    }
+    let variant = if arguments.git { Variant::Git } else { Variant::Plain };
     let architectures = Architecture::select(arguments.arch)?;
     let helms = Helm::read_all(&arguments.helm, &architectures)?;
     if let Some(directory) = arguments.files {
@@ -94,7 +133,7 @@ fn run(arguments: Arguments) -> Result {
     if arguments.verify && revision.is_modified {
         return Err("--verify builds the last commit again: commit or stash your changes".into());
     }
-    let image = build(&checkout, &revision, &architectures, &helms)?;
+    let image = build(&checkout, &revision, &architectures, &helms, variant)?;
     let layout = checkout.join(OUTPUT).join("oci");
     println!("built oci:{}:{VERSION} sha256:{}", layout.display(), image.index);
 
@@ -116,7 +155,7 @@ fn run(arguments: Arguments) -> Result {
         let clone = tempfile::tempdir()?;
         let clone = clone.path().canonicalize()?;
         output(Command::new("git").arg("clone").args([&checkout, &clone]))?;
-        build(&clone, &Revision::of(&clone)?, &architectures, &helms)?;
+        build(&clone, &Revision::of(&clone)?, &architectures, &helms, variant)?;
         verify::compare(&checkout.join(OUTPUT), &clone.join(OUTPUT))?;
         println!("a build in another directory gives the same bytes");
     }
@@ -133,10 +172,21 @@ fn program_layer(checkout: &Path, architecture: Architecture, helms: &[Helm]) ->
 }
 
 /// Replaces the output directory of `checkout` with the image, its SBOMs and its provenance.
-fn build(checkout: &Path, revision: &Revision, architectures: &[Architecture], helms: &[Helm]) -> Result<Image> {
+fn build(
+    checkout: &Path,
+    revision: &Revision,
+    architectures: &[Architecture],
+    helms: &[Helm],
+    variant: Variant,
+) -> Result<Image> {
     let mut programs = Vec::new();
     for &architecture in architectures {
-        programs.push((architecture, program_layer(checkout, architecture, helms)?));
+        let git = (variant == Variant::Git).then(|| git::layer(architecture)).transpose()?;
+        programs.push((architecture, Vec::from_iter(git)));
+    }
+    // After the downloads, so that a missing package is reported before minutes of compilation.
+    for (architecture, layers) in &mut programs {
+        layers.push(program_layer(checkout, *architecture, helms)?);
     }
     let directory = checkout.join(OUTPUT);
     if directory.exists() {
@@ -146,11 +196,17 @@ fn build(checkout: &Path, revision: &Revision, architectures: &[Architecture], h
     for (architecture, manifest) in &image.manifests {
         let mut components = attestation::components(checkout, Artifact::Image, &architecture.target())?;
         components.extend(Helm::find(helms, *architecture).map(Helm::component));
+        if variant == Variant::Git {
+            components.extend(git::components(*architecture)?);
+        }
         let sbom = attestation::sbom(revision, &attestation::container(*architecture, manifest), &components);
         fs::write(directory.join(format!("sbom-{architecture}.cdx.json")), sbom)?;
     }
     let mut toolchain = compile::toolchain(architectures)?;
     toolchain.insert("musl-copyright".to_owned(), layout::sha256(&licenses::musl()?));
+    if variant == Variant::Git {
+        toolchain.insert("git.lock".to_owned(), layout::sha256(git::debian::LOCK.as_bytes()));
+    }
     let provenance = attestation::provenance(checkout, revision, &image, &toolchain)?;
     fs::write(directory.join("provenance.intoto.json"), format!("{provenance:#}\n"))?;
     Ok(image)

@@ -38,7 +38,7 @@ fn revision() -> Revision {
 
 fn image_of(program: &[u8]) -> (TempDir, Image) {
     let directory = tempfile::tempdir().unwrap();
-    let pack = |program: &[u8]| layer::program(program.to_vec(), Vec::new()).unwrap();
+    let pack = |program: &[u8]| vec![layer::program(program.to_vec(), Vec::new()).unwrap()];
     let programs = vec![(Amd64, pack(program)), (Arm64, pack(b"spelt"))];
     let image = layout::write(directory.path(), &revision(), programs, layer::gzip).unwrap();
     (directory, image)

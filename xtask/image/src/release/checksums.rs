@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use super::{IMAGE, REFERENCE};
-use crate::Result;
+use super::names::{layout_file, reference_file};
 use crate::layout::sha256;
+use crate::{Result, Variant};
 
 const FILE: &str = "SHA256SUMS";
 
@@ -42,7 +42,7 @@ fn require_unchanged(listed: &Checksums, present: &Checksums) -> Result {
 }
 
 fn compute(directory: &Path) -> Result<Checksums> {
-    if ![IMAGE, REFERENCE].iter().all(|name| directory.join(name).exists()) {
+    if ![layout_file(Variant::Plain), reference_file(Variant::Plain)].iter().all(|name| directory.join(name).exists()) {
         return Err(format!("{} has no release: build one with --registry", directory.display()).into());
     }
     let mut checksums = Checksums::new();

@@ -18,16 +18,23 @@ pub(super) struct Cli<'a> {
     pub(super) revision: &'a Revision,
     pub(super) repository: &'a Repository,
     pub(super) image: &'a ImageReference,
+    pub(super) git_image: Option<&'a ImageReference>,
 }
 
 impl Cli<'_> {
     /// Returns the variables that the command reads with `option_env!`.
-    pub(super) fn variables(&self) -> [(&'static str, String); 3] {
-        [
-            ("KONFIDENCE_RELEASE_IMAGE", self.image.to_string()),
-            ("KONFIDENCE_RELEASE_REPOSITORY", self.repository.to_string()),
-            ("KONFIDENCE_RELEASE_TAG", names::tag()),
-        ]
+    pub(super) fn variables(&self) -> Vec<(&'static str, String)> {
+        let mut variables = self.images();
+        variables.push(("KONFIDENCE_RELEASE_REPOSITORY", self.repository.to_string()));
+        variables.push(("KONFIDENCE_RELEASE_TAG", names::tag()));
+        variables
+    }
+
+    /// Returns the variables that name images.
+    fn images(&self) -> Vec<(&'static str, String)> {
+        let mut images = vec![("KONFIDENCE_RELEASE_IMAGE", self.image.to_string())];
+        images.extend(self.git_image.map(|image| ("KONFIDENCE_RELEASE_GIT_IMAGE", image.to_string())));
+        images
     }
 
     /// Compiles the command with optimizations, and returns its files.
@@ -55,7 +62,7 @@ impl Cli<'_> {
         let mut content = licenses::collect(self.checkout, Artifact::Command, &target, musl)?;
 
         let executable = build()?;
-        self.require_image(&executable)?;
+        self.require_images(&executable)?;
         let subject = json!({
             "type": "application",
             "name": COMMAND,
@@ -71,13 +78,17 @@ impl Cli<'_> {
         ])
     }
 
-    /// Fails unless `executable` contains the image's reference. It may be for a processor that cannot run it here.
-    fn require_image(&self, executable: &[u8]) -> Result {
-        if String::from_utf8_lossy(executable).contains(&self.image.to_string()) {
-            return Ok(());
+    /// Fails unless `executable` contains each image's reference. It may be for a processor that cannot run it here.
+    fn require_images(&self, executable: &[u8]) -> Result {
+        let text = String::from_utf8_lossy(executable);
+        for (variable, image) in self.images() {
+            if !text.contains(&image) {
+                return Err(
+                    format!("the built {COMMAND} does not name {image}: its build has to read {variable}").into()
+                );
+            }
         }
-        Err(format!("the built {COMMAND} does not name {}: its build has to read KONFIDENCE_RELEASE_IMAGE", self.image)
-            .into())
+        Ok(())
     }
 }
 

@@ -1,7 +1,7 @@
 //! The files of a release, and their publication: `cargo xtask release --repository`. See `docs/release.md`.
 //!
-//! The image is built first, because the `chart` and the `cli` name it by its digest. `names` has the addresses,
-//! `checksums` lists the files, and `publish` pushes the image and the chart. `prebuilt` takes the programs from an
+//! The images are built first, because the `chart` and the `cli` name them by digest. `names` has the addresses,
+//! `checksums` lists the files, and `publish` pushes the images and the chart. `prebuilt` takes the programs from an
 //! ordinary build, for tests that cannot wait for the static ones.
 
 mod chart;
@@ -17,30 +17,24 @@ mod tests;
 use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use clap::{ArgGroup, Args};
 
-use crate::command::output;
 use crate::compile::{Architecture, Linking};
 use crate::helm::Helm;
 use crate::layer::{self, Files};
 use crate::layout::{Image, Revision};
-use crate::{Result, VERSION};
+use crate::{Result, VERSION, Variant};
 use cli::Cli;
 use names::{ImageReference, Registry, Repository};
 use prebuilt::Prebuilt;
 
 /// Output directory, relative to a checkout.
 const OUTPUT: &str = "target/release-files";
-/// Name of the OCI image layout, packed as a tar archive.
-const IMAGE: &str = "image.tar";
-/// Name of the file with the image's reference.
-const REFERENCE: &str = "image.txt";
 const SCRIPT: &str = "install.sh";
 
 const USAGE: &str = "cargo xtask release --repository OWNER/NAME --registry HOST/PATH [OPTIONS]
-       cargo xtask release --repository OWNER/NAME --command-for IMAGE
+       cargo xtask release --repository OWNER/NAME --command-for IMAGE [--git-image IMAGE]
        cargo xtask release --checksums
        cargo xtask release --publish [--plain-http]
        cargo xtask release VERSION [--no-build]    (records its promises: see tests/released/README.md)";
@@ -57,13 +51,16 @@ pub(crate) struct Arguments {
     /// Add the files that were copied into the release to SHA256SUMS
     #[arg(long, group = "step")]
     checksums: bool,
-    /// Push the image and the chart to the registry that they were built for, with Docker's login
+    /// Push the images and the chart to the registry that they were built for, with Docker's login
     #[arg(long, group = "step")]
     publish: bool,
 
     /// The repository on GitHub that will have the release
     #[arg(long, value_name = "OWNER/NAME")]
     repository: Option<Repository>,
+    /// With --command-for: the content of image-git.txt, the default of `konfidence install --git`
+    #[arg(long, value_name = "IMAGE", conflicts_with_all = ["registry", "checksums", "publish"])]
+    git_image: Option<ImageReference>,
     /// Fail unless this is `v` and the version of the workspace
     #[arg(long)]
     tag: Option<String>,
@@ -100,7 +97,7 @@ pub(crate) fn run(checkout: &Path, arguments: Arguments) -> Result {
     let repository = arguments.repository.as_ref().ok_or("--repository is missing")?;
     let revision = Revision { source: repository.url(), ..Revision::of(checkout)? };
     if let Some(image) = &arguments.command_for {
-        let cli = Cli { checkout, revision: &revision, repository, image };
+        let cli = Cli { checkout, revision: &revision, repository, image, git_image: arguments.git_image.as_ref() };
         return replace(&directory, cli.compile(Linking::Host)?);
     }
 
@@ -115,17 +112,23 @@ pub(crate) fn run(checkout: &Path, arguments: Arguments) -> Result {
         None => Architecture::select(arguments.arch)?,
     };
     let helms = Helm::read_all(&arguments.helm, &architectures)?;
-    let scratch = tempfile::tempdir()?;
-    let (built, image) = match &prebuilt {
-        Some(prebuilt) => (scratch.path().to_owned(), prebuilt.image(checkout, &revision, &helms, scratch.path())?),
-        None => (checkout.join(crate::OUTPUT), crate::build(checkout, &revision, &architectures, &helms)?),
+    let mut add_image = |variant| -> Result<ImageReference> {
+        let scratch = tempfile::tempdir()?;
+        let built = if prebuilt.is_some() { scratch.path().to_owned() } else { checkout.join(crate::OUTPUT) };
+        let image = match &prebuilt {
+            Some(prebuilt) => prebuilt.image(checkout, &revision, &helms, variant, &built)?,
+            None => crate::build(checkout, &revision, &architectures, &helms, variant)?,
+        };
+        files.extend(image_files(&built, &image, variant)?);
+        let reference = registry.image(&image);
+        files.push((names::reference_file(variant), format!("{reference}\n").into_bytes()));
+        Ok(reference)
     };
-    files.extend(image_files(&built, &image)?);
+    let git_image = add_image(Variant::Git)?;
+    let image = add_image(Variant::Plain)?;
 
-    let image = registry.image(&image);
-    files.push((REFERENCE.to_owned(), format!("{image}\n").into_bytes()));
     files.push((chart::file_name(), chart::package(checkout, &image)?));
-    let cli = Cli { checkout, revision: &revision, repository, image: &image };
+    let cli = Cli { checkout, revision: &revision, repository, image: &image, git_image: Some(&git_image) };
     for architecture in architectures {
         files.extend(match &prebuilt {
             Some(prebuilt) => prebuilt.command(&cli)?,
@@ -139,21 +142,17 @@ pub(crate) fn run(checkout: &Path, arguments: Arguments) -> Result {
 }
 
 /// Returns the layout in `built` as one archive, and the descriptions beside it.
-fn image_files(built: &Path, image: &Image) -> Result<Files> {
-    let layout = built.join("oci");
-    let mut parts = Files::new();
-    for path in output(Command::new("find").current_dir(&layout).args([".", "-type", "f"]))?.lines() {
-        parts.push((path.trim_start_matches("./").to_owned(), fs::read(layout.join(path))?));
-    }
-    let mut files = vec![(IMAGE.to_owned(), layer::archive(&parts)?)];
+fn image_files(built: &Path, image: &Image, variant: Variant) -> Result<Files> {
+    let suffix = variant.suffix();
+    let mut files = vec![(names::layout_file(variant), layer::of_directory(&built.join("oci"))?)];
     for (architecture, _) in &image.manifests {
         let sbom = fs::read(built.join(format!("sbom-{architecture}.cdx.json")))?;
-        files.push((format!("image-{architecture}.cdx.json"), sbom));
+        files.push((format!("image{suffix}-{architecture}.cdx.json"), sbom));
     }
     // Prebuilt programs have none.
     let provenance = built.join("provenance.intoto.json");
     if provenance.exists() {
-        files.push(("image.intoto.json".to_owned(), fs::read(provenance)?));
+        files.push((format!("image{suffix}.intoto.json"), fs::read(provenance)?));
     }
     Ok(files)
 }

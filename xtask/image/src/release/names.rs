@@ -3,8 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::VERSION;
 use crate::layout::Image;
+use crate::{VERSION, Variant};
 
 /// Last part of the name of the image.
 const NAME: &str = "konfidence";
@@ -12,6 +12,16 @@ const NAME: &str = "konfidence";
 /// Returns the tag of this version in git.
 pub(super) fn tag() -> String {
     format!("v{VERSION}")
+}
+
+/// Returns the name of an image's OCI layout, packed as a tar archive.
+pub(super) fn layout_file(variant: Variant) -> String {
+    format!("image{}.tar", variant.suffix())
+}
+
+/// Returns the name of the file with an image's reference.
+pub(super) fn reference_file(variant: Variant) -> String {
+    format!("image{}.txt", variant.suffix())
 }
 
 /// Returns whether `part` has only letters, digits and the characters of `punctuation`, and at least one of them.

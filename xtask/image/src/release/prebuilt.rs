@@ -1,7 +1,8 @@
 //! A release from the programs of an ordinary build on Linux, for tests.
 //!
 //! Those programs load the system's libraries, so the image gets a copy of each. Such a release is not for distribution:
-//! it has no provenance, and neither the licences nor the SBOM cover the libraries.
+//! it has no provenance, and neither the licences nor the SBOM cover the libraries. Git is prebuilt too, so that
+//! tests do not depend on pinned packages, which mirrors drop.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -16,10 +17,10 @@ use crate::compile::{Architecture, Linking};
 use crate::helm::Helm;
 use crate::layer::{self, Files};
 use crate::layout::{self, Image, Revision};
-use crate::{API, COMMAND, PROGRAM, Result, licenses};
+use crate::{API, COMMAND, PROGRAM, Result, Variant, licenses};
 
 pub(super) struct Prebuilt {
-    /// Has the controllers and the API, and after `build` also the command.
+    /// Has the controllers and the API, and after `build` also the command. May have the output of `--git-files` in `git`.
     pub(super) directory: PathBuf,
     /// A program and its arguments.
     pub(super) build: Vec<OsString>,
@@ -27,7 +28,14 @@ pub(super) struct Prebuilt {
 
 impl Prebuilt {
     /// Writes the image and its SBOM into `built`, under the names that `cargo xtask image` uses.
-    pub(super) fn image(&self, checkout: &Path, revision: &Revision, helms: &[Helm], built: &Path) -> Result<Image> {
+    pub(super) fn image(
+        &self,
+        checkout: &Path,
+        revision: &Revision,
+        helms: &[Helm],
+        variant: Variant,
+        built: &Path,
+    ) -> Result<Image> {
         let architecture = Architecture::native()?;
         let target = Linking::Host.target()?;
         let helm = Helm::find(helms, architecture);
@@ -36,7 +44,13 @@ impl Prebuilt {
         others.extend(self.libraries()?);
         others.extend(licenses::collect(checkout, Artifact::Image, &target, None)?);
         others.extend(helm.map(Helm::files).transpose()?.unwrap_or_default());
-        let programs = vec![(architecture, layer::program(controllers, others)?)];
+        let mut layers = Vec::new();
+        let git = self.directory.join("git");
+        if variant == Variant::Git && git.is_dir() {
+            layers.push(layer::of_directory(&git)?);
+        }
+        layers.push(layer::program(controllers, others)?);
+        let programs = vec![(architecture, layers)];
         let image = layout::write(&built.join("oci"), revision, programs, gzip_quickly)?;
 
         let mut components = attestation::components(checkout, Artifact::Image, &target)?;

@@ -26,9 +26,10 @@ const WORKSPACE: &str = r#"
     package konfidence-controllers konfidence-controllers '"the controllers"'
     package konfidence-api konfidence-api '"the API"'
     package oci-image oci-image '""'
-    package konfidence-cli konfidence '"{}", [option_env!("KONFIDENCE_RELEASE_IMAGE"),
+    package konfidence-cli konfidence '"{}", [option_env!("KONFIDENCE_RELEASE_IMAGE"), option_env!("KONFIDENCE_RELEASE_GIT_IMAGE"),
         option_env!("KONFIDENCE_RELEASE_REPOSITORY"), option_env!("KONFIDENCE_RELEASE_TAG")].map(Option::unwrap_or_default).join(" ")'
     cargo build --offline --target-dir target
+    mkdir -p target/debug/git/bin; touch target/debug/git/bin/git
     git init; git add .; git -c user.name=Baker -c user.email=baker@bakery.example -c commit.gpgsign=false commit -m rye
 "#;
 
@@ -83,6 +84,10 @@ impl Workspace {
         fs::read_to_string(self.file("image.txt")).unwrap().trim().to_owned()
     }
 
+    fn git_image(&self) -> String {
+        fs::read_to_string(self.file("image-git.txt")).unwrap().trim().to_owned()
+    }
+
     /// Runs `script` as a user with an empty home, for whom GitHub has this release.
     fn shell(&self, script: &str) -> Result<String> {
         let url = format!("https://github.com/Bakery/oven/releases/download/v{VERSION}");
@@ -127,7 +132,7 @@ fn the_command_and_the_chart_name_the_image_that_runs() {
     assert!(index.contains(digest), "{index}");
 
     let installed = workspace.shell("sh <target/release-files/install.sh >&2; home/.local/bin/konfidence").unwrap();
-    assert_eq!(installed, format!("{image} Bakery/oven v{VERSION}"));
+    assert_eq!(installed, format!("{image} {} Bakery/oven v{VERSION}", workspace.git_image()));
     let sbom = fs::read_to_string(workspace.file(&format!("konfidence-linux-{architecture}.cdx.json"))).unwrap();
     let executable = fs::read(workspace.0.path().join("home/.local/bin/konfidence")).unwrap();
     assert!(sbom.contains(&sha256(&executable)) && sbom.contains("konfidence-cli"), "{sbom}");
@@ -151,8 +156,9 @@ fn the_command_and_the_chart_name_the_image_that_runs() {
 fn a_command_of_another_machine_joins_the_checksums() {
     let Some(workspace) = Workspace::released("registry.example") else { return };
     let image = workspace.image();
+    let git_image = workspace.git_image();
     workspace.shell("mv target/release-files linux").unwrap();
-    workspace.release(&format!("--repository Bakery/mac --command-for {image}")).unwrap();
+    workspace.release(&format!("--repository Bakery/mac --command-for {image} --git-image {git_image}")).unwrap();
     assert_fails(workspace.release("--checksums"), "has no release");
     workspace.shell("cd target; mv release-files/*.tar.gz ../linux/konfidence-darwin-arm64.tar.gz").unwrap();
     workspace.shell("rm -r target/release-files; mv linux target/release-files").unwrap();
@@ -161,7 +167,7 @@ fn a_command_of_another_machine_joins_the_checksums() {
     assert_fails(workspace.shell(on_a_mac), "has no konfidence-darwin-arm64.tar.gz");
     assert_fails(workspace.release("--publish"), "SHA256SUMS lacks konfidence-darwin-arm64.tar.gz");
     workspace.release("--checksums").unwrap();
-    assert_eq!(workspace.shell(on_a_mac).unwrap(), format!("{image} Bakery/mac v{VERSION}"));
+    assert_eq!(workspace.shell(on_a_mac).unwrap(), format!("{image} {git_image} Bakery/mac v{VERSION}"));
     let checked = workspace.shell("cd target/release-files; sha256sum --check SHA256SUMS").unwrap();
     assert_eq!(checked.lines().count() + 1, fs::read_dir(workspace.file("")).unwrap().count());
 
@@ -185,6 +191,10 @@ fn publishing_keeps_the_digest_and_replaces_no_version() {
     workspace
         .shell(&format!("skopeo --insecure-policy copy --src-tls-verify=false docker://{image} oci:pulled"))
         .unwrap();
+    let inspect = format!("skopeo inspect --raw --tls-verify=false docker://{registry}/konfidence:{VERSION}-git");
+    let hash = sha256(workspace.shell(&inspect).unwrap().as_bytes());
+    assert_eq!(workspace.git_image(), format!("{registry}/konfidence@sha256:{hash}"));
+    assert_ne!(workspace.git_image(), image);
     workspace.shell(&format!("helm pull --plain-http oci://{registry}/charts/konfidence --version {VERSION}")).unwrap();
     workspace.shell("cmp konfidence-*.tgz target/release-files/konfidence-*.tgz").unwrap();
 
