@@ -31,6 +31,8 @@ use crate::{manifest, name};
 const NAMESPACE: &str = "konfidence-system";
 /// The image of the release that this command belongs to, by its digest.
 const RELEASED_IMAGE: Option<&str> = option_env!("KONFIDENCE_RELEASE_IMAGE");
+/// The same with git.
+const RELEASED_GIT_IMAGE: Option<&str> = option_env!("KONFIDENCE_RELEASE_GIT_IMAGE");
 const NO_IMAGE: &str = "this command was built from source, so it knows no image of the controllers: in the checkout, run `cargo \
     xtask image` and `skopeo copy --all oci:target/image/oci:0.1.0 docker://REGISTRY/konfidence:0.1.0`, and then add `--image \
     REGISTRY/konfidence:0.1.0` here; nothing was changed";
@@ -47,8 +49,8 @@ pub(crate) struct Install {
     #[arg(long, value_name = "HOST[/PATH]", value_parser = name::text)]
     registry: Option<String>,
 
-    /// Turn on promotion through git in place of pushed applications. It needs no Flux, and an image that has git
-    #[arg(long, requires_all = ["registry", "image"], conflicts_with = "agent")]
+    /// Turn on promotion through git in place of pushed applications. It needs no Flux, and uses the release's image with git
+    #[arg(long, requires = "registry", conflicts_with = "agent")]
     git: bool,
 
     /// Log in to that registry with the workload identity of a cloud, and not with a Secret
@@ -243,11 +245,17 @@ impl Install {
         let is_named = values.image() != before
             || (self.agent.is_some() && before.is_some())
             || self.set.iter().any(|it| it.contains("image."));
-        match self.image.as_deref().or(RELEASED_IMAGE.filter(|_| !is_named)) {
+        // An upgrade does not repeat --git, and must not replace the image with one that lacks git.
+        let needs_git = self.git
+            || values.0["domains"]["git"]["enabled"] == true
+            || self.set.iter().any(|it| it.contains("domains.git.enabled=true"));
+        let released = if needs_git { RELEASED_GIT_IMAGE } else { RELEASED_IMAGE };
+        match self.image.as_deref().or(released.filter(|_| !is_named)) {
             Some(image) => values
                 .set_image(parse_image(image).map(|_| image).map_err(|why| Failure::Usage(format!("--image: {why}")))?),
-            // Another chart may need flags that the installed image lacks.
-            None if is_named || installed.is_some_and(has_this_chart) => {}
+            // Another chart may need flags that the installed image lacks, and --git needs git in it.
+            None if is_named || (!self.git && installed.is_some_and(has_this_chart)) => {}
+            None if needs_git => return Err(Failure::Usage(NO_IMAGE.replace("xtask image", "xtask image --git"))),
             None => return Err(Failure::Usage(NO_IMAGE.into())),
         }
         if let Some(registry) = &self.registry {
