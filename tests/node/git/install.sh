@@ -1,10 +1,14 @@
 #!/bin/bash
-# Installs Konfidence for git, from an image with the work tree's controllers and this machine's git.
+# Installs Konfidence for git, from an image with the work tree's controllers and the pinned git.
+#
+#   install.sh FOLDER
+#
+# FOLDER is written by `cargo xtask image --git-files FOLDER`.
 set -euo pipefail
+files=$(realpath "${1:?name the folder with the files of git}")
 cd "$(mktemp -d -p "$KONFIDENCE_NODE")"
-programs=("$(git --exec-path)"/git{,-remote-https})
-{ printf '%s\n' "${programs[@]}"; ldd "${programs[@]}" | grep -oP '\s\K/\S+'; } | sort -u | xargs cp -L --parents -t .
-install -D "${programs[0]}" bin/git
+# A copy, because node-image hard-links the files and then overwrites libc with the one that the controllers need.
+cp -R "$files"/. .
 image=$KONFIDENCE_IMAGE:git-$RANDOM
 node-image push "$image" /konfidence-controllers ./* "$(readlink "$KONFIDENCE_NODE/built/konfidence")-controllers"
 konfidence install --git --registry "$REGISTRY" --image "$image" --ca-file "$REGISTRY_CA" --yes \
