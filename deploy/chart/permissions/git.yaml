@@ -76,6 +76,18 @@ rules:
   verbs:
   - get
 - apiGroups:
+  - konfidence.cloud
+  resources:
+  - vectortemplates
+  verbs:
+  - get
+- apiGroups:
+  - konfidence.cloud
+  resources:
+  - vectortemplates/status
+  verbs:
+  - patch
+- apiGroups:
   - kustomize.toolkit.fluxcd.io
   resources:
   - kustomizations

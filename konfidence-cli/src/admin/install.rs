@@ -39,7 +39,7 @@ const NO_IMAGE: &str = "this command was built from source, so it knows no image
 
 /// Install or upgrade Konfidence in a cluster, as an ordinary Helm release with the domains for applications
 ///
-/// It checks for Flux, asks before it copies your login for the registry from Docker's config, waits for the pods, and ends with
+/// It checks for Flux, asks before it copies your credentials for the registry from Docker's config, waits for the pods, and ends with
 /// the checks of `doctor`. An upgrade keeps the values of the release, and a second run changes nothing. `helm uninstall` removes
 /// Konfidence, and leaves the applications running.
 #[derive(Args)]
@@ -81,15 +81,15 @@ pub(crate) struct Install {
     #[arg(long, conflicts_with_all = ["output", "yes"])]
     export: bool,
 
-    /// Agree to the installation of Flux and to the copy of the login
+    /// Agree to the installation of Flux and to the copy of the credentials
     #[arg(short, long)]
     yes: bool,
 
-    /// Copy no login
+    /// Copy no credentials
     #[arg(long)]
     no_login: bool,
 
-    /// Replace the login that the cluster has, also if the registry still accepts that
+    /// Replace the credentials that the cluster has, even if the registry still accepts them
     #[arg(long, conflicts_with_all = ["no_login", "export"])]
     replace_login: bool,
 
@@ -261,7 +261,7 @@ impl Install {
         if let Some(registry) = &self.registry {
             let wrong = || {
                 Failure::Usage(
-                    "--registry is invalid: write a host without a login, such as registry.example.com".into(),
+                    "--registry is invalid: write a host without credentials, such as registry.example.com".into(),
                 )
             };
             values.add_registry(

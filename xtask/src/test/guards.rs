@@ -132,6 +132,7 @@ const GUARDS: &[Row] = {
         ("xtask", &[]),
         ("xtask/facts", &[]),
         ("xtask/image", &[Image]),
+        ("xtask/image/git.lock", &[Git]),
         ("xtask/image/src/release", &[]),
         ("xtask/launcher", &[]),
         ("xtask/src/packages.rs", &[Packages]),

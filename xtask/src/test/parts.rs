@@ -108,6 +108,7 @@ impl Part {
 
     /// Runs `tests`, which are those of its tests that run alone, and then its commands.
     pub(super) fn run(self, root: &Path, tests: Vec<Test>) -> TaskResult {
+        let git = files::scratch()?;
         for mut test in tests {
             if test.starts_a_node {
                 // Otherwise the test would fetch them, and show no progress meanwhile.
@@ -116,6 +117,12 @@ impl Part {
                     build_image(root)?;
                     test.command
                         .env("KONFIDENCE_RELEASED_CONTROLLERS", released_controllers(root, RELEASE_WITH_TEMPLATES)?);
+                }
+                if self == Self::Git {
+                    succeed(
+                        program::command(program::own_path()?, root).args(["image", "--git-files"]).arg(git.path()),
+                    )?;
+                    test.command.env("KONFIDENCE_GIT_FILES", git.path());
                 }
                 if self == Self::Install && env::var_os("KONFIDENCE_BASELINE").is_none() {
                     let controllers = released_controllers(root, RELEASE_WITH_APPLICATIONS)?;

@@ -94,6 +94,7 @@ pub(super) const PLACES: &[Row] = {
 
         // The end-to-end path of assembly, delivery, pipelines and upgrades. The other domains have theirs in `commands`,
         // `demo` and `released`.
+        row("oci-image", "oci-image", "git::", In(Git)),
         row("konfidence-cli", "cli", "assembly::seed::", Ordinary),
         row("konfidence-cli", "cli", "routing::r87", Ordinary),
         row("konfidence-cli", "cli", "pipeline::guide::", Ordinary),

@@ -72,7 +72,7 @@ impl Pass<'_> {
         match pending.phase {
             Phase::Pushing if !is_wanted => {
                 pending.phase = Phase::Fencing;
-                pending.message = self.message("withdraw", &pending.release);
+                pending.message = self.message("withdraw", &pending.release, &pending.replaced);
             }
             Phase::Proposing if !is_wanted => pending.phase = Phase::Closing,
             Phase::Proposing if pending.number.is_some() => {
@@ -153,7 +153,7 @@ impl Pass<'_> {
             phase: if self.view.target.pull_request { Phase::Proposing } else { Phase::Pushing },
             parent: answer.head.clone(),
             replaced: answer.values.clone(),
-            message: self.message(action, &release),
+            message: self.message(action, &release, &answer.values),
             branch: format!("konfidence/{}-{attempt}", goal.id),
             number: None,
             release,
@@ -187,10 +187,11 @@ impl Pass<'_> {
         release
     }
 
-    fn message(&self, action: &str, release: &Release) -> String {
+    fn message(&self, action: &str, release: &Release, replaced: &Values) -> String {
         let view = self.view;
         let versions = fields::versions(&view.target.fields, &release.values).unwrap_or_default();
-        let changed = versions.iter().filter(|(name, _)| release.changed.contains(*name));
+        let differing = fields::differing(&view.target.fields, replaced, &release.values);
+        let changed = versions.iter().filter(|(name, _)| differing.iter().any(|field| field.component == **name));
         let changed: Vec<_> = changed
             .map(|(name, it)| format!("{name} {}", if it.tag.is_empty() { &it.digest } else { &it.tag }))
             .collect();

@@ -22,7 +22,7 @@ fn teams_promote_through_their_repositories() {
     let node = PathBuf::from(env::var("KONFIDENCE_NODE").unwrap());
     let (argocd, gitea) = programs();
     let _argocd = ArgoCd::start_for_all_namespaces(&argocd, &node.join("admin.kubeconfig"), &node.join("log")).unwrap();
-    run(&format!("tests/node/git/host.sh {}; tests/node/git/install.sh", gitea.display()));
+    run(&format!("tests/node/git/host.sh {}; tests/node/git/install.sh $KONFIDENCE_GIT_FILES", gitea.display()));
     thread::scope(|scope| {
         for script in ["releases.sh argocd", "releases.sh flux", "impact.sh; tests/node/git/apps.sh"] {
             scope.spawn(move || run(&format!("tests/node/git/{script}")));
