@@ -104,7 +104,12 @@ async fn look(
             return Err(Failure::Unsuccessful(format!("{vector} {}{now}", rollout.position())));
         }
         (_, Some(gate)) => gate.fact().to_string(),
-        (None, None) if let Some(awaited) = awaited_after_commit(&stage) => awaited.into(),
+        (rollout, None)
+            if rollout.as_ref().is_none_or(|rollout| rollout.traffic == 0)
+                && let Some(awaited) = awaited_after_commit(&stage) =>
+        {
+            awaited.into()
+        }
         (rollout, None) => rollout.as_ref().map(progress).unwrap_or_default(),
     }))
 }

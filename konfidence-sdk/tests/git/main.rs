@@ -103,6 +103,7 @@ fn v13_v14_v15_only_this_attempts_evidence_counts() {
     for (status, in_git, active, text) in [
         (json!({}), "v2", "v2", "/commit/"),
         (out_of_sync(true), "v2", "v2", ""),
+        (json!({"resources": [{"status": "OutOfSync", "kind": "Application"}]}), "v2", "v2", ""),
         (out_of_sync(false), "v1", "v1", "out of sync"),
         (json!({"sync": {"revision": format!("{:040}", 1)}}), "v2", "v1", "yet to fetch"),
         (json!({"sync": {"comparedTo": {"source": {"path": "old"}}}}), "v2", "v1", "has changed since"),

@@ -90,7 +90,7 @@ impl Pass<'_> {
     }
 
     fn commit(&mut self, release: Release, answer: &Answer) {
-        if !release.link.is_empty() {
+        if !release.changed.is_empty() {
             self.refresh();
         }
         let commit = if self.agree(&answer.values, &release.values) { answer.head.clone() } else { String::new() };

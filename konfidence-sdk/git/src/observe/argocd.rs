@@ -118,9 +118,9 @@ pub(super) fn report(application: &Body, own_workloads: &[Body], before: &Before
             format!("cannot be compared with git{}", cause(&status["conditions"][0])),
         );
     }
-    if let Some(resource) =
-        out_of_sync(application).find(|resource| !(is_our_sync && before.drifting.contains(resource)))
-    {
+    // Argo CD drops a child's empty fields, which keeps its parent out of sync. The child itself has to show the new version.
+    let drifts = |resource: &String| before.drifting.contains(resource) || resource.starts_with("Application/");
+    if let Some(resource) = out_of_sync(application).find(|resource| !(is_our_sync && drifts(resource))) {
         return match (is_our_sync, syncs_by_itself(application)) {
             (_, false) => (Waiting, "waits for a sync by hand".into()),
             (false, true) => (Waiting, "has not begun to sync; a sync window may be closed".into()),
