@@ -12,6 +12,7 @@ use konfidence_sdk::store::{ObjectStore, Query, StoreError};
 use konfidence_types::cluster::{CONNECTED, POD_FAILING};
 use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, GATEWAY_PENDING};
+use konfidence_types::deployer::DeployerReason::ChangedInGit;
 use konfidence_types::policy::{PolicyReason, StagePolicy};
 use konfidence_types::pushes::Origin;
 use konfidence_types::{Condition, Conditions, ServingReason, SourceRef, StageReason, condition, condition_type};
@@ -356,14 +357,14 @@ fn serving_notes(overview: &ServingOverview) -> Vec<String> {
     // The table shows that a stage has no vector, and that it has never had an active one.
     let ready = unmet(overview, condition_type::READY).filter(|it| it.reason != StageReason::VectorEmpty.as_str());
     // A hotfix in git is the cause of both conditions, and has a line of its own.
-    let edit = condition(&overview.conditions, CHANGED_BY_HAND);
-    let repeats_edit = |other: &Condition| edit.is_some_and(|edit| other.message.ends_with(&edit.message));
-    let ready = ready.filter(|ready| !repeats_edit(ready));
+    let is_edited =
+        condition(&overview.conditions, CHANGED_BY_HAND).is_some_and(|edit| edit.reason == ChangedInGit.as_str());
+    let ready = ready.filter(|ready| !is_edited || ready.reason == StageReason::ActivationFailed.as_str());
     let serving = condition(&overview.conditions, condition_type::SERVING).and_then(|serving| {
         if serving.status == "True" {
             return condition(&overview.conditions, GATEWAY_PENDING).map(|pending| pending.message.clone());
         }
-        let is_repeated = repeats_edit(serving)
+        let is_repeated = is_edited
             || ready.is_some_and(|ready| ready.message.contains(&serving.message))
             || reports.iter().any(|report| report.text.contains(&serving.message));
         (!is_repeated && serving.reason != ServingReason::NeverActivated.as_str()).then(|| line(serving))

@@ -52,4 +52,8 @@ fn v1_v2_what_the_first_stage_has_dropped_stays_out_of_later_vectors() {
         "promote cart RC1",
     ];
     assert_eq!(log(), format!("begin\ndev: {}\n", titles.join("\ndev: ")));
+
+    bash("git pull -q; sed -i s/cart:1.0.0/cart:RC1/ prod.yaml; git commit -qam hotfix; git push -q").ok();
+    bash("kubectl -n shop-prod-stage wait stage/prod --for=condition=ChangedByHand --timeout=10m").ok();
+    assert_eq!(bash("konfidence status -n shop").stdout.matches("another writer").count(), 1);
 }

@@ -23,7 +23,7 @@ use crate::{GitReleases, Snapshot, decide};
 domain_store! {
     /// The kinds that this domain reads and writes.
     pub trait GitStore: DeliveredStage, DeploymentTarget, VectorDeployment, Strict<VectorPromotion>, Namespace, Secret,
-        VectorTemplate, Application, HelmRelease, Kustomization, Deployment, StatefulSet
+        Strict<VectorTemplate>, Application, HelmRelease, Kustomization, Deployment, StatefulSet
 }
 
 /// Meaning of a step.
@@ -136,7 +136,7 @@ impl Domain for GitReleases {
         kinds.kind(of_landscape::<VectorDeployment>().writing_status());
         kinds.kind(KindUse::<Secret, Self>::live().only_in(|domain| &domain.settings.namespace));
         kinds.kind::<Strict<VectorPromotion>>(KindUse::live());
-        kinds.kind::<VectorTemplate>(KindUse::live().writing_status());
+        kinds.kind::<Strict<VectorTemplate>>(KindUse::live().writing_status());
         kinds.kind::<Namespace>(KindUse::live());
         // The permission to patch an Application is optional, and is granted for single ones (V16).
         kinds.kind::<Application>(KindUse::live().optional());

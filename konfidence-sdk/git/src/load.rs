@@ -49,7 +49,7 @@ pub(crate) struct View {
     /// The promotion that has written the wanted vector.
     pub(crate) promotion: Option<Arc<Strict<VectorPromotion>>>,
     /// The source of that promotion, if that is a template which records tags.
-    pub(crate) template: Option<Arc<VectorTemplate>>,
+    pub(crate) template: Option<Arc<Strict<VectorTemplate>>>,
     pub(crate) exchange: Option<(Exchange, JobAttempt<Arc<Answer>, String>)>,
     pub(crate) reading: Option<(ReadVector, JobAttempt<Versions, String>)>,
 }
@@ -133,7 +133,7 @@ pub(crate) async fn load(
     }
     let source = view.promotion.as_ref().map(|promotion| &promotion.spec.source);
     if let Some(source) = source.filter(|source| source.kind == SourceKind::VectorTemplate) {
-        let template = read.live().get(&Key::<VectorTemplate>::new(parent, &source.name)).await?;
+        let template = read.live().get(&Key::<Strict<VectorTemplate>>::new(parent, &source.name)).await?;
         view.template = template.found().filter(|template| template.value(&RECORD_TAGS) == Some(true)).cloned();
     }
     Ok(Some(Box::new(view)))
