@@ -53,7 +53,7 @@ pub(super) fn spec_of(template: &VectorTemplate) -> Cow<'_, VectorTemplateSpec> 
 
 /// Returns the entries that leave out a version of `content`.
 fn left_out_of(template: &VectorTemplate, content: &Content) -> BTreeMap<String, LeftOut> {
-    let Choices { named, mut left_out } = choices(template);
+    let Choices { named, mut left_out, .. } = choices(template);
     left_out.retain(|name, left_out| match content.components.iter().find(|image| image.name == *name) {
         Some(image) => left_out.has(&format!("{}@{}", image.version, image.digest)),
         None => named.get(name).is_some_and(|chart| left_out.has(chart)),

@@ -18,6 +18,7 @@ const LEFT_OUT: &str = "LeftOut";
 
 /// What a template's status says about the versions of its next vector, by component.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Choices {
     pub named: BTreeMap<String, String>,
     pub left_out: BTreeMap<String, LeftOut>,
@@ -25,6 +26,7 @@ pub struct Choices {
 
 /// Versions of one component that a stage has aborted, rolled back or replaced by a hotfix.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct LeftOut {
     pub versions: Vec<String>,
     /// The version that later vectors get in their place.
