@@ -179,7 +179,12 @@ fn on_a_node(filters: &[&str]) {
     let links = String::from_utf8(inside.stdout).unwrap();
     assert!(links.contains("node0@node1"), "the default route's link ends in the node: {links}");
     assert_eq!(settings_of_the_machine(), before);
-    let cgroups = |process: &u32| fs::read_to_string(format!("/proc/{process}/cgroup")).ok();
+    let cgroups = |process: &u32| {
+        let cgroups = fs::read_to_string(format!("/proc/{process}/cgroup")).ok()?;
+        // A zombie has no command line, and version 1 of cgroups shows it in the root.
+        let command = fs::read(format!("/proc/{process}/cmdline")).ok()?;
+        (!command.is_empty()).then_some(cgroups)
+    };
     let processes = node.processes().unwrap();
     let in_use: BTreeSet<_> = processes().iter().filter_map(cgroups).collect();
     assert_eq!(in_use, [cgroups(&std::process::id()).unwrap()].into());
