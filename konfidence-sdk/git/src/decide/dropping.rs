@@ -4,6 +4,7 @@ use konfidence_sdk_core::internal::named::{Choices, is_same_version};
 use konfidence_sdk_core::kernel::{Step, Write};
 
 use super::Pass;
+use super::goal::reverts_by_itself;
 use crate::Action;
 use crate::load::Placed;
 use crate::versions::versions_in_name;
@@ -41,7 +42,13 @@ impl Pass<'_> {
         let [Some(dropped), Some(kept)] = [dropped, kept].map(|placed| self.next.versions.get(&placed.vector)) else {
             return;
         };
+        let is_automatic = self.view.abort().is_some_and(|abort| abort.by.is_empty());
         for (name, version) in dropped {
+            // The next vector would otherwise downgrade what is not reverted automatically (V18).
+            let mut fields = self.view.target.fields.iter().filter(|field| field.component == *name);
+            if is_automatic && !fields.all(reverts_by_itself) {
+                continue;
+            }
             let version = version.to_string();
             let instead = kept.get(name).map(ToString::to_string);
             let Some(instead) = instead.filter(|instead| !is_same_version(instead, &version)) else { continue };

@@ -17,7 +17,7 @@ use crate::versions::{ReadVector, versions_in_name};
 use crate::{Action, Effect};
 
 /// An older chart can prune a PVC, and an older database may not read its files.
-fn reverts_by_itself(field: &GitField) -> bool {
+pub(super) fn reverts_by_itself(field: &GitField) -> bool {
     field.revert.unwrap_or_else(|| {
         !fields::is_chart(field) && !is_known_store(field.image.as_ref().unwrap_or(&field.component))
     })
