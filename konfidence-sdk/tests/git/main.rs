@@ -13,7 +13,7 @@ use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::git::Git;
 use konfidence_sdk::kernel::{Reconciler, Runner};
 use konfidence_sdk::registry::FakeCryptography;
-use konfidence_sdk::types::{Stage, VectorTemplate};
+use konfidence_sdk::types::{Stage, VectorPromotion, VectorTemplate};
 use proptest::prelude::*;
 use serde_json::json;
 use world::{World, remote};
@@ -147,10 +147,20 @@ fn v17_v18_a_database_is_reverted_only_by_a_person() {
     let world = World::new(
         &json!({"fields": [{"component": "web", "file": "dev/values.yaml", "path": "tag", "image": "postgres"}]}),
     );
+    world.create::<VectorTemplate>(&json!({"uploadTarget": "registry.example/shop/vector", "components": []}));
+    world.patch::<VectorTemplate>(&json!({"metadata": {"annotations": {"konfidence.cloud/record-tags": "true"}}}));
+    world.create::<VectorPromotion>(&json!({
+        "vectorPromotionConfigName": "to-dev", "vector": "git//versions:web=v2", "sequence": 1,
+        "source": {"kind": "VectorTemplate", "name": "dev"}, "target": {"kind": "Stage", "landscape": "dev", "name": "dev"},
+    }));
+    let is_left_out = || world.get::<VectorTemplate>()["status"].to_string().contains("LeftOut");
     world.promote("v2");
     world.sync(&json!({"operationState": {"phase": "Failed"}}));
     world.expect("v2", "v1", "the failed version still runs");
+    world.annotate("promoted-by", Some("shop/dev"));
+    assert!(!is_left_out());
     world.abort();
+    assert!(is_left_out());
     world.expect("v1", "v1", "is not back yet");
     world.sync(&json!({"summary": {"images": ["postgres:v1"]}}));
     world.expect("v1", "v1", "has returned");
