@@ -13,6 +13,7 @@ use konfidence_types::cluster::{CONNECTED, POD_FAILING};
 use konfidence_types::delivery::ReturnReason;
 use konfidence_types::delivery::condition_type::{CHANGED_BY_HAND, GATEWAY_PENDING};
 use konfidence_types::deployer::DeployerReason::ChangedInGit;
+use konfidence_types::git::UNREADY;
 use konfidence_types::policy::{PolicyReason, StagePolicy};
 use konfidence_types::pushes::Origin;
 use konfidence_types::{Condition, Conditions, ServingReason, SourceRef, StageReason, condition, condition_type};
@@ -365,6 +366,7 @@ fn serving_notes(overview: &ServingOverview) -> Vec<String> {
             return condition(&overview.conditions, GATEWAY_PENDING).map(|pending| pending.message.clone());
         }
         let is_repeated = is_edited
+            || condition(&overview.conditions, UNREADY).is_some()
             || ready.is_some_and(|ready| ready.message.contains(&serving.message))
             || reports.iter().any(|report| report.text.contains(&serving.message));
         (!is_repeated && serving.reason != ServingReason::NeverActivated.as_str()).then(|| line(serving))

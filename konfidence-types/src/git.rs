@@ -15,6 +15,13 @@ pub const GIT_TYPE: &str = "konfidence.cloud/git";
 /// is `WaitingForMerge` while that is open.
 pub const COMMIT: &str = "Commit";
 
+/// The condition of a Stage and its VectorDeployment that says why the active vector is not ready. Its reason is
+/// [`RELEASE_FAILED`] if that vector's own pods keep failing, and otherwise `OtherCause`.
+pub const UNREADY: &str = "Unready";
+
+/// The only reason of [`UNREADY`] that fails a policy's watch.
+pub const RELEASE_FAILED: &str = "ReleaseFailed";
+
 /// On a project's namespace: what its stages may write and observe. Absent: nothing.
 pub const GIT_ACCESS: Extension<Vec<GitAccess>> = Extension::new("konfidence.cloud/git-access");
 
@@ -100,7 +107,8 @@ pub struct GitAccess {
     pub branch: String,
     /// The files that may be written, or folders with a final `/`.
     pub paths: Vec<String>,
-    /// The objects that may be observed, as `KIND/NAMESPACE/NAME`. The name may be `*`.
+    /// The objects that may be observed, as `KIND/NAMESPACE/NAME`. The name may be `*`. `Pod/NAMESPACE/*` stands for
+    /// the workloads and pods of a namespace.
     pub observe: Vec<String>,
     /// The Secret with the credentials, in the controllers' namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -49,6 +49,12 @@ rules:
 - apiGroups:
   - konfidence.cloud
   resources:
+  - landscapes
+  verbs:
+  - list
+- apiGroups:
+  - konfidence.cloud
+  resources:
   - stages
   verbs:
   - get

@@ -56,9 +56,13 @@ pub(crate) struct Setup {
     #[arg(long)]
     replace_login: bool,
 
-    /// For a project in git: let the controllers refresh its Applications, and end a sync that blocks a revert
+    /// For a project in git: let the controllers refresh its Applications and HelmReleases, and end a sync that blocks a revert
     #[arg(long)]
     allow_refresh: bool,
+
+    /// For a project in git: do not let the controllers list its pods, so that only Argo CD's or Flux's status is judged
+    #[arg(long)]
+    no_pods: bool,
 
     /// Print the result as data
     #[arg(short, long, value_enum)]
@@ -136,7 +140,9 @@ impl Setup {
 
     async fn run_for_git(&self, project: &Project) -> Result<(), Failure> {
         let cluster = ClusterArgs { namespace: Some(project.name.clone()), ..self.cluster.clone() }.connect().await?;
-        let plan = git::setup::Plan::new(&cluster, project, self.registry.ca_files(), self.allow_refresh).await?;
+        let plan =
+            git::setup::Plan::new(&cluster, project, self.registry.ca_files(), self.allow_refresh, !self.no_pods)
+                .await?;
         plan.summary.iter().try_for_each(|line| self.report(line))?;
         if !self.dry_run {
             if !ask("Apply it?", self.yes, "--yes")? {

@@ -106,5 +106,12 @@ pub(crate) async fn examine(cluster: &Cluster, project: &Project) -> Result<Vec<
         }
         findings.extend(project::examine(&cluster.store, &stage.target).await?);
     }
+    findings.extend(project.workload_namespaces(&cluster.store).await?.into_iter().map(|name| {
+        Ok(if project::may_read_pods(&allowed, &name) {
+            format!("the project may read the pods in {name}")
+        } else {
+            format!("only Argo CD's or Flux's status is judged in {name}; `konfidence setup` grants its pods")
+        })
+    }));
     Ok(findings)
 }

@@ -1,9 +1,10 @@
 //! `konfidence setup`: the project begins with what git says, and nothing is deployed (V1).
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use k8s_openapi::ByteString;
-use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::api::core::v1::{Namespace, Secret};
 use konfidence_sdk::git::project::{self, Project, Versions, flow_to, vector_of};
 use konfidence_sdk::store::Key;
 use konfidence_types::{Landscape, Stage, StageSpec, VectorPromotionConfig, VectorTemplate, condition};
@@ -28,6 +29,8 @@ pub(crate) struct Plan<'a> {
     /// What git has for each stage.
     versions: Vec<Versions>,
     grants: Vec<Value>,
+    /// The namespaces whose workloads and pods the controllers may list.
+    pod_namespaces: BTreeSet<String>,
     pub(crate) summary: Vec<String>,
 }
 
@@ -74,10 +77,28 @@ impl<'a> Plan<'a> {
         project: &'a Project,
         ca_files: &[PathBuf],
         may_refresh: bool,
+        may_read_pods: bool,
     ) -> Result<Self, Failure> {
         let secret = secret(cluster, project, ca_files).await?;
         let grants = if may_refresh { project.optional_grants() } else { Vec::new() };
-        let mut plan = Self { cluster, project, secret, versions: Vec::new(), grants, summary: Vec::new() };
+        let mut plan = Self {
+            cluster,
+            project,
+            secret,
+            versions: Vec::new(),
+            grants,
+            pod_namespaces: BTreeSet::new(),
+            summary: Vec::new(),
+        };
+        let namespaces = Api::<Namespace>::all(cluster.client.clone());
+        for name in project.stages.iter().map(|stage| project.namespace_of(stage)).chain([project.name.clone()]) {
+            if let Some(live) = namespaces.get_opt(&name).await? {
+                project.require_own(&live).map_err(|why| Failure::Refused(format!("{why}; nothing was changed")))?;
+            }
+        }
+        for name in project.workload_namespaces(&cluster.store).await?.into_iter().filter(|_| may_read_pods) {
+            plan.pod_namespaces.extend(namespaces.get_opt(&name).await?.map(|_| name));
+        }
         for landscape in cluster.api::<Landscape>().list(&ListParams::default()).await? {
             let name = landscape.name_any();
             let dropped = landscape.spec.namespace.filter(|_| project.stages.iter().all(|stage| stage.name != name));
@@ -95,7 +116,7 @@ impl<'a> Plan<'a> {
             let versions = super::prove(&git, Some(&plan.secret), target).await;
             let versions = versions
                 .map_err(|why| Failure::Refused(format!("stage {}: {why}; nothing was changed", stage.name)))?;
-            let files: std::collections::BTreeSet<_> = target.fields.iter().map(|field| &*field.file).collect();
+            let files: BTreeSet<_> = target.fields.iter().map(|field| &*field.file).collect();
             plan.summary.push(format!(
                 "{} has {} on the branch {} of {}",
                 stage.name,
@@ -114,8 +135,12 @@ impl<'a> Plan<'a> {
         }
         plan.summary.extend(
             (!plan.grants.is_empty())
-                .then(|| "the controllers may refresh those Applications, and end their syncs".into()),
+                .then(|| "the controllers may refresh those Applications and HelmReleases, and end a sync".into()),
         );
+        if !plan.pod_namespaces.is_empty() {
+            let names = Vec::from_iter(plan.pod_namespaces.clone()).join(", ");
+            plan.summary.push(format!("the controllers may list the workloads and pods in {names}"));
+        }
         Ok(plan)
     }
 
@@ -148,7 +173,9 @@ impl<'a> Plan<'a> {
         if is_changed {
             self.write(&unfinished(project.flow(&project.stages[0]))).await?;
         }
-        for object in [json!(self.secret)].iter().chain(&project.objects()).chain(&self.grants) {
+        for object in
+            [json!(self.secret)].iter().chain(&project.objects_with_pods(&self.pod_namespaces)).chain(&self.grants)
+        {
             self.write(object).await?;
         }
         push::name(cluster, |choices| {

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use konfidence_kube::process::Controller;
 use konfidence_registry::GitProgram;
 use konfidence_sdk::git::{GitReleases, Settings};
+use konfidence_sdk::kernel::{ApiVerb, Permission};
+use konfidence_sdk::types::Landscape;
 
 use super::deployer::vectors;
 use super::{Assemble, Context, Entry, Parts};
@@ -30,8 +32,12 @@ impl Assemble for Flags {
             settings.namespace.clone_from(namespace);
         }
         let git = Arc::new(GitProgram::default().allowing_plain(self.git_plain || context.embedded_registry.is_some()));
-        parts.run(Controller::new(
-            vectors(context).into_iter().fold(GitReleases::new(git, settings), GitReleases::with_vectors),
-        ));
+        let releases = vectors(context).into_iter().fold(GitReleases::new(git, settings), GitReleases::with_vectors);
+        parts.run(Controller::new(releases.clone()).through(move |store| {
+            releases.connect(store.clone());
+            Arc::new(store)
+        }));
+        // The permission to list workloads and pods is granted for single namespaces, by `konfidence setup`.
+        parts.also_needs(Permission::on::<Landscape>([ApiVerb::List]));
     }
 }

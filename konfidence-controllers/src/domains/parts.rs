@@ -50,6 +50,13 @@ impl Parts {
         });
     }
 
+    /// Adds a permission that the last controller needs for a port, which its table of kinds does not show.
+    pub(super) fn also_needs(&mut self, permission: Permission) {
+        if let Some(part) = self.controllers.last_mut() {
+            part.permissions.insert(permission);
+        }
+    }
+
     /// Adds the explanation of objects of `K`, which has to be in the catalogue.
     pub(super) fn explain<K: Object, F: Future<Output = Explained> + Send + 'static>(
         &mut self,

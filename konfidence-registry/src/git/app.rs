@@ -14,6 +14,7 @@ use rustls_pki_types::pem::PemObject;
 use serde_json::json;
 
 use super::hosts::Host;
+use super::limits::RateLimits;
 use crate::lock;
 
 /// GitHub's tokens last an hour.
@@ -34,8 +35,13 @@ fn jwt(credentials: &Credentials) -> Option<String> {
 }
 
 impl AppTokens {
+    /// Forgets a token that the host has refused. It may have been revoked, or lack a permission that the App has now.
+    pub(super) fn forget(&self, remote: &Remote) {
+        lock(&self.0).remove(remote);
+    }
+
     /// Returns `remote` with a token of its App, if it has one.
-    pub(super) async fn authorize(&self, remote: &Remote) -> Result<Remote, GitError> {
+    pub(super) async fn authorize(&self, remote: &Remote, limits: &RateLimits) -> Result<Remote, GitError> {
         let mut authorized = remote.clone();
         if remote.credentials.app_id.is_empty() {
             return Ok(authorized);
@@ -49,7 +55,7 @@ impl AppTokens {
         };
         authorized.credentials.username = "x-access-token".into();
         authorized.credentials.password = jwt(&remote.credentials).ok_or_else(no_key)?;
-        authorized.credentials.password = Host::of(&authorized)?.installation_token().await?;
+        authorized.credentials.password = Host::of(&authorized, limits)?.installation_token().await?;
         Ok(lock(&self.0).entry(remote.clone()).or_insert((Instant::now(), authorized)).1.clone())
     }
 }

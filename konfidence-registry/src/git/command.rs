@@ -7,6 +7,8 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use konfidence_sdk::git::{GitError, Remote};
+use rustix::io::Errno;
+use rustix::process::{Pid, Signal, WaitOptions, kill_process_group, waitpgid};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::process::Command;
 
@@ -32,7 +34,7 @@ const REFUSALS: [(&str, &str); 8] = [
 fn settings(remote: &Remote, folder: &Path) -> Vec<(String, String)> {
     let credentials = &remote.credentials;
     let fixed = "remote.origin.promisor=true remote.origin.partialclonefilter=blob:none http.followRedirects=false gc.auto=0 \
-                 maintenance.auto=false core.fsync=none gpg.format=ssh";
+                 maintenance.auto=false core.fsync=none core.quotePath=false gpg.format=ssh";
     let mut settings: Vec<_> =
         fixed.split(' ').filter_map(|it| it.split_once('=')).map(|(key, value)| (key.into(), value.into())).collect();
     settings.push(("remote.origin.url".into(), remote.url.clone()));
@@ -44,6 +46,22 @@ fn settings(remote: &Remote, folder: &Path) -> Vec<(String, String)> {
     let own = (!credentials.ca.is_empty()).then(|| folder.join("ca.crt").display().to_string());
     settings.extend(own.or(std::env::var("SSL_CERT_FILE").ok()).map(|file| ("http.sslCAInfo".into(), file)));
     settings
+}
+
+/// The process group of one run, with the helpers that git starts for HTTP. It is killed and reaped when this is dropped.
+///
+/// A `git` that fails or is killed does not wait for its helpers. In a container they then become this process's children.
+struct Helpers(Pid);
+
+impl Drop for Helpers {
+    fn drop(&mut self) {
+        let group = self.0;
+        if kill_process_group(group, Signal::KILL).is_ok() {
+            std::thread::spawn(
+                move || while matches!(waitpgid(group, WaitOptions::empty()), Ok(_) | Err(Errno::INTR)) {},
+            );
+        }
+    }
 }
 
 async fn drain(pipe: Option<impl AsyncRead + Unpin>) -> Vec<u8> {
@@ -62,7 +80,7 @@ pub(super) async fn run(
     input: &str,
 ) -> Result<Result<String, GitError>, GitError> {
     let mut command = Command::new("git");
-    command.args(arguments).current_dir(folder).env_clear().kill_on_drop(true);
+    command.args(arguments).current_dir(folder).env_clear().kill_on_drop(true).process_group(0);
     command.envs(INHERITED.iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
     command.envs([
         ("GIT_DIR", "."),
@@ -78,6 +96,7 @@ pub(super) async fn run(
     let mut child = child.map_err(|why| {
         GitError::Refused(format!("the program git cannot be run ({why}); install it, or use an image that has it"))
     })?;
+    let _helpers = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)).map(Helpers);
     let stdin = child.stdin.take();
     let feeding = async move { stdin?.write_all(input.as_bytes()).await.ok() };
     let running = async { tokio::join!(feeding, drain(child.stdout.take()), drain(child.stderr.take()), child.wait()) };

@@ -6,13 +6,17 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt;
 use std::time::Instant;
 
-use konfidence_sdk::git::{Commit, Files, GitError, Remote};
+use konfidence_sdk::git::{Commit, Files, GitError, LoggedCommit, Remote};
 use tempfile::TempDir;
 
 use super::command;
 
 /// After so many commits the clone is made anew, which is cheaper than collecting its garbage.
 const MAX_COMMITS: usize = 500;
+/// The same once it has so many bytes of files that have changed since.
+const MAX_GARBAGE: usize = 4 << 20;
+/// Maximum number of commits in a history.
+const MAX_LOG: usize = 50;
 const FETCH: [&str; 6] = ["fetch", "--quiet", "--depth=1", "--no-tags", "--filter=blob:none", "origin"];
 
 /// The mode and the object id of each path.
@@ -25,21 +29,42 @@ pub(super) struct Mirror {
     /// The head, and when the request that showed it began.
     head: Option<(Instant, String)>,
     commits: BTreeSet<String>,
-    /// The texts that were read, by their object ids.
-    texts: BTreeMap<String, String>,
+    /// The object ids and the texts of each path that were read last, newest first. A release reads two versions.
+    texts: BTreeMap<String, Vec<(String, String)>>,
+    /// The size of the texts that were read and are no longer kept. The clone still has them.
+    garbage: usize,
 }
 
 fn scratch_failure(why: impl std::fmt::Display) -> GitError {
     GitError::Unavailable(format!("the temporary folder for git is not usable: {why}"))
 }
 
+fn require_id(commit: &str) -> Result<(), GitError> {
+    if commit.len() < 40 || !commit.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return Err(GitError::Refused(format!("{commit:?} is not the id of a commit")));
+    }
+    Ok(())
+}
+
 impl Mirror {
     pub(super) fn new(remote: &Remote) -> Self {
-        Self { remote: remote.clone(), folder: None, head: None, commits: BTreeSet::new(), texts: BTreeMap::new() }
+        Self {
+            remote: remote.clone(),
+            folder: None,
+            head: None,
+            commits: BTreeSet::new(),
+            texts: BTreeMap::new(),
+            garbage: 0,
+        }
+    }
+
+    #[cfg(test)]
+    pub(super) fn folder(&self) -> Option<&std::path::Path> {
+        self.folder.as_ref().map(TempDir::path)
     }
 
     pub(super) async fn prepare(&mut self) -> Result<(), GitError> {
-        if self.folder.is_some() && self.commits.len() < MAX_COMMITS {
+        if self.folder.is_some() && self.commits.len() < MAX_COMMITS && self.garbage < MAX_GARBAGE {
             return Ok(());
         }
         let folder = TempDir::with_prefix("konfidence-git-").map_err(scratch_failure)?;
@@ -63,22 +88,11 @@ impl Mirror {
         self.head.clone().filter(|(at, _)| *at >= not_before).map(|(_, head)| head)
     }
 
-    /// Returns the commit of a reference. With version 0 of the protocol that is one request, where a fetch takes three.
-    async fn advertised(&mut self, reference: &str) -> Result<Option<String>, GitError> {
-        let listed = self.git(&["-c", "protocol.version=0", "ls-remote", "origin", reference], "").await?;
-        Ok(listed.lines().find_map(|line| line.strip_suffix(reference)?.strip_suffix('\t')).map(str::to_owned))
+    async fn has_branch(&mut self, reference: &str) -> Result<bool, GitError> {
+        Ok(!self.git(&["ls-remote", "--heads", "origin", reference], "").await?.is_empty())
     }
 
-    /// Returns the head, which has probably not moved.
-    pub(super) async fn poll(&mut self, not_before: Instant) -> Result<String, GitError> {
-        if self.head.is_some() && self.known_head(not_before).is_none() {
-            let began = Instant::now();
-            let head = self.advertised(&format!("refs/heads/{}", self.remote.branch)).await?;
-            self.head = head.filter(|head| self.commits.contains(head)).map(|head| (began, head));
-        }
-        self.head(not_before).await
-    }
-
+    /// Returns the head. A fetch asks for its one reference, where `ls-remote` would download all branches.
     pub(super) async fn head(&mut self, not_before: Instant) -> Result<String, GitError> {
         if let Some(head) = self.known_head(not_before) {
             return Ok(head);
@@ -94,9 +108,7 @@ impl Mirror {
 
     /// Returns the entries of `paths` and of the folders above them.
     async fn entries(&mut self, commit: &str, paths: &[String]) -> Result<Entries, GitError> {
-        if commit.len() < 40 || !commit.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-            return Err(GitError::Refused(format!("{commit:?} is not the id of a commit")));
-        }
+        require_id(commit)?;
         if !self.commits.contains(commit) {
             self.git(&[&FETCH[..], &[commit]].concat(), "").await?;
             self.commits.insert(commit.into());
@@ -123,16 +135,52 @@ impl Mirror {
         for (path, (mode, id)) in
             self.entries(commit, paths).await?.into_iter().filter(|(path, _)| paths.contains(path))
         {
-            if !self.texts.contains_key(&id) {
-                let arguments =
-                    if mode == "040000" { ["ls-tree", "--name-only", &id] } else { ["cat-file", "blob", &id] };
-                let text =
-                    self.git(&arguments, "").await.map_err(|why| GitError::Unavailable(format!("{path}: {why}")))?;
-                self.texts.insert(id.clone(), text);
-            }
-            files.insert(path, self.texts[&id].clone());
+            let text = self.text(&path, &mode, id).await?;
+            files.insert(path, text);
         }
         Ok(files)
+    }
+
+    async fn text(&mut self, path: &str, mode: &str, id: String) -> Result<String, GitError> {
+        if let Some((_, text)) = self.texts.get(path).into_iter().flatten().find(|(known, _)| *known == id) {
+            return Ok(text.clone());
+        }
+        let arguments = if mode == "040000" { ["ls-tree", "--name-only", &id] } else { ["cat-file", "blob", &id] };
+        let text = self.git(&arguments, "").await.map_err(|why| GitError::Unavailable(format!("{path}: {why}")))?;
+        let kept = self.texts.entry(path.into()).or_default();
+        kept.insert(0, (id, text.clone()));
+        self.garbage += kept.split_off(kept.len().min(2)).iter().map(|(_, text)| text.len()).sum::<usize>();
+        Ok(text)
+    }
+
+    pub(super) async fn log(&mut self, from: &str, to: &str) -> Result<Vec<LoggedCommit>, GitError> {
+        [from, to].into_iter().try_for_each(require_id)?;
+        let depth = format!("--depth={}", MAX_LOG + 1);
+        self.git(&[&FETCH[..], &[&depth, from, to]].concat(), "").await?;
+        self.commits.extend([from, to].map(str::to_owned));
+        // No message and no name of a file has a NUL, and only one between two commits is followed by another.
+        let options = [
+            "-c",
+            "log.showRoot=false",
+            "log",
+            "--format=%x00%x00%H%n%an%n%B%x00",
+            "-c",
+            "--name-only",
+            "--no-renames",
+        ];
+        let range = [&*format!("--max-count={MAX_LOG}"), to, "--not", from];
+        let log = self.git(&[&options[..], &range].concat(), "").await?;
+        let commits = log.split("\0\0").filter_map(|entry| {
+            let (head, files) = entry.split_once('\0')?;
+            let [id, author, message] = head.splitn(3, '\n').collect::<Vec<_>>()[..] else { return None };
+            let mut commit = LoggedCommit::default();
+            commit.id = id.into();
+            commit.author = author.into();
+            commit.message = message.into();
+            commit.files = files.lines().filter(|file| !file.is_empty()).map(str::to_owned).collect();
+            Some(commit)
+        });
+        Ok(commits.collect())
     }
 
     /// Stores a commit without an index, so that its cost does not grow with the number of files.
@@ -186,7 +234,7 @@ impl Mirror {
             Ok(_) if is_new => {}
             Ok(_) => self.head = Some((began, last)),
             // Hosts word a lost race in many ways, so the branch decides.
-            Err(GitError::Rejected(_)) if is_new && self.advertised(&branch).await?.is_some() => ids.clear(),
+            Err(GitError::Rejected(_)) if is_new && self.has_branch(&branch).await? => ids.clear(),
             Err(GitError::Rejected(_)) if !is_new && self.head(began).await? != *parent => ids.clear(),
             Err(error) => {
                 self.head = None;

@@ -6,6 +6,7 @@ mod app;
 mod branch;
 mod command;
 mod hosts;
+mod limits;
 mod mirror;
 #[cfg(test)]
 mod tests;
@@ -15,11 +16,12 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use konfidence_sdk::git::{Commit, Files, Git, GitError, PullRequest, Remote};
+use konfidence_sdk::git::{Commit, Files, Git, GitError, LoggedCommit, PullRequest, Remote};
 use tokio::sync::OwnedMutexGuard;
 
 use self::branch::Branch;
 use self::hosts::Host;
+use self::limits::RateLimits;
 use self::mirror::Mirror;
 use crate::lock;
 
@@ -34,6 +36,7 @@ const IDLE: Duration = Duration::from_hours(1);
 pub struct GitProgram {
     allows_plain: bool,
     tokens: app::AppTokens,
+    limits: RateLimits,
     branches: Mutex<BTreeMap<Remote, (Instant, Arc<Branch>)>>,
 }
 
@@ -52,7 +55,7 @@ impl GitProgram {
     async fn admit(&self, remote: &Remote) -> Result<Remote, GitError> {
         let is_plain = ["http://", "file://"].iter().any(|scheme| remote.url.starts_with(scheme));
         if remote.url.starts_with("https://") || (is_plain && self.allows_plain) {
-            return self.tokens.authorize(remote).await;
+            return self.tokens.authorize(remote, &self.limits).await;
         }
         Err(GitError::Refused("the repository's URL has to begin with https://; correct it".into()))
     }
@@ -70,13 +73,35 @@ impl GitProgram {
     async fn mirror(&self, remote: &Remote) -> Result<OwnedMutexGuard<Mirror>, GitError> {
         self.branch(remote).await?.mirror().await
     }
+
+    /// Returns `result`. After a refusal, a GitHub App gets a new token for its next request.
+    fn checked<T>(&self, remote: &Remote, result: Result<T, GitError>) -> Result<T, GitError> {
+        if matches!(result, Err(GitError::Refused(_))) {
+            self.tokens.forget(remote);
+        }
+        result
+    }
+
+    async fn on_host<T>(
+        &self,
+        remote: &Remote,
+        request: impl AsyncFnOnce(&Host<'_>) -> Result<T, GitError>,
+    ) -> Result<T, GitError> {
+        let authorized = self.admit(remote).await?;
+        let host = Host::of(&authorized, &self.limits)?;
+        let result = request(&host).await;
+        if host.has_refused_the_token() {
+            self.tokens.forget(remote);
+        }
+        result
+    }
 }
 
 #[async_trait]
 impl Git for GitProgram {
     async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError> {
         let asked = Instant::now();
-        self.mirror(remote).await?.poll(asked.checked_sub(max_age).unwrap_or(asked)).await
+        self.checked(remote, self.mirror(remote).await?.head(asked.checked_sub(max_age).unwrap_or(asked)).await)
     }
 
     async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
@@ -84,7 +109,11 @@ impl Git for GitProgram {
     }
 
     async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {
-        self.branch(remote).await?.push(commit).await
+        self.checked(remote, self.branch(remote).await?.push(commit).await)
+    }
+
+    async fn log(&self, remote: &Remote, from: &str, to: &str) -> Result<Vec<LoggedCommit>, GitError> {
+        self.mirror(remote).await?.log(from, to).await
     }
 
     async fn pull_request(
@@ -93,22 +122,26 @@ impl Git for GitProgram {
         branch: &str,
         number: Option<u64>,
     ) -> Result<Option<PullRequest>, GitError> {
-        Host::of(&self.admit(remote).await?)?.find(branch, number).await
+        self.on_host(remote, async |host| host.find(branch, number).await).await
     }
 
     async fn open(&self, remote: &Remote, branch: &str, message: &str) -> Result<PullRequest, GitError> {
-        Host::of(&self.admit(remote).await?)?.open(branch, message).await
+        self.on_host(remote, async |host| host.open(branch, message).await).await
     }
 
     async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError> {
-        Host::of(&self.admit(remote).await?)?.close(number).await
+        self.on_host(remote, async |host| host.close(number).await).await
     }
 
     async fn auto_merge(&self, remote: &Remote, request: &PullRequest) -> Result<(), GitError> {
-        Host::of(&self.admit(remote).await?)?.auto_merge(request).await
+        self.on_host(remote, async |host| host.merge(request).await).await
+    }
+
+    async fn cancel_auto_merge(&self, remote: &Remote, request: &PullRequest) -> Result<(), GitError> {
+        self.on_host(remote, async |host| host.cancel_auto_merge(request).await).await
     }
 
     async fn show_gates(&self, remote: &Remote, commit: &str, are_open: bool) -> Result<(), GitError> {
-        Host::of(&self.admit(remote).await?)?.show_gates(commit, are_open).await
+        self.on_host(remote, async |host| host.show_gates(commit, are_open).await).await
     }
 }

@@ -2,10 +2,10 @@
 
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::internal::value_of;
-use konfidence_types::git::{GIT_ACCESS, GitAccess, GitTarget};
+use konfidence_types::git::{GIT_ACCESS, GitAccess, GitField, GitTarget};
 
-use crate::Credentials;
 use crate::observe::Name;
+use crate::{Credentials, fields};
 
 /// Returns the host, without its port, and the path of a repository. They are the same for its HTTPS and SSH URLs.
 pub(crate) fn identity(url: &str) -> (String, String) {
@@ -73,16 +73,32 @@ pub(crate) fn admit<'a>(target: &GitTarget, allowed: &'a [GitAccess], project: &
             return Err(refusal(format!("write {file}")));
         }
     }
-    for name in &target.observe {
-        if !access
-            .observe
-            .iter()
-            .any(|entry| entry.strip_suffix('*').map_or(entry == name, |start| name.starts_with(start)))
-        {
-            return Err(refusal(format!("observe {name}")));
-        }
+    match target.observe.iter().find(|name| !may_observe(access, name)) {
+        Some(name) => Err(refusal(format!("observe {name}"))),
+        None => Ok(access),
     }
-    Ok(access)
+}
+
+fn may_observe(access: &GitAccess, name: &str) -> bool {
+    access.observe.iter().any(|entry| entry.strip_suffix('*').map_or(entry == name, |start| name.starts_with(start)))
+}
+
+/// Returns the entry of `observe` that grants the workloads and pods of a namespace (V19).
+pub(crate) fn pods_of(namespace: &str) -> String {
+    format!("Pod/{namespace}/*")
+}
+
+pub(crate) fn may_read_pods(access: &GitAccess, namespace: &str) -> bool {
+    may_observe(access, &pods_of(namespace))
+}
+
+/// Returns a field of `target` whose value `other` has too (V5).
+pub(crate) fn shared_field<'a>(target: &'a GitTarget, other: &GitTarget) -> Option<&'a GitField> {
+    let is_same_branch = identity(&target.url) == identity(&other.url) && target.branch == other.branch;
+    target
+        .fields
+        .iter()
+        .find(|own| is_same_branch && other.fields.iter().any(|field| fields::is_same_place(own, field)))
 }
 
 /// Returns the credentials in a Secret, if its key `url` names the host of `url`.

@@ -12,18 +12,25 @@ use konfidence_sdk_core::kernel::{
 };
 use konfidence_sdk_core::store::{Key, Namespace, Object, Query, StoreError, Strict};
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
-use konfidence_types::{VectorPromotion, VectorTemplate};
+use konfidence_types::{Landscape, VectorPromotion, VectorTemplate};
 
 use crate::exchange::{Answer, Exchange};
 use crate::load::{self, Read};
-use crate::observe::kinds::{Application, Deployment, HelmRelease, Kustomization, StatefulSet};
-use crate::versions::{ReadVector, Versions};
+use crate::observe::kinds::{
+    Application, CronJob, DaemonSet, Deployment, HelmRelease, Job, Kustomization, Pod, StatefulSet,
+};
+use crate::versions::{Contents, ReadVector};
 use crate::{GitReleases, Snapshot, decide};
 
 domain_store! {
     /// The kinds that this domain reads and writes.
     pub trait GitStore: DeliveredStage, DeploymentTarget, VectorDeployment, Strict<VectorPromotion>, Namespace, Secret,
         Strict<VectorTemplate>, Application, HelmRelease, Kustomization, Deployment, StatefulSet
+}
+
+domain_store! {
+    /// The further kinds that this domain lists: a project's Landscapes, and the workloads and pods of granted namespaces.
+    pub trait ClusterStore: Landscape, Deployment, StatefulSet, DaemonSet, CronJob, Job, Pod
 }
 
 /// Meaning of a step.
@@ -38,7 +45,7 @@ pub enum Action {
     ReadVector,
     /// Starts the requests to the repository.
     Exchange,
-    /// Asks Argo CD to refresh an Application, or to end a sync that blocks a revert.
+    /// Asks Argo CD to refresh an Application, or to end a sync that blocks a revert, or Flux to reconcile a stalled HelmRelease.
     Nudge,
     /// Aborts the Stage's vector.
     Abort,
@@ -62,7 +69,7 @@ pub enum Effect {
 #[derive(Default)]
 pub struct Memory {
     pub(crate) exchange: Option<(Exchange, RetriedJob<Arc<Answer>, String>)>,
-    pub(crate) reading: Option<(ReadVector, RetriedJob<Versions, String>)>,
+    pub(crate) reading: Option<(ReadVector, RetriedJob<Contents, String>)>,
 }
 
 impl Domain for GitReleases {
@@ -78,7 +85,7 @@ impl Domain for GitReleases {
     type Memory = Memory;
 
     async fn load(&self, read: &Read<'_>, key: &Self::Key, memory: &Memory) -> Result<Snapshot, StoreError> {
-        load::load(read, &self.settings, key, memory).await.map(Snapshot)
+        load::load(read, self.cluster.get().map(|store| &**store), &self.settings, key, memory).await.map(Snapshot)
     }
 
     fn decide(facts: &Facts<'_, Self>) -> Decision<Self> {
@@ -138,7 +145,7 @@ impl Domain for GitReleases {
         kinds.kind::<Strict<VectorPromotion>>(KindUse::live());
         kinds.kind::<Strict<VectorTemplate>>(KindUse::live().writing_status());
         kinds.kind::<Namespace>(KindUse::live());
-        // The permission to patch an Application is optional, and is granted for single ones (V16).
+        // The permission to patch an Application or a HelmRelease is optional, and is granted for single ones (V16).
         kinds.kind::<Application>(KindUse::live().optional());
         kinds.kind::<HelmRelease>(KindUse::live().optional());
         kinds.kind::<Kustomization>(KindUse::live().optional());

@@ -10,13 +10,14 @@
 //! |---|---|
 //! | `port` | the trait [`Git`], its implementation in memory, and their conformance suite |
 //! | `fields` | where a version stands in a file, and the edit that changes nothing else |
-//! | `observe` | what the statuses of Argo CD, Flux and the workloads say about a commit |
-//! | `record` | what is stored for a Stage |
+//! | `observe` | the objects of Argo CD and Flux, and their workloads and pods |
+//! | `evidence` | what those show of a release, as a table, and its verdict |
+//! | `record` | what is stored for a Stage, and the phases of a release |
 //! | `exchange` | the requests to the repository that a record calls for |
 //! | `decide` | the rules |
 //! | `project` | a team's `konfidence.yaml`, and the objects that it stands for |
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use konfidence_sdk_core::clock::SystemClock;
 use konfidence_sdk_core::event::NoEvents;
@@ -27,6 +28,7 @@ use konfidence_types::delivery::DeliveredStage;
 mod access;
 mod decide;
 mod domain;
+mod evidence;
 mod exchange;
 mod fields;
 mod load;
@@ -37,7 +39,7 @@ pub mod project;
 mod record;
 mod versions;
 
-pub use domain::{Action, GitStore};
+pub use domain::{Action, ClusterStore, GitStore};
 #[doc(hidden)]
 pub use domain::{Effect, Memory};
 pub use konfidence_sdk_core::internal::deployers::Settings;
@@ -47,7 +49,8 @@ pub use load::Snapshot;
 #[doc(hidden)]
 pub use observe::kinds;
 pub use port::{
-    Commit, Credentials, Files, Git, GitError, MemoryGit, PullRequest, PullRequestState, Remote, check_conformance,
+    Commit, Credentials, Files, Git, GitError, LoggedCommit, MemoryGit, PullRequest, PullRequestState, Remote,
+    check_conformance,
 };
 
 /// The domain that releases the vector of each Stage whose DeploymentTarget has the type `konfidence.cloud/git`.
@@ -56,19 +59,37 @@ pub struct GitReleases {
     git: Arc<dyn Git>,
     settings: Settings,
     vectors: Option<VectorSource>,
+    cluster: Arc<OnceLock<Arc<dyn ClusterStore>>>,
     background: Background<Key<DeliveredStage>>,
 }
 
 impl GitReleases {
     /// Returns the domain over `git`. The namespace of `settings` has the Secrets with the credentials.
     pub fn new(git: Arc<dyn Git>, settings: Settings) -> Self {
-        Self { git, settings, vectors: None, background: Background::default() }
+        Self { git, settings, vectors: None, cluster: Arc::default(), background: Background::default() }
     }
 
     /// Sets where vectors are read. Without that, only those of the form `git//versions:web=1.2.0` can be released.
     #[must_use]
     pub fn with_vectors(self, source: VectorSource) -> Self {
         Self { vectors: Some(source), ..self }
+    }
+
+    /// Sets where pods and Landscapes are read. That is usually the domain's own store.
+    ///
+    /// Without it, only the statuses of Argo CD and Flux are judged, a namespace's labels are taken for its Landscape, and a stage is
+    /// not compared with the others of its project.
+    #[must_use]
+    pub fn with_cluster(self, store: impl ClusterStore + 'static) -> Self {
+        let connected = Self { cluster: Arc::default(), ..self };
+        connected.connect(store);
+        connected
+    }
+
+    /// Does the same for this domain and its clones, for a process that gets its store after its domains.
+    #[doc(hidden)]
+    pub fn connect(&self, store: impl ClusterStore + 'static) {
+        self.cluster.get_or_init(|| Arc::new(store));
     }
 
     /// Returns the reconciler of this domain over `store`, with the system clock and without events.

@@ -3,12 +3,12 @@
 //! What git has at the set-up, or after a person's commit, was never assembled. Such a vector carries its versions in its name, as
 //! `git//versions:cart=sha-4f2a9c1,web=1.2.0` does, and needs no registry (V1).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::deployers::source::{VectorSource, open};
-use konfidence_sdk_core::registry::vector::{self, Content};
+use konfidence_sdk_core::registry::vector::{self, Component, Content};
 use konfidence_sdk_core::registry::{Logins, Reference, RegistryExt};
 use serde::{Deserialize, Serialize};
 
@@ -67,18 +67,29 @@ pub struct ReadVector {
     pub(crate) vector: String,
     pub(crate) project: String,
     pub(crate) namespace: String,
-    /// The components that are committed without a digest. Their tags must not have moved (V2).
-    pub(crate) unpinned: Vec<String>,
+    /// The components that are committed without a digest, each with the tag that git has. Another tag must not have moved (V2).
+    pub(crate) unpinned: BTreeMap<String, String>,
+}
+
+/// What the rules need of a vector.
+#[derive(Clone, Debug)]
+pub(crate) struct Contents {
+    pub(crate) versions: Versions,
+    /// The components that are a chart or another artifact, and no image.
+    pub(crate) charts: BTreeSet<String>,
 }
 
 impl ReadVector {
-    pub(crate) async fn run(self, source: Option<VectorSource>) -> Result<Versions, String> {
+    pub(crate) async fn run(self, source: Option<VectorSource>) -> Result<Contents, String> {
         let reference = self.vector.parse::<Reference>().map_err(|why| format!("{why}; promote another vector"))?;
         let (registry, keyring) = open(source.as_ref(), &reference, &self.project, &self.namespace)?;
         let stored =
             vector::read(registry, &keyring, &reference).await.map_err(|why| foreign(&why.with_flag_remedy()))?;
         let content = stored.vector.content;
-        for component in content.components.iter().filter(|component| self.unpinned.contains(&component.name)) {
+        // A tag that git has already is not committed, and its image may have expired since.
+        let is_new =
+            |component: &&Component| self.unpinned.get(&component.name).is_some_and(|tag| *tag != component.version);
+        for component in content.components.iter().filter(is_new) {
             // The controllers send no request outside of the project's prefixes.
             let is_admitted = |image: &Reference| open(source.as_ref(), image, &self.project, &self.namespace).is_ok();
             let Some(image) = component.reference(&reference).filter(is_admitted) else { continue };
@@ -90,6 +101,10 @@ impl ReadVector {
                 ));
             }
         }
-        Ok(versions_in_content(&content))
+        let charts = content.components.iter().filter(|component| component.artifact_type.is_some());
+        Ok(Contents {
+            versions: versions_in_content(&content),
+            charts: charts.map(|chart| chart.name.clone()).collect(),
+        })
     }
 }

@@ -2,21 +2,29 @@
 
 #![allow(clippy::unwrap_used, reason = "what fails in a helper fails its test")]
 
+mod generated;
+mod host;
+mod proposals;
+mod statuses;
 mod world;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::executor::block_on;
+use host::{FILE, remote};
 use konfidence_sdk::assembly::{self, Assembly};
 use konfidence_sdk::event::NoEvents;
 use konfidence_sdk::git::Git;
+use konfidence_sdk::git::kinds::Application;
 use konfidence_sdk::kernel::{Reconciler, Runner};
 use konfidence_sdk::registry::FakeCryptography;
-use konfidence_sdk::types::{Stage, VectorPromotion, VectorTemplate};
+use konfidence_sdk::store::{Key, Namespace, ObjectStore, Patch};
+use konfidence_sdk::types::delivery::DeploymentTarget;
+use konfidence_sdk::types::{Landscape, Stage, VectorPromotion, VectorTemplate};
 use proptest::prelude::*;
 use serde_json::json;
-use world::{World, remote};
+use world::World;
 
 const CLOSED: &str = r#"{"policies": {}, "digest": "a"}"#;
 
@@ -45,10 +53,10 @@ fn v2_a_tag_that_has_moved_is_not_committed() {
 #[test]
 fn v7_a_push_without_an_answer_cannot_arrive_after_an_abort() {
     let world = World::new(&json!({}));
-    *world.host.held.lock().unwrap() = Some(Vec::new());
+    world.host.state().held = Some(Vec::new());
     world.promote("v2");
     world.expect("v1", "v1", "no answer");
-    let late = world.host.held.lock().unwrap().take().unwrap();
+    let late = world.host.state().held.take().unwrap();
     world.abort();
     assert_eq!(block_on(world.host.push(&remote(), &late[0])), Ok(None));
 }
@@ -84,65 +92,6 @@ fn v10_a_target_needs_the_admins_entry() {
 }
 
 #[test]
-fn v11_v12_a_pull_request_outlasts_a_freeze_but_not_an_edit() {
-    let world = World::new(&json!({"pullRequest": true}));
-    world.promote("v2");
-    world.annotate("mark", Some(CLOSED));
-    world.run(86_400);
-    world.expect("v1", "v1", "pulls/1 waits for its merge");
-    assert_eq!(world.host.gates.lock().unwrap().last(), Some(&false));
-    world.edit("fix");
-    world.run(1);
-    assert_eq!(world.host.git.open_pull_requests(), []);
-}
-
-#[test]
-fn v13_v14_v15_only_this_attempts_evidence_counts() {
-    let out_of_sync = |is_leftover| json!({"sync": {"status": "OutOfSync"}, "resources": [{"status": "OutOfSync", "requiresPruning": is_leftover}]});
-    // The status after the commit, and a quarter of an hour later the tag in git, the active one, and what the Stage says.
-    for (status, in_git, active, text) in [
-        (json!({}), "v2", "v2", "/commit/"),
-        (out_of_sync(true), "v2", "v2", ""),
-        (json!({"resources": [{"status": "OutOfSync", "kind": "Application"}]}), "v2", "v2", ""),
-        (out_of_sync(false), "v1", "v1", "out of sync"),
-        (json!({"sync": {"revision": format!("{:040}", 1)}}), "v2", "v1", "yet to fetch"),
-        (json!({"sync": {"comparedTo": {"source": {"path": "old"}}}}), "v2", "v1", "has changed since"),
-        (json!({"sync": {"status": "Unknown", "revision": "main"}}), "v1", "v1", "cannot be compared"),
-        (json!({"sync": {"status": "Unknown"}, "health": {"status": "Degraded"}}), "v1", "v1", "is Degraded"),
-        (json!({"reconciledAt": "0"}), "v1", "v1", "not been assessed"),
-        (json!({"summary": {"images": ["web:v1"]}}), "v2", "v1", "unconfirmed"),
-        (json!({"health": {"status": "Suspended"}}), "v2", "v1", "paused"),
-        (json!({"health": {"status": "Degraded"}}), "v1", "v1", "Degraded"),
-        (json!({"operationState": {"phase": "Failed"}}), "v1", "v1", "failed to sync"),
-        (
-            json!({"operationState": {"phase": "Failed", "syncResult": {"revision": format!("{:040}", 1)}}}),
-            "v2",
-            "v2",
-            "",
-        ),
-    ] {
-        let world = World::new(&json!({}));
-        world.promote("v2");
-        world.sync(&status);
-        world.run(900);
-        world.expect(in_git, active, text);
-    }
-}
-
-#[test]
-fn v14_what_is_red_briefly_or_from_before_is_not_reverted() {
-    let degraded = json!({"health": {"status": "Degraded"}});
-    for (before, seconds) in [(&json!({}), 40), (&degraded, 900)] {
-        let world = World::new(&json!({}));
-        world.sync(before);
-        world.promote("v2");
-        world.sync(&degraded);
-        world.run(seconds);
-        world.expect("v2", "v1", "Degraded");
-    }
-}
-
-#[test]
 fn v17_v18_a_database_is_reverted_only_by_a_person() {
     let world = World::new(
         &json!({"fields": [{"component": "web", "file": "dev/values.yaml", "path": "tag", "image": "postgres"}]}),
@@ -164,6 +113,117 @@ fn v17_v18_a_database_is_reverted_only_by_a_person() {
     world.expect("v1", "v1", "is not back yet");
     world.sync(&json!({"summary": {"images": ["postgres:v1"]}}));
     world.expect("v1", "v1", "has returned");
+}
+
+#[test]
+fn v18_a_failed_watch_downgrades_no_database_and_no_chart() {
+    let database = json!({"component": "web", "file": FILE, "path": "tag", "image": "postgres"});
+    let chart = json!({"component": "web", "file": FILE, "path": "tag", "value": "{version}"});
+    for field in [database, chart] {
+        let world = World::new(&json!({"fields": [field]}));
+        world.patch::<Application>(&json!({"spec": {"source": {"path": "dev"}}}));
+        world.promote("v2");
+        world.sync(&json!({"summary": {"images": ["postgres:v2"]}}));
+        world.create::<VectorPromotion>(&json!({
+            "vectorPromotionConfigName": "to-dev", "vector": "git//versions:web=v1", "sequence": 1,
+            "source": {"kind": "VectorTemplate", "name": "dev"}, "target": {"kind": "Stage", "landscape": "dev", "name": "dev"},
+        }));
+        world.patch::<VectorPromotion>(&json!({"metadata": {"annotations": {"konfidence.cloud/rollback": "a check", "konfidence.cloud/automatic": "true"}}}));
+        world.annotate("promoted-by", Some("shop/dev"));
+        world.promote("v1");
+        world.expect("v2", "v2", "could lose data");
+        world.annotate("drift-correction", Some("now"));
+        world.expect("v1", "v2", "");
+    }
+}
+
+#[test]
+fn v8_a_persons_value_stays_when_its_file_moves() {
+    let world = World::new(&json!({}));
+    world.host.git.commit("main", "dev/moved.yaml", "tag: fix");
+    world.retarget(&json!({"fields": [{"component": "web", "file": "dev/moved.yaml", "path": "tag"}]}));
+    world.promote("v2");
+    world.expect("v1", "v1", "git//versions:web=fix");
+    assert_eq!(world.host.git.file("main", "dev/moved.yaml").unwrap(), "tag: fix");
+}
+
+#[test]
+fn v5_v10_v15_stages_share_no_field_and_no_evidence() {
+    let other_field = json!({"fields": [{"component": "web", "file": "dev/prod.yaml", "path": "tag"}]});
+    let other_object = json!({"observe": ["Application/shop/prod"], "fields": [{"component": "www", "file": FILE, "path": "\"tag\""}]});
+    for (settings, in_git, text) in
+        [(other_object, "v1", "prod has the field"), (other_field, "v2", "is observed by prod too")]
+    {
+        let world = World::new(&json!({}));
+        let mut target = world.get::<DeploymentTarget>()["spec"].take();
+        json_patch::merge(&mut target["git"], &settings);
+        world
+            .store
+            .insert_raw::<DeploymentTarget>(json!({"metadata": {"namespace": "prod", "name": "git"}, "spec": target}))
+            .unwrap();
+        world.put::<Landscape>(
+            json!({"metadata": {"namespace": "shop", "name": "prod"}, "spec": {}, "status": {"namespace": "prod"}}),
+        );
+        world.promote("v2");
+        world.sync(&json!({}));
+        world.expect(in_git, "v1", text);
+    }
+}
+
+#[test]
+fn v10_a_label_does_not_make_a_namespace_a_projects_own() {
+    let world = World::new(&json!({}));
+    let mut own = json!(*block_on(world.store.get(&Key::<Namespace>::cluster("shop"))).unwrap().unwrap());
+    world
+        .store
+        .insert_raw::<Namespace>(json!({"metadata": {"name": "bank", "annotations": own["metadata"]["annotations"]}}))
+        .unwrap();
+    let before = serde_json::from_value(own.clone()).unwrap();
+    own["metadata"]["labels"]["konfidence.cloud/parent"] = "bank".into();
+    let patch = Patch::<Namespace>::edit(&before, |it| *it = serde_json::from_value(own).unwrap());
+    block_on(world.store.patch(&Key::cluster("shop"), &patch)).unwrap();
+    world.promote("v2");
+    world.expect("v1", "v1", "no Landscape of the project bank");
+}
+
+#[test]
+fn v17_the_reason_of_a_revert_closes_no_issue() {
+    let world = World::new(&json!({}));
+    world.promote("v2");
+    let abort = json!({"vector": "git//versions:web=v2", "reason": "did not fix #1, closes https://h/o/r/issues/2", "who": "anna"});
+    world.annotate("aborted", Some(&abort.to_string()));
+    assert!(world.host.state().last_message.ends_with("did not fix # 1, closes https://h/o/r/issues/ 2"));
+}
+
+#[test]
+fn a_record_of_da94e222_goes_on_in_each_phase() {
+    let release = |tag: &str, has_run: bool, aborted: Option<&str>| {
+        json!({"id": "ID", "vector": format!("git//versions:web={tag}"), "values": {"dev/values.yaml tag": tag}, "changed": ["web"],
+            "commit": "", "link": "https://git.example/deploy/commit/1", "fetchedBy": [], "workingSince": null, "degradedSince": null,
+            "before": {"Application shop/dev": {"attempt": "", "wasDegraded": false, "drifting": []}}, "nudged": null,
+            "hasRun": has_run, "aborted": aborted})
+    };
+    let pending = json!({"phase": "Pushing", "release": release("v2", false, None), "parent": format!("{:040}", 2),
+        "replaced": {"dev/values.yaml tag": "v1"}, "message": "as recorded", "branch": "b", "number": null});
+    for (committed, pending) in [(release("v2", false, None), json!(null)), (release("v1", true, None), pending)] {
+        let world = World::new(&json!({}));
+        world.annotate("mark", Some(CLOSED));
+        world.promote("v2");
+        let id = world.get::<Stage>()["status"]["latestVectorDeploymentRef"]["name"].take();
+        let active = world.get::<Stage>()["status"]["active"]["vectorDeployment"].take();
+        let mut record = json!({"serial": 9, "versions": {}, "committed": committed, "pending": pending, "edit": null});
+        if record["pending"].is_null() {
+            record["committed"]["id"] = id;
+            world.edit("v2");
+        } else {
+            (record["committed"]["id"], record["pending"]["release"]["id"]) = (active, id);
+        }
+        world.patch::<DeploymentTarget>(&json!({"status": {"git": record.to_string()}}));
+        world.annotate("mark", None);
+        world.sync(&json!({}));
+        world.expect("v2", "v2", "/commit/");
+        assert_eq!(world.host.state().last_message == "as recorded", !record["pending"].is_null());
+    }
 }
 
 proptest! {
@@ -196,7 +256,7 @@ proptest! {
                     world.annotate("mark", is_closed.then_some(CLOSED));
                 }
                 8 | 9 => {
-                    let mut held = world.host.held.lock().unwrap();
+                    let held = &mut world.host.state().held;
                     *held = held.take().map(|pushes| late.extend(pushes)).is_none().then(Vec::new);
                 }
                 10 if number > 12 => world.edit(foreign.insert(format!("fix{number}"))),

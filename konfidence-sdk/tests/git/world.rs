@@ -1,71 +1,23 @@
-//! A Stage with the domains git and delivery, a repository whose pushes can arrive late, and an Application that tests set.
+//! A Stage with the domains git and delivery, a git host, and an Application that tests set.
 
 use std::cell::{Cell, RefCell};
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::sync::Arc;
 
 use futures::executor::block_on;
 use konfidence_sdk::clock::ManualClock;
 use konfidence_sdk::delivery::{self, Delivery};
 use konfidence_sdk::git::kinds::Application;
-use konfidence_sdk::git::{
-    Commit, Files, Git, GitError, GitReleases, MemoryGit, PullRequest, Remote, Settings, VectorSource,
-};
-use konfidence_sdk::kernel::Runner;
+use konfidence_sdk::git::{GitReleases, Settings, VectorSource};
+use konfidence_sdk::kernel::{Reconciler, Runner};
 use konfidence_sdk::registry::MemoryRegistry;
-use konfidence_sdk::store::{Fault, FaultyStore, Key, MemoryStore, Namespace, Object, ObjectStore, Patch, StaleStore};
+use konfidence_sdk::store::{
+    Fault, FaultyStore, Key, MemoryStore, Namespace, Object, ObjectStore, Patch, Precondition, StaleStore, Version,
+};
 use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
 use serde_json::{Value, json};
 
-pub(crate) const URL: &str = "https://git.example/deploy";
-
-pub(crate) fn remote() -> Remote {
-    Remote::new(URL, "main")
-}
-
-/// While `held` has a list, pushes end there without an answer.
-#[derive(Default)]
-pub(crate) struct Host {
-    pub(crate) git: MemoryGit,
-    pub(crate) held: Mutex<Option<Vec<Commit>>>,
-    pub(crate) gates: Mutex<Vec<bool>>,
-}
-
-#[async_trait::async_trait]
-impl Git for Host {
-    async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError> {
-        self.git.head(remote, max_age).await
-    }
-    async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
-        self.git.read(remote, commit, paths).await
-    }
-    async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {
-        if let Some(held) = &mut *self.held.lock().unwrap() {
-            held.push(commit.clone());
-            return Err(GitError::Unavailable("no answer".into()));
-        }
-        self.git.push(remote, commit).await
-    }
-    async fn pull_request(
-        &self,
-        remote: &Remote,
-        branch: &str,
-        number: Option<u64>,
-    ) -> Result<Option<PullRequest>, GitError> {
-        self.git.pull_request(remote, branch, number).await
-    }
-    async fn open(&self, remote: &Remote, branch: &str, message: &str) -> Result<PullRequest, GitError> {
-        self.git.open(remote, branch, message).await
-    }
-    async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError> {
-        self.git.close(remote, number).await
-    }
-    async fn show_gates(&self, _: &Remote, _: &str, are_open: bool) -> Result<(), GitError> {
-        self.gates.lock().unwrap().push(are_open);
-        Ok(())
-    }
-}
+use crate::host::{FILE, Host, URL};
 
 pub(crate) struct World {
     pub(crate) store: MemoryStore,
@@ -81,6 +33,17 @@ pub(crate) struct World {
 impl World {
     /// Returns a world in which `v1` is active. `settings` is merged into the target.
     pub(crate) fn new(settings: &Value) -> Self {
+        let world = Self::without_stage(settings);
+        world.create::<Application>(
+            &json!({"source": {"repoURL": "git@git.example:deploy.git"}, "syncPolicy": {"automated": {}}}),
+        );
+        world.create::<Stage>(&json!({"vector": "git//versions:web=v1"}));
+        world.edit("v1");
+        world.sync(&json!({}));
+        world
+    }
+
+    pub(crate) fn without_stage(settings: &Value) -> Self {
         let clock = Arc::new(ManualClock::new("2027-01-04T10:00:00Z".parse().unwrap()));
         let world = Self {
             store: MemoryStore::with_clock(clock.clone()),
@@ -90,21 +53,15 @@ impl World {
             lags: Cell::default(),
             seen: RefCell::default(),
         };
-        let observe = ["Application/shop/dev"];
-        let access = json!([{"url": URL, "branch": "main", "paths": ["dev/"], "observe": observe}]).to_string();
-        let mut git = json!({"url": URL, "branch": "main", "observe": observe, "fields": [{"component": "web", "file": "dev/values.yaml", "path": "tag"}]});
+        let granted = ["Application/shop/*", "HelmRelease/shop/*", "Kustomization/shop/*", "Pod/seen/*"];
+        let access = json!([{"url": URL, "branch": "main", "paths": ["dev/"], "observe": granted}]).to_string();
+        let mut git = json!({"url": URL, "branch": "main", "observe": ["Application/shop/dev"], "fields": [{"component": "web", "file": FILE, "path": "tag"}]});
         json_patch::merge(&mut git, settings);
         let labels = json!({"konfidence.cloud/type": "landscape", "konfidence.cloud/landscape": "dev", "konfidence.cloud/parent": "shop"});
         world.store.insert_raw::<Namespace>(json!({"metadata": {"name": "shop", "labels": labels, "annotations": {"konfidence.cloud/git-access": access}}})).unwrap();
         world.create::<DeploymentTarget>(
             &json!({"type": "konfidence.cloud/git", "connection": {"type": "local"}, "git": git}),
         );
-        world.create::<Application>(
-            &json!({"source": {"repoURL": "git@git.example:deploy.git"}, "syncPolicy": {"automated": {}}}),
-        );
-        world.create::<Stage>(&json!({"vector": "git//versions:web=v1"}));
-        world.edit("v1");
-        world.sync(&json!({}));
         world
     }
 
@@ -130,11 +87,19 @@ impl World {
         .unwrap();
     }
 
+    fn domain(&self) -> GitReleases {
+        let source = VectorSource::new(Arc::new(self.registry.clone()), vec!["registry.example".parse().unwrap()]);
+        GitReleases::new(self.host.clone(), Settings::default()).with_vectors(source).with_cluster(self.store.clone())
+    }
+
+    pub(crate) fn controllers(&self) -> (Reconciler<GitReleases>, Reconciler<Delivery>) {
+        let delivery = Delivery::over(self.store.clone(), delivery::Settings::default());
+        (self.domain().over(self.store.clone()).with_clock(self.clock.clone()), delivery.with_clock(self.clock.clone()))
+    }
+
     /// Lets time pass, and runs two new controllers for git, so that nothing rests on one's memory.
     pub(crate) fn run(&self, seconds: i64) {
         self.clock.advance(jiff::SignedDuration::from_secs(seconds));
-        let source = VectorSource::new(Arc::new(self.registry.clone()), vec!["registry.example".parse().unwrap()]);
-        let domain = || GitReleases::new(self.host.clone(), Settings::default()).with_vectors(source.clone());
         if let Some(lags) = self.lags.get() {
             let revision = self.store.engine().revision();
             let cache = StaleStore::new(self.store.clone());
@@ -143,14 +108,13 @@ impl World {
             cache.move_to::<VectorDeployment>(revision.saturating_sub(lags[2]));
             let store = FaultyStore::new(cache, revision);
             store.fail_at_random(60, &[Fault::AnswerLost, Fault::Unavailable]);
-            let lagging = domain().over(store).with_clock(self.clock.clone());
+            let lagging = self.domain().over(store).with_clock(self.clock.clone());
             // It ends at its first fault, with whatever it has begun.
             _ = block_on(Runner::new(&lagging, self.store.clone()).run_until_idle());
             self.seen.borrow_mut().push(self.tag());
         }
-        let releases =
-            [domain(), domain()].map(|domain| domain.over(self.store.clone()).with_clock(self.clock.clone()));
-        let delivery = Delivery::over(self.store.clone(), delivery::Settings::default()).with_clock(self.clock.clone());
+        let ((first, delivery), (second, _)) = (self.controllers(), self.controllers());
+        let releases = [first, second];
         let mut delivery = Runner::new(&delivery, self.store.clone());
         let mut releases = releases.each_ref().map(|reconciler| Runner::new(reconciler, self.store.clone()));
         for turn in 0..4 {
@@ -177,11 +141,11 @@ impl World {
     }
 
     pub(crate) fn edit(&self, tag: &str) {
-        self.host.git.commit("main", "dev/values.yaml", &format!("tag: {tag}"));
+        self.host.git.commit("main", FILE, &format!("tag: {tag}"));
     }
 
     pub(crate) fn tag(&self) -> String {
-        self.host.git.file("main", "dev/values.yaml").unwrap().replace("tag: ", "")
+        self.host.git.file("main", FILE).unwrap().replace("tag: ", "")
     }
 
     /// Reports a good sync of a later commit by another writer, with `status` merged into that.
@@ -204,9 +168,37 @@ impl World {
         self.get::<Stage>()["status"]["active"]["vector"].as_str().unwrap_or_default().replace("git//versions:web=", "")
     }
 
+    pub(crate) fn retarget(&self, settings: &Value) {
+        self.patch::<DeploymentTarget>(&json!({"spec": {"git": settings}}));
+    }
+
+    pub(crate) fn conditions(&self) -> String {
+        self.get::<Stage>()["status"]["conditions"].to_string()
+    }
+
+    /// Writes an object whole, as its controller would, unless it has this spec and this status.
+    pub(crate) fn put<K: Object>(&self, object: Value) {
+        let name = |part: &str| object["metadata"][part].as_str().unwrap();
+        let key = Key::<K>::new(name("namespace"), name("name"));
+        if let Some(stored) = block_on(self.store.get(&key)).unwrap() {
+            let stored = json!(*stored);
+            let is_nudged = !stored["metadata"]["annotations"].is_null();
+            if !is_nudged && ["spec", "status"].iter().all(|part| stored[part] == object[part]) {
+                return;
+            }
+            self.remove::<K>(&key);
+        }
+        self.store.insert_raw::<K>(object).unwrap();
+    }
+
+    pub(crate) fn remove<K: Object>(&self, key: &Key<K>) {
+        let stored = block_on(self.store.get(key)).unwrap().unwrap();
+        block_on(self.store.delete(key, &Precondition::from(Version::of(&*stored)))).unwrap();
+    }
+
     #[track_caller]
     pub(crate) fn expect(&self, in_git: &str, active: &str, text: &str) {
-        let conditions = self.get::<Stage>()["status"]["conditions"].to_string();
+        let conditions = self.conditions();
         assert!(
             (&*self.tag(), &*self.active()) == (in_git, active) && conditions.contains(text),
             "{} {} {conditions}",

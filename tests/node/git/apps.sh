@@ -79,3 +79,35 @@ serves dev v3
 git fetch -q origin refs/pull/1/head
 echo "* $(cat "../$project.key.pub")" >signers
 git -c gpg.ssh.allowedSignersFile=signers verify-commit FETCH_HEAD
+
+step "a pull request that waits for a check is not merged as a draft, or with another writer's versions"
+api PATCH "repos/team/$project/branch_protections/main" '{"enable_status_check": true, "status_check_contexts": ["ci"]}' >/dev/null
+head() { api GET "repos/team/$project/pulls/$1" | grep -oP '"head":.*?"sha":"\K\w+'; }
+gates() { api GET "repos/team/$project/commits/$(head "$1")/status"; }
+passes() { api POST "repos/team/$project/statuses/$(head "$1")" '{"context": "ci", "state": "success"}' >/dev/null; }
+konfidence rollback stage/dev -m "did not fix #1"
+await 'pulls/2 waits.*once the host allows' conditions dev
+api PATCH "repos/team/$project/pulls/2" '{"title": "WIP: not yet"}' >/dev/null
+await 'is a draft' conditions dev
+branch=$(git ls-remote origin 'konfidence/*' | grep "$(head 2)" | cut -f 2)
+git fetch -q origin "$branch"
+git checkout -q FETCH_HEAD
+sed -i 's/tag: v2/tag: v1/' dev/$versions
+git commit -qm "another version" dev/$versions
+git push -q origin "HEAD:$branch"
+await 'pushed other versions' conditions dev
+api PATCH "repos/team/$project/pulls/2" '{"title": "ready"}' >/dev/null
+await '"status":"pending"[^}]*konfidence/gates' gates 2
+
+step "after an update of its branch it has the status again, and is merged"
+git push -q --force origin "HEAD~:$branch"
+await '' api POST "repos/team/$project/pulls/2/update"
+await '"status":"success"[^}]*konfidence/gates' gates 2
+passes 2
+serves dev v2
+
+step "a deleted pull request aborts its vector"
+konfidence promote to-dev git//versions:web=v1
+await 'pulls/3 waits' conditions dev
+api DELETE "repos/team/$project/issues/3"
+await 'pulls/3 was deleted' conditions dev

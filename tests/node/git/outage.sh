@@ -12,3 +12,5 @@ for project; do
     await '^Returned=True' conditions dev
     serves dev v6
 done
+# Each git that has failed meanwhile had a helper, which became a child of the controllers.
+await '^0$' sh -c "grep -ls '(git[a-z-]*) Z' /proc/[0-9]*/stat | wc -l"

@@ -17,6 +17,9 @@ policies:
       deployer: >-
         request.operation != 'DELETE'
         && object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind in ['VectorDeployment', 'Anchor'])
+      git: >-
+        request.operation == 'UPDATE' && request.resource.resource == 'helmreleases' && object.spec == oldObject.spec
+        && !('konfidence.cloud/managed-by' in oldObject.metadata.?labels.orValue({}))
     variables:
     - {name: target, expression: "variables.new.?spec.?targetNamespace.orValue(request.namespace)"}
     - name: storage

@@ -17,6 +17,9 @@ policies:
     limitsControllers: true
     leavesTo:
       application: "!object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind in ['VectorDeployment', 'Anchor'])"
+      git: >-
+        request.operation == 'UPDATE' && request.resource.resource == 'helmreleases' && object.spec == oldObject.spec
+        && !('konfidence.cloud/managed-by' in oldObject.metadata.?labels.orValue({}))
     rules:
     - expression: >-
         namespaceObject.metadata.?labels['konfidence.cloud/type'].orValue('') == 'landscape'

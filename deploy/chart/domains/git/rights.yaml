@@ -38,3 +38,23 @@ policies:
         && object.metadata.?finalizers == oldObject.metadata.?finalizers
         && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
       message: the Konfidence controllers may only refresh a team's Application, and end its sync
+  # The same holds for a HelmRelease, whose other annotations can force an upgrade.
+  git-helmreleases:
+    group: helm.toolkit.fluxcd.io
+    resources: [helmreleases]
+    operations: [UPDATE]
+    limitsControllers: true
+    leavesTo:
+      application: &own "object.spec != oldObject.spec || 'konfidence.cloud/managed-by' in oldObject.metadata.?labels.orValue({})"
+      deployer: *own
+    variables:
+    - {name: before, expression: "oldObject.metadata.?annotations.orValue({})"}
+    - {name: after, expression: "object.metadata.?annotations.orValue({})"}
+    rules:
+    - expression: >-
+        object.spec == oldObject.spec && object.metadata.?labels == oldObject.metadata.?labels
+        && object.metadata.?finalizers == oldObject.metadata.?finalizers
+        && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
+        && variables.before.all(key, key in variables.after)
+        && variables.after.all(key, key == 'reconcile.fluxcd.io/requestedAt' || variables.before[?key] == variables.after[?key])
+      message: the Konfidence controllers may only ask Flux to reconcile a team's HelmRelease

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::pods::cause;
+use konfidence_sdk_core::internal::workloads;
 use konfidence_types::delivery::label::DEPLOYMENT_NAME;
 use konfidence_types::deployer::COPY_LABEL;
 use serde_json::Value;
@@ -144,10 +145,11 @@ pub(super) fn failure_among<'a>(pods: impl IntoIterator<Item = &'a Object>) -> O
 }
 
 fn wanted_pods(workload: &Object) -> i64 {
-    match workload.kind {
-        Kind::DaemonSet => workload.status()["desiredNumberScheduled"].as_i64().unwrap_or(0),
-        _ => workload.pods.replicas.unwrap_or(1).into(),
-    }
+    workloads::wanted_pods(workload.kind_name(), workload.json())
+}
+
+fn rollout(workload: &Object) -> Option<String> {
+    workloads::lag(workload.kind_name(), workload.json()).map(|lag| lag.to_string())
 }
 
 /// Returns how far one workload, Job or object of an operator is, and why it is not ready.
@@ -183,35 +185,6 @@ pub(super) fn readiness(object: &Object, pods: &[Object]) -> Progress {
             let unready = states.iter().find_map(|(type_, status)| object.condition(type_, status));
             unready.map_or(Progress::Ready, |it| Progress::Working(says(&format!("is not ready ({})", quote(it)))))
         }
-    }
-}
-
-/// Returns what the rollout of a workload lacks, as the end of a sentence.
-fn rollout(workload: &Object) -> Option<String> {
-    let spec = &workload.json()["spec"];
-    let fields = match workload.kind {
-        Kind::DaemonSet => ["currentNumberScheduled", "updatedNumberScheduled", "numberAvailable"],
-        Kind::StatefulSet => ["replicas", "updatedReplicas", "readyReplicas"],
-        _ => ["replicas", "updatedReplicas", "availableReplicas"],
-    };
-    let [all, updated, ready] = fields.map(|field| workload.status()[field].as_i64().unwrap_or(0));
-    let wanted = wanted_pods(workload);
-    // With these two strategies, the author has said that some pods stay as they are.
-    let unchanged = match &spec["updateStrategy"] {
-        strategy if strategy["type"] == "OnDelete" => all,
-        strategy => strategy["rollingUpdate"]["partition"].as_i64().unwrap_or(0),
-    };
-    let is_replaced = updated + unchanged >= all.max(wanted);
-    if !workload.is_observed() {
-        Some("waits for its controller".into())
-    } else if is_replaced && ready >= wanted {
-        None
-    } else if spec["paused"] == true && !is_replaced {
-        let namespace = workload.namespace().unwrap_or_default();
-        Some(format!("is paused until `kubectl -n {namespace} rollout resume deployment/{}`", workload.name()))
-    } else {
-        let new_and_ready = (ready - (all - updated - unchanged).max(0)).clamp(0, wanted);
-        Some(format!("has {new_and_ready} of {wanted} new pods ready"))
     }
 }
 

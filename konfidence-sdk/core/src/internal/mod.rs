@@ -22,6 +22,7 @@ pub mod retried;
 pub mod simulated;
 pub mod stages;
 pub mod vector_version;
+pub mod workloads;
 
 use jiff::SignedDuration;
 

@@ -1,6 +1,68 @@
 //! What the status of a pod says to a user who cannot look at it.
 
+use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
+
+use crate::clock::after;
+
+/// How long a container has to run after a crash until it counts as recovered.
+const MIN_RECOVERY: SignedDuration = SignedDuration::from_mins(1);
+/// After a run of this length, Kubernetes forgets a container's crashes.
+const MAX_RECOVERY: SignedDuration = SignedDuration::from_mins(10);
+
+/// A container that cannot start, or has crashed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Trouble {
+    /// The predicate of a sentence about its pod, with Kubernetes' reason.
+    pub text: String,
+    /// Whether its image cannot be pulled.
+    pub is_pull: bool,
+    /// If it runs again: when it last crashed, and when it counts as recovered.
+    pub recovery: Option<(Timestamp, Timestamp)>,
+}
+
+/// Returns the trouble of each container of the pod with this `status`. It quotes no message that a container has written.
+pub fn troubles(status: &Value) -> impl Iterator<Item = Trouble> {
+    let all = |field: &str| status[field].as_array().into_iter().flatten();
+    let has_finished = |container: &&Value| container["state"]["terminated"]["exitCode"] == 0;
+    all("initContainerStatuses").chain(all("containerStatuses")).filter(move |it| !has_finished(it)).filter_map(trouble)
+}
+
+fn trouble(container: &Value) -> Option<Trouble> {
+    let name = container["name"].as_str()?;
+    let state = &container["state"];
+    let reason =
+        state["waiting"]["reason"].as_str().filter(|it| !["ContainerCreating", "PodInitializing"].contains(it));
+    if let Some(reason) = reason.filter(|reason| *reason != "CrashLoopBackOff") {
+        let is_pull = reason.contains("Image");
+        let message = state["waiting"]["message"].as_str().unwrap_or_default();
+        let cause = failed_pull(container, reason).unwrap_or_else(|| format!("{reason}: {message}"));
+        // The kubelet alternates between these two reasons, and users search for the second.
+        let cause = cause.replacen("ErrImagePull", "ImagePullBackOff", 1);
+        return Some(Trouble { text: format!("cannot start its container {name} ({cause})"), is_pull, recovery: None });
+    }
+    let ended = state.get("terminated").unwrap_or(&container["lastState"]["terminated"]);
+    let code = ended["exitCode"].as_i64()?;
+    let is_running = state["running"].is_object();
+    let ends = container["restartCount"].as_i64().unwrap_or(0) + i64::from(!is_running);
+    let time = |field: &str| ended[field].as_str()?.parse::<Timestamp>().ok();
+    let last_run = time("finishedAt").zip(time("startedAt")).map(|(end, start)| end.duration_since(start));
+    let is_loop = reason.is_some() || (ends >= 2 && last_run.is_none_or(|run| run < MAX_RECOVERY));
+    let exit = format!("the exit code {code} ({})", ended["reason"].as_str().unwrap_or("Error"));
+    let text = if is_loop {
+        format!("is in CrashLoopBackOff: its container {name} keeps ending with {exit}")
+    } else {
+        format!("has crashed: its container {name} has ended with {exit}")
+    };
+    if !is_running {
+        return Some(Trouble { text, is_pull: false, recovery: None });
+    }
+    // A container that crashes after two minutes has not recovered after one.
+    let needed = last_run.filter(|_| is_loop).map_or(MIN_RECOVERY, |run| (run * 2).clamp(MIN_RECOVERY, MAX_RECOVERY));
+    let crashed = time("finishedAt")?;
+    let started = state["running"]["startedAt"].as_str().and_then(|time| time.parse().ok()).unwrap_or(crashed);
+    Some(Trouble { text, is_pull: false, recovery: Some((crashed, after(started, needed))) })
+}
 
 /// Returns why the pod with this `status` does not run. It quotes no log, because a log may contain secrets.
 pub fn cause(status: &Value) -> Option<String> {
@@ -30,11 +92,11 @@ pub fn cause(status: &Value) -> Option<String> {
 }
 
 /// Describes a container that has been restarted repeatedly and has last ended after `since`, although it may run now.
-pub fn crash_loop(status: &Value, since: jiff::Timestamp) -> Option<String> {
+pub fn crash_loop(status: &Value, since: Timestamp) -> Option<String> {
     status["containerStatuses"].as_array()?.iter().find_map(|container| {
         let ended = container["state"].get("terminated").unwrap_or(&container["lastState"]["terminated"]);
         let ends = container["restartCount"].as_i64()? + i64::from(container["state"]["running"].is_null());
-        let is_recent = ended["finishedAt"].as_str()?.parse().is_ok_and(|time: jiff::Timestamp| since < time);
+        let is_recent = ended["finishedAt"].as_str()?.parse().is_ok_and(|time: Timestamp| since < time);
         let name = container["name"].as_str().filter(|_| ends >= 2 && is_recent)?;
         let reason = ended["reason"].as_str().unwrap_or("Error");
         Some(format!("its container {name} keeps ending with the exit code {} ({reason})", ended["exitCode"]))
@@ -82,6 +144,19 @@ mod tests {
         };
         assert!(says(2, "2026-09-01T06:01:00Z").unwrap().ends_with("exit code 137 (OOMKilled)"));
         assert_eq!([says(1, "2026-09-01T06:01:00Z"), says(9, "2026-09-01T05:59:00Z")], [None, None]);
+    }
+
+    #[test]
+    fn a_container_has_recovered_after_twice_its_last_run() {
+        let at = |seconds: i64| Timestamp::from_second(seconds).unwrap();
+        // Its restarts, the length of its last run, and how long the present one has to last.
+        for (restarts, run, needed) in [(1, 200, 60), (3, 1, 60), (2, 200, 400), (2, 500, 600), (9, 900, 60)] {
+            let last = json!({"terminated": {"exitCode": 1, "startedAt": at(1000 - run), "finishedAt": at(1000)}});
+            let state = json!({"running": {"startedAt": at(1010)}});
+            let container = json!({"name": "it", "restartCount": restarts, "state": state, "lastState": last});
+            let trouble = troubles(&json!({"containerStatuses": [container]})).next().unwrap();
+            assert_eq!(trouble.recovery, Some((at(1000), at(1010 + needed))), "{restarts} {run}");
+        }
     }
 
     #[test]

@@ -12,7 +12,7 @@ use konfidence_types::delivery::condition_type::{
 };
 use konfidence_types::delivery::{ActiveVector, ReturnReason};
 use konfidence_types::deployer::DeployerReason;
-use konfidence_types::git::COMMIT;
+use konfidence_types::git::{COMMIT, UNREADY};
 
 use super::Rules;
 use super::side_by_side::step_of;
@@ -73,6 +73,7 @@ impl Rules<'_> {
         let repeated = [
             (IMPACT, None),
             (COMMIT, None),
+            (UNREADY, None),
             (HOOK_FAILED, None),
             (RETURN_INCOMPLETE, active),
             (CHANGED_BY_HAND, active),
@@ -123,6 +124,9 @@ impl Rules<'_> {
                 BackendNotReady,
                 format!("Service {service} has no ready pod while the application rolls back to vector {old}"),
             ),
+            Some(DeployerReason::Replaced) if self.abort().is_some() && git_target(&self.view.targets).is_some() => {
+                (Updating, report.map(|it| foreign(&it.message)).unwrap_or_default())
+            }
             Some(DeployerReason::Replaced)
                 if self.current.as_ref().and_then(Generation::ready_deployment).is_some() =>
             {

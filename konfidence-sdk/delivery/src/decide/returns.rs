@@ -15,6 +15,7 @@ use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::internal::active_checks::{ACTIVE_CHECKS, ActiveChecks, CheckRequest};
 use konfidence_sdk_core::internal::marks::incidents::is_rollback;
 use konfidence_sdk_core::internal::marks::{MARK, Marked};
+use konfidence_sdk_core::internal::stages::git_target;
 use konfidence_sdk_core::kernel::Notes;
 use konfidence_types::cluster::CONNECTED;
 use konfidence_types::delivery::ReturnReason::{self, ReturnFailed, Returning, Verified};
@@ -90,6 +91,10 @@ impl Rules<'_> {
         let is_aborted = self.abort().is_some();
         let has_candidate = current.id != active.id && !is_aborted;
         if has_candidate && self.displacer(record).as_deref() == Some(current.vector) {
+            return None;
+        }
+        // The aborted vector never reached git, and the one before it has not failed, so nothing returns (V21).
+        if is_aborted && verdict == Some(DeployerReason::Replaced) && git_target(&self.view.targets).is_some() {
             return None;
         }
         let stored = self.view.condition(RETURNED);

@@ -1,141 +1,122 @@
-//! Which vector git is to have: the wanted one behind open gates, or the active one after an abort (V6, V17, V18).
+//! Which vector git is to have: the wanted one behind open gates, or the active one after a failure (V6, V17, V21).
 
-use konfidence_sdk_core::internal::deployers::source::RETRIES;
+use jiff::Timestamp;
 use konfidence_sdk_core::internal::marks::{ALLOWANCE, Allowance, Marked};
-use konfidence_sdk_core::kernel::Step;
-use konfidence_sdk_core::store::Key;
-use konfidence_sdk_impact::object::stores::is_known_store;
-use konfidence_types::deployer::DeployerReason::{InvalidVector, ReturnFailed, VectorUnreadable, WaitingForPolicy};
-use konfidence_types::git::GitField;
-use kube::ResourceExt;
+use konfidence_types::deployer::DeployerReason::{InvalidVector, WaitingForPolicy};
 
-use super::Pass;
+use super::{Obstacle, guards};
 use crate::fields::{self, Values};
-use crate::load::Placed;
-use crate::record::Aborted;
-use crate::versions::{ReadVector, versions_in_name};
-use crate::{Action, Effect};
+use crate::load::{Placed, View};
+use crate::record::{Aborted, Phase, Record};
 
-/// An older chart can prune a PVC, and an older database may not read its files.
-pub(super) fn reverts_by_itself(field: &GitField) -> bool {
-    field.revert.unwrap_or_else(|| {
-        !fields::is_chart(field) && !is_known_store(field.image.as_ref().unwrap_or(&field.component))
-    })
+/// A vector that git is to have.
+pub(super) struct Goal<'a> {
+    pub(super) placed: &'a Placed,
+    pub(super) values: Values,
+    pub(super) cause: Cause,
 }
 
-impl<'a> Pass<'a> {
-    /// Copies an abort into the record, where it outlasts the Stage's next vector.
-    pub(super) fn note_abort(&mut self) {
-        let Some(release) = self.next.committed.as_mut().filter(|release| release.id == self.view.wanted.id) else {
-            return;
-        };
-        let aborted =
-            self.view.abort().map(|abort| if abort.by.is_empty() { Aborted::Automatically } else { Aborted::ByPerson });
-        if release.aborted != aborted {
-            // A retry gets the whole timeout again.
-            (release.aborted, release.working_since, release.degraded_since) = (aborted, None, None);
-        }
-    }
+/// Who wants a goal. The guards depend on that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// A flow has promoted it.
+    Flow,
+    /// A person has promoted it, rolled back to it, or aborted the vector after it.
+    Person,
+    /// The vector after it has failed, and no person has decided on that.
+    Failure,
+}
 
-    /// Records the versions of the active and the wanted vector, one read at a time.
-    pub(super) fn read_vectors(&mut self) {
-        let view = self.view;
-        let needed: Vec<_> = view.active.iter().chain([&view.wanted]).collect();
-        self.next.versions.retain(|vector, _| needed.iter().any(|placed| placed.vector == *vector));
-        self.next.versions.extend(
-            needed.iter().filter_map(|placed| Some((placed.vector.clone(), versions_in_name(&placed.vector)?))),
+pub(super) fn are_gates_open(view: &View, id: &str, now: Timestamp) -> bool {
+    Allowance::lets_begin(&*view.stage, id, now) || view.is_active(id)
+}
+
+/// Returns whether git goes back to an earlier vector with the release of `id`.
+pub(super) fn goes_back(view: &View, id: &str) -> bool {
+    view.is_active(id) || view.is_rollback()
+}
+
+/// Returns the values of a vector. `None`: it has not been read yet.
+pub(super) fn values_of(view: &View, record: &Record, placed: &Placed) -> Option<Result<Values, String>> {
+    let mut values = fields::render(&view.target.fields, record.versions.get(&placed.vector)?);
+    if let Ok(values) = &mut values
+        && goes_back(view, &placed.id)
+    {
+        fields::complete(&view.target.fields, values, &record.unversioned);
+    }
+    Some(values)
+}
+
+/// Returns the goal, or `None` if git stays as it is, and why that is not the wanted vector.
+pub(super) fn goal<'a>(view: &'a View, record: &Record, now: Timestamp) -> (Option<Goal<'a>>, Option<Obstacle>) {
+    let revert = revert(view, record);
+    let wanted = match wanted(view, record, now) {
+        Ok(Some(wanted)) => wanted,
+        Ok(None) => return (revert, None),
+        Err(obstacle) => return (revert, Some(obstacle)),
+    };
+    let Some((failed, Phase::Overtaken { reason, successor })) = record.committed.as_ref().map(|it| (it, &it.phase))
+    else {
+        return (Some(wanted), None);
+    };
+    let replaced = fields::differing_components(&view.target.fields, &failed.values, &wanted.values);
+    let is_successor = *successor == wanted.placed.id;
+    if is_successor && !failed.changed.is_empty() && failed.changed.is_disjoint(&replaced) {
+        return (
+            revert,
+            Some(Obstacle::Abort(format!("it has the versions of {}, which has failed: {reason}", failed.vector))),
         );
-        let Some(unread) = needed.iter().find(|placed| !self.next.versions.contains_key(&placed.vector)) else {
-            return;
-        };
-        let components = view.target.fields.iter().map(|field| &field.component);
-        let reading = ReadVector {
-            vector: unread.vector.clone(),
-            project: view.project.clone(),
-            namespace: view.stage.namespace().unwrap_or_default(),
-            unpinned: components
-                .filter(|name| !view.is_active(&unread.id) && !fields::is_pinned(&view.target.fields, name))
-                .cloned()
-                .collect(),
-        };
-        if let Some((_, attempt)) = view.reading.as_ref().filter(|(last, _)| *last == reading) {
-            match attempt.latest() {
-                Some(Ok(versions)) => _ = self.next.versions.insert(unread.vector.clone(), versions.clone()),
-                Some(Err(why)) => self.holdup = Some((VectorUnreadable, why.clone())),
-                None => {}
-            }
-            match attempt.retry_at(RETRIES, self.now) {
-                Some(due) if due <= self.now => {}
-                Some(due) => return self.plan.wake_at(due),
-                None => return,
-            }
-        }
-        self.plan.push(Step::effect(Action::ReadVector, Effect::ReadVector(Key::of(&*view.stage), reading)));
     }
+    // A revert does not wait for the review of a newer vector, whose pull request is opened again afterwards.
+    match revert
+        .filter(|revert| is_successor && view.target.pull_request && guards::risk(view, record, revert).is_none())
+    {
+        Some(revert) => (Some(revert), None),
+        None => (Some(wanted), None),
+    }
+}
 
-    pub(super) fn are_gates_open(&self, id: &str) -> bool {
-        Allowance::lets_begin(&*self.view.stage, id, self.now) || self.view.is_active(id)
+fn wanted<'a>(view: &'a View, record: &Record, now: Timestamp) -> Result<Option<Goal<'a>>, Obstacle> {
+    let placed = &view.wanted;
+    let Some(values) = values_of(view, record, placed).filter(|_| view.abort().is_none()) else { return Ok(None) };
+    let cause = if view.is_recall() {
+        Cause::Failure
+    } else if view.is_asked_for_by_hand() {
+        Cause::Person
+    } else {
+        Cause::Flow
+    };
+    let values = values.map_err(|why| Obstacle::Wanted((InvalidVector, why)))?;
+    // An open pull request stays during a freeze, and its status says so (V12).
+    let proposed = record.pending.as_ref().filter(|pending| pending.number.is_some()).map(|pending| &pending.release);
+    let has_begun = proposed.into_iter().chain(&record.committed).any(|release| release.id == placed.id);
+    if view.is_active(&placed.id) {
+        // After an abort, a Stage may be given its active vector again. That is still the revert of what has failed (G52).
+        let failure = record.committed.as_ref().and_then(|release| release.phase.failure());
+        let cause =
+            if failure == Some(Aborted::Automatically) && cause == Cause::Flow { Cause::Failure } else { cause };
+        return Ok(Some(Goal { placed, values, cause }));
     }
+    if !has_begun && !are_gates_open(view, &placed.id, now) {
+        let message = "the vector waits for the policies of the Stage; `konfidence status` shows their gates";
+        return Err(Obstacle::Wanted((WaitingForPolicy, message.into())));
+    }
+    if !has_begun && view.stage.value(&ALLOWANCE).is_some_and(|it| it.withholds && it.activation == placed.id) {
+        let reason =
+            "a step of the policy has less than all traffic, which a commit cannot give; set its traffic to 100";
+        return Err(Obstacle::Abort(reason.into()));
+    }
+    Ok(Some(Goal { placed, values, cause }))
+}
 
-    pub(super) fn values_of(&self, placed: &Placed) -> Option<Result<Values, String>> {
-        Some(fields::render(&self.view.target.fields, self.next.versions.get(&placed.vector)?))
-    }
-
-    /// Returns the vector that git is to have, with its values. `None`: git stays as it is.
-    pub(super) fn goal(&mut self) -> Option<(&'a Placed, Values)> {
-        self.wanted().or_else(|| self.revert())
-    }
-
-    fn wanted(&mut self) -> Option<(&'a Placed, Values)> {
-        let view = self.view;
-        let wanted = Some(&view.wanted).filter(|_| view.abort().is_none())?;
-        let values = self.values_of(wanted)?.map_err(|why| self.holdup = Some((InvalidVector, why))).ok()?;
-        // An open pull request stays during a freeze, and its status says so (V12).
-        let proposed =
-            self.next.pending.as_ref().filter(|pending| pending.number.is_some()).map(|pending| &pending.release);
-        if proposed.into_iter().chain(&self.next.committed).any(|release| release.id == wanted.id) {
-            return Some((wanted, values));
-        }
-        if !self.are_gates_open(&wanted.id) {
-            let message = "the vector waits for the policies of the Stage; `konfidence status` shows their gates";
-            self.holdup = Some((WaitingForPolicy, message.into()));
-            return None;
-        }
-        if view.stage.value(&ALLOWANCE).is_some_and(|it| it.withholds && it.activation == wanted.id)
-            && !view.is_active(&wanted.id)
-        {
-            self.failure = Some(
-                "a step of the policy has less than all traffic, which a commit cannot give; set its traffic to 100"
-                    .into(),
-            );
-            return None;
-        }
-        Some((wanted, values))
-    }
-
-    fn revert(&mut self) -> Option<(&'a Placed, Values)> {
-        let view = self.view;
-        let active = view.active.as_ref()?;
-        let values = self.values_of(active)?.ok()?;
-        let Some(committed) = self.next.committed.as_ref().filter(|release| release.id != active.id) else {
-            return Some((active, values));
-        };
-        // A vector that was overtaken before it became active stays only while its successor is on its way.
-        let aborted = committed.aborted.or(view.abort().map(|_| Aborted::Automatically))?;
-        let risky = fields::differing(&view.target.fields, &committed.values, &values)
-            .into_iter()
-            .find(|field| !reverts_by_itself(field));
-        if let Some(field) = risky.filter(|_| aborted == Aborted::Automatically) {
-            let remedy = format!(
-                "run `konfidence rollback stage/{}`, or set `revert: true` for its field",
-                view.stage.name_any()
-            );
-            self.obstacle = Some((
-                ReturnFailed,
-                format!("an older {} could lose data, so it is not reverted automatically; {remedy}", field.component),
-            ));
-            return None;
-        }
-        Some((active, values))
-    }
+/// Returns the active vector, unless git has a newer one that has not failed.
+fn revert<'a>(view: &'a View, record: &Record) -> Option<Goal<'a>> {
+    let placed = view.active.as_ref()?;
+    let values = values_of(view, record, placed)?.ok()?;
+    let cause = match record.committed.as_ref().filter(|release| release.id != placed.id) {
+        None => Cause::Flow,
+        Some(newer) if newer.phase.failure()? == Aborted::ByPerson => Cause::Person,
+        Some(_) => Cause::Failure,
+    };
+    Some(Goal { placed, values, cause })
 }

@@ -1,64 +1,151 @@
-//! When the repository is asked, and which of its answers still holds.
+//! When the repository is asked, which of its answers still holds, and when Argo CD or Flux is nudged.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::kernel::{BackOff, Step};
-use konfidence_sdk_core::store::Key;
-use konfidence_types::deployer::DeployerReason::GitFailed;
+use konfidence_sdk_core::internal::deployers::REQUESTED_AT;
+use konfidence_sdk_core::kernel::{BackOff, OnFailure, Plan, Step, Write};
+use konfidence_sdk_core::store::{Key, Object, ObjectStore, Version};
+use serde_json::{Value, json};
 
-use super::{INTERVAL, Pass};
+use super::{INTERVAL, confirmed, goal, release};
 use crate::exchange::{Answer, Exchange, Question};
-use crate::{Action, Effect, Remote};
+use crate::load::View;
+use crate::observe::kinds::{Application, HelmRelease};
+use crate::observe::{Kind, Observed, argocd, condition};
+use crate::record::{Phase, Record, Release};
+use crate::{Action, Effect, GitReleases, GitStore, Remote};
 
 const RETRIES: BackOff = BackOff::new(SignedDuration::from_secs(1), INTERVAL);
 /// How often an open pull request is read.
 const PULL_REQUEST_INTERVAL: SignedDuration = SignedDuration::from_secs(15);
 
-impl<'a> Pass<'a> {
-    pub(super) fn question(&self, remote: &Remote) -> Question {
-        let record = &self.view.record;
-        Question {
-            remote: remote.clone(),
-            target: self.view.target.clone(),
-            serial: record.serial,
-            pending: record.pending.clone(),
-            are_gates_open: record.pending.as_ref().is_none_or(|pending| self.are_gates_open(&pending.release.id)),
+pub(super) fn question(view: &View, remote: &Remote, now: Timestamp) -> Question {
+    let record = &view.record;
+    Question {
+        remote: remote.clone(),
+        target: view.target.clone(),
+        serial: record.serial,
+        pending: record.pending.clone(),
+        are_gates_open: record
+            .pending
+            .as_ref()
+            .is_none_or(|pending| goal::are_gates_open(view, &pending.release.id, now)),
+    }
+}
+
+/// Returns the latest answer to `question`, or why there is none. `None`: it has not been asked yet.
+pub(super) fn answer<'a>(view: &'a View, question: &Question) -> Option<Result<&'a Answer, &'a String>> {
+    let (_, attempt) = view.exchange.as_ref().filter(|(last, _)| last.question == *question)?;
+    Some(attempt.latest()?.as_deref())
+}
+
+/// Returns the commits at which the fields have to be read. In a busy repository, Argo CD may never report ours.
+fn revisions(view: &View) -> BTreeSet<String> {
+    let Some(release) = view.record.committed.as_ref().filter(|release| release.phase == Phase::Syncing) else {
+        return BTreeSet::new();
+    };
+    let revisions = view.observed.iter().flat_map(|object| {
+        let is_open = !release.fetched_by.contains(&object.name.to_string());
+        let synced = object.synced_revision(&view.target).filter(|_| object.name.kind == Kind::Application);
+        [object.revision(&view.target).filter(|_| is_open), synced]
+    });
+    let others = revisions.flatten().filter(|commit| !commit.is_empty() && release.commit.as_deref() != Some(commit));
+    others.map(str::to_owned).collect()
+}
+
+pub(super) fn ask(view: &View, question: Question, is_troubled: bool, now: Timestamp, plan: &mut Plan<GitReleases>) {
+    let troubled = view.record.committed.as_ref().filter(|_| is_troubled);
+    let mut exchange = Exchange {
+        revisions: revisions(view),
+        history_since: troubled.and_then(|release| release.baseline.revision.clone()),
+        baseline: question.pending.as_ref().map(|_| release::baseline(view, &view.record, now)),
+        last: None,
+        max_age: Duration::ZERO,
+        question,
+    };
+    let interval = if exchange.question.pending.is_some() { PULL_REQUEST_INTERVAL } else { INTERVAL };
+    if let Some((last, attempt)) = &view.exchange {
+        // Its end wakes the Stage. Cancelling it could leave a pull request that opens after the search for it.
+        if attempt.is_running() {
+            return;
         }
-    }
-
-    /// Returns the latest answer, or notes why there is none.
-    pub(super) fn answer_to(&mut self, question: &Question) -> Option<&'a Answer> {
-        let (_, attempt) = self.view.exchange.as_ref().filter(|(last, _)| last.question == *question)?;
-        attempt.latest()?.as_deref().map_err(|why| self.obstacle = Some((GitFailed, foreign(why)))).ok()
-    }
-
-    pub(super) fn ask(&mut self, question: Question) {
-        let mut exchange = Exchange { question, revisions: self.revisions(), max_age: Duration::ZERO };
-        let interval = if exchange.question.pending.is_some() { PULL_REQUEST_INTERVAL } else { INTERVAL };
-        match &self.view.exchange {
-            // Its end wakes the Stage. Cancelling it could leave a pull request that opens after the search for it.
-            Some((_, attempt)) if attempt.is_running() => return,
-            Some((last, attempt)) if last.question == exchange.question => {
-                let retry = attempt.retry_at(RETRIES, self.now);
-                let is_complete = exchange.revisions.is_subset(&last.revisions);
-                let due =
-                    retry.unwrap_or(if is_complete { after(attempt.ended(self.now), interval) } else { self.now });
-                if self.now < due {
-                    return self.plan.wake_at(due);
-                }
-                if retry.is_none() {
-                    exchange.max_age = interval.unsigned_abs();
-                }
+        // After a failure, it is not known which status the head has.
+        exchange.last = attempt.latest().and_then(|answer| answer.clone().ok());
+        if last.question == exchange.question {
+            let retry = attempt.retry_at(RETRIES, now);
+            let lacks_history = exchange.history_since.is_some() && last.history_since.is_none();
+            let is_complete = exchange.revisions.is_subset(&last.revisions) && !lacks_history;
+            let due = retry.unwrap_or(if is_complete { after(attempt.ended(now), interval) } else { now });
+            if now < due {
+                return plan.wake_at(due);
             }
-            _ => {}
+            if retry.is_none() && !lacks_history {
+                exchange.max_age = interval.unsigned_abs();
+            }
         }
-        if exchange.question.pending.is_some() {
-            self.confirm();
-        }
-        let effect = Effect::Exchange(Key::of(&*self.view.stage), Box::new(exchange));
-        self.plan.push(Step::effect(Action::Exchange, effect).continuing());
     }
+    let is_write = exchange.question.pending.is_some();
+    let step = Step::effect(Action::Exchange, Effect::Exchange(Key::of(&*view.stage), Box::new(exchange))).continuing();
+    plan.steps.extend(if is_write { confirmed(view, vec![step]) } else { vec![step] });
+}
+
+/// Returns the stage's own objects that would not apply `release` by themselves (V16).
+pub(super) fn stuck_objects<'a>(view: &'a View, release: &'a Release) -> impl Iterator<Item = &'a Observed> {
+    let own = view.observed.iter().filter(|object| release.phase == Phase::Syncing && object.shared_with.is_none());
+    own.filter(|object| {
+        let Some(body) = &object.body else { return false };
+        let before = release.baseline.objects.get(&object.name.to_string());
+        let is_earlier = before.is_some_and(|before| before.attempt == object.before().attempt)
+            || object.synced_revision(&view.target).is_some_and(|commit| is_superseded(view, release, commit));
+        match object.name.kind {
+            // The sync of a failed release may wait for ever for its pods.
+            Kind::Application => is_earlier && release.goes_back && argocd::phase(body) == "Running",
+            // A stalled one does not read its `valuesFrom` again.
+            Kind::HelmRelease => condition(body, "Stalled")["status"] == "True",
+            _ => false,
+        }
+    })
+}
+
+/// Returns whether `commit` is known to have other values than `release`.
+fn is_superseded(view: &View, release: &Release, commit: &str) -> bool {
+    let answer = view.exchange.as_ref().and_then(|(_, attempt)| attempt.latest()?.as_ref().ok());
+    let values = answer.and_then(|answer| answer.earlier.get(commit));
+    values.is_some_and(|values| !crate::fields::differing(&view.target.fields, values, &release.values).is_empty())
+}
+
+/// Returns the requests to Argo CD and Flux that follow the write of `next` (V16).
+pub(super) fn nudges(view: &View, next: &Record) -> Vec<Step<GitReleases>> {
+    let Some(release) = &next.committed else { return Vec::new() };
+    let last = view.record.committed.as_ref();
+    if last.is_none_or(|last| last.id != release.id || last.commit != release.commit) && release.link.is_some() {
+        // By itself, Argo CD reads git every three minutes.
+        let refresh = json!({"metadata": {"annotations": {"argocd.argoproj.io/refresh": "normal"}}});
+        let applications = view.observed.iter().filter(|object| object.name.kind == Kind::Application);
+        return applications
+            .filter_map(|object| Some(nudge(&Application(object.body.clone()?), refresh.clone())))
+            .collect();
+    }
+    let nudged = release.timers.nudged.filter(|_| last.is_none_or(|last| last.timers.nudged != release.timers.nudged));
+    let steps = stuck_objects(view, release).filter_map(|object| {
+        let (body, now) = object.body.clone().zip(nudged)?;
+        Some(match object.name.kind {
+            Kind::Application => {
+                nudge(&Application(body), json!({"status": {"operationState": {"phase": "Terminating"}}}))
+            }
+            _ => nudge(&HelmRelease(body), json!({"metadata": {"annotations": {REQUESTED_AT: now}}})),
+        })
+    });
+    steps.collect()
+}
+
+fn nudge<K: Object>(object: &K, merge: Value) -> Step<GitReleases>
+where
+    dyn GitStore: ObjectStore<K>,
+{
+    let write = Write::patch(&Key::of(object), Version::of(object), merge);
+    Step::write(Action::Nudge, write).on_failure(OnFailure::CONVENIENCE).continuing()
 }

@@ -1,11 +1,14 @@
-//! The rules, in their order.
+//! The rules, in their order. Each module takes the view and a record, and returns what follows from them.
 //!
 //! | module | decides |
 //! |---|---|
+//! | `vectors` | which vector is read next |
 //! | `goal` | which vector git is to have, and its values |
+//! | `guards` | which commit has to wait for a person |
 //! | `writing` | the next commit or pull request, and the end of the last one |
-//! | `watching` | whether the committed release runs or has failed |
-//! | `jobs` | when the repository is asked |
+//! | `release`, `message` | what a new release begins with, and the text of its commit |
+//! | `watching`, `suspects` | whether the committed release runs or has failed, and what else may be the cause |
+//! | `jobs` | when the repository is asked, and Argo CD is nudged |
 //! | `reports` | the conditions, from which delivery and users learn all that |
 //! | `dropping` | which versions later vectors leave out |
 //!
@@ -13,13 +16,19 @@
 
 mod dropping;
 mod goal;
+mod guards;
 mod jobs;
+mod message;
+mod release;
 mod reports;
+mod suspects;
+mod vectors;
 mod watching;
 mod writing;
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
+use konfidence_sdk_core::condition::foreign;
 use konfidence_sdk_core::event::Severity;
 use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
 use konfidence_sdk_core::internal::marks::{ABORTED, Abort, Marked};
@@ -32,64 +41,59 @@ use crate::load::View;
 use crate::record::Record;
 use crate::{Action, GitReleases, GitStore};
 
-/// How often git and the observed objects are read at rest.
+/// How often git is read at rest.
 const INTERVAL: SignedDuration = SignedDuration::from_secs(30);
 
-/// One decision.
-struct Pass<'a> {
-    view: &'a View,
-    now: Timestamp,
-    next: Record,
-    /// Why the wanted vector is not on its way.
-    holdup: Option<Verdict>,
-    /// Why git does not get the goal's values.
-    obstacle: Option<Verdict>,
-    /// How far the committed release is.
-    progress: Option<Verdict>,
-    /// Why the wanted vector is to be aborted.
-    failure: Option<String>,
-    /// Requests to Argo CD, which follow the write of the record.
-    nudges: Vec<Step<GitReleases>>,
-    plan: Plan<GitReleases>,
+/// What a family of rules has found that keeps git from its goal.
+#[derive(Clone, Debug, PartialEq)]
+enum Obstacle {
+    /// The wanted vector is not on its way.
+    Wanted(Verdict),
+    /// Git does not get the goal's values.
+    Write(Verdict),
+    /// The wanted vector is to be aborted.
+    Abort(String),
 }
 
 pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
-    let mut pass = Pass {
-        view,
-        now,
-        next: view.record.clone(),
-        holdup: None,
-        obstacle: None,
-        progress: None,
-        failure: None,
-        nudges: Vec::new(),
-        plan: Plan::default(),
-    };
-    pass.wake_in(INTERVAL);
+    let mut plan = Plan::default();
+    plan.wake_at(after(now, INTERVAL));
     let remote = match &view.remote {
         Ok(remote) => remote,
         Err(why) => {
-            pass.holdup = Some((DeployerReason::InvalidLandscape, why.clone()));
-            pass.report();
-            return pass.plan;
+            plan.steps = reports::refusal(view, &(DeployerReason::InvalidLandscape, why.clone()), now);
+            return plan;
         }
     };
-    let question = pass.question(remote);
-    let answer = pass.answer_to(&question);
-    pass.note_abort();
-    pass.read_vectors();
-    pass.write(answer);
-    pass.watch(answer);
-    if let Some(reason) = pass.failure.take() {
-        pass.abort(reason);
-    } else if pass.next == view.record {
-        pass.ask(question);
-        pass.report();
-        pass.tell_assembly();
-    } else {
-        pass.record();
+    let question = jobs::question(view, remote, now);
+    let answer = jobs::answer(view, &question);
+    let mut obstacles = Vec::new();
+    obstacles
+        .extend(answer.and_then(Result::err).map(|why| Obstacle::Write((DeployerReason::GitFailed, foreign(why)))));
+    let answer = answer.and_then(Result::ok);
+
+    let record = watching::follow_abort(view, view.record.clone());
+    let (record, unreadable) = vectors::read(view, record, now, &mut plan);
+    let (record, unwritten) = writing::write(view, record, answer, now);
+    let (record, watch) = watching::watch(view, record, answer, now);
+    obstacles.extend(unreadable.into_iter().chain(unwritten));
+    obstacles.extend(watch.as_ref().and_then(|watch| watch.abort.clone()).map(Obstacle::Abort));
+    if let Some(watch) = &watch {
+        plan.wake_at(after(now, watch.poll));
     }
-    pass.plan
+
+    if let Some(Obstacle::Abort(reason)) = obstacles.iter().find(|obstacle| matches!(obstacle, Obstacle::Abort(_))) {
+        plan.steps.extend(abort(view, reason));
+    } else if record == view.record {
+        jobs::ask(view, question, watch.as_ref().is_some_and(|watch| watch.is_troubled), now, &mut plan);
+        // A vector's report may activate it, after which it no longer shows what it has replaced.
+        plan.steps.extend(dropping::tell_assembly(view, now));
+        plan.steps.extend(reports::all(view, &obstacles, watch.as_ref(), now));
+    } else {
+        plan.steps.extend(store(view, &record));
+        plan.steps.extend(jobs::nudges(view, &record));
+    }
+    plan
 }
 
 /// Returns a guard that `object` has not changed since it was read.
@@ -103,33 +107,25 @@ where
     Step::guard(Action::Confirm, Guard::holds(&Key::of(object), version::<K>, version(Some(object))))
 }
 
-impl Pass<'_> {
-    fn wake_in(&mut self, delay: SignedDuration) {
-        self.plan.wake_at(after(self.now, delay));
+/// Makes `steps` depend on the Stage and the record as they were read.
+fn confirmed(view: &View, steps: Vec<Step<GitReleases>>) -> Vec<Step<GitReleases>> {
+    if steps.is_empty() {
+        return steps;
     }
+    [confirm(&*view.holder), confirm(&*view.stage)].into_iter().chain(steps).collect()
+}
 
-    /// Makes the following steps depend on the Stage and the record as they were read.
-    fn confirm(&mut self) {
-        self.plan.steps.extend([confirm(&*self.view.holder), confirm(&*self.view.stage)]);
-    }
+fn store(view: &View, record: &Record) -> [Step<GitReleases>; 2] {
+    let record = json!(record).to_string();
+    let write = Write::edit_status(&*view.holder, |target| target.status.get_or_insert_default().git = Some(record));
+    [confirm(&*view.stage), Step::write(Action::Record, write)]
+}
 
-    fn record(&mut self) {
-        let record = json!(self.next).to_string();
-        self.plan.push(confirm(&*self.view.stage));
-        let write =
-            Write::edit_status(&*self.view.holder, |target| target.status.get_or_insert_default().git = Some(record));
-        self.plan.push(Step::write(Action::Record, write));
-        self.plan.steps.append(&mut self.nudges);
-    }
-
-    fn abort(&mut self, reason: String) {
-        let stage = &*self.view.stage;
-        let abort = Abort { vector: stage.spec.vector.clone(), reason, by: String::new() };
-        let note = format!("{}: {abort}", abort.vector);
-        let event = STYLE.event(ObjectRef::of(stage), Severity::Warning, DeployerEvent::RolloutAborted.as_str(), note);
-        self.plan.push(confirm(&*self.view.holder));
-        self.plan.push(
-            Step::write(Action::Abort, Write::edit(stage, |stage| stage.put(&ABORTED, Some(&abort)))).event(event),
-        );
-    }
+fn abort(view: &View, reason: &str) -> [Step<GitReleases>; 2] {
+    let stage = &*view.stage;
+    let abort = Abort { vector: stage.spec.vector.clone(), reason: reason.into(), by: String::new() };
+    let note = format!("{}: {abort}", abort.vector);
+    let event = STYLE.event(ObjectRef::of(stage), Severity::Warning, DeployerEvent::RolloutAborted.as_str(), note);
+    let write = Write::edit(stage, |stage| stage.put(&ABORTED, Some(&abort)));
+    [confirm(&*view.holder), Step::write(Action::Abort, write).event(event)]
 }

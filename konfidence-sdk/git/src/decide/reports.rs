@@ -1,5 +1,6 @@
 //! The conditions of each VectorDeployment of the Stage, from which delivery learns what serves.
 
+use jiff::Timestamp;
 use konfidence_sdk_core::internal::deployers::{STYLE, Verdict};
 use konfidence_sdk_core::kernel::{Notes, Step, Write};
 use konfidence_types::condition_type::READY;
@@ -10,54 +11,85 @@ use konfidence_types::deployer::DeployerReason::{
     ChangedInGit, Deploying, DeploymentStalled, GitFailed, InvalidLandscape, InvalidVector, Replaced, ReturnFailed,
     Returning, Superseded, UpdateFailed, VectorDeployed, WaitingForMerge,
 };
-use konfidence_types::git::COMMIT;
+use konfidence_types::git::{COMMIT, RELEASE_FAILED, UNREADY};
 use kube::ResourceExt;
 
-use super::Pass;
-use crate::observe::Observed;
+use super::watching::Watch;
+use super::{Obstacle, confirmed};
+use crate::load::View;
+use crate::observe::{Observed, Sight};
+use crate::record::Phase;
 use crate::versions::vector_of;
 use crate::{Action, GitReleases, fields};
 
-impl Pass<'_> {
-    pub(super) fn report(&mut self) {
-        let mut verdicts: Vec<_> =
-            self.view.deployments.iter().map(|deployment| (deployment, self.verdict(&deployment.name_any()))).collect();
+/// What a decision has found, beside a record that it has not changed.
+struct Findings<'a> {
+    view: &'a View,
+    obstacles: &'a [Obstacle],
+    watch: Option<&'a Watch>,
+    now: Timestamp,
+}
+
+/// Returns the reports of a Stage that may not use its target.
+pub(super) fn refusal(view: &View, verdict: &Verdict, now: Timestamp) -> Vec<Step<GitReleases>> {
+    Findings { view, obstacles: &[], watch: None, now }.steps(|_| verdict.clone())
+}
+
+pub(super) fn all(
+    view: &View,
+    obstacles: &[Obstacle],
+    watch: Option<&Watch>,
+    now: Timestamp,
+) -> Vec<Step<GitReleases>> {
+    let findings = Findings { view, obstacles, watch, now };
+    findings.steps(|id| findings.verdict(id))
+}
+
+impl Findings<'_> {
+    fn steps(&self, verdict: impl Fn(&str) -> Verdict) -> Vec<Step<GitReleases>> {
+        let mut verdicts: Vec<_> = self.view.deployments.iter().map(|it| (it, verdict(&it.name_any()))).collect();
         // One vector stops being ready before another one is.
         verdicts.sort_by_key(|(_, (reason, _))| *reason == VectorDeployed);
-        let steps: Vec<_> =
-            verdicts.into_iter().filter_map(|(deployment, verdict)| self.report_on(deployment, verdict)).collect();
-        if !steps.is_empty() {
-            self.confirm();
-            self.plan.steps.extend(steps);
-        }
+        confirmed(
+            self.view,
+            verdicts.into_iter().filter_map(|(deployment, verdict)| self.report(deployment, verdict)).collect(),
+        )
+    }
+
+    /// Returns why the wanted vector is not on its way.
+    fn holdup(&self) -> Option<Verdict> {
+        self.obstacles
+            .iter()
+            .find_map(|it| if let Obstacle::Wanted(verdict) = it { Some(verdict.clone()) } else { None })
+    }
+
+    /// Returns why git does not get the goal's values.
+    fn obstacle(&self) -> Option<Verdict> {
+        self.obstacles
+            .iter()
+            .find_map(|it| if let Obstacle::Write(verdict) = it { Some(verdict.clone()) } else { None })
     }
 
     /// Describes another writer's values, with the two commands that go on from there.
     fn edit(&self) -> Option<Verdict> {
-        let edit = self.next.edit.as_ref().filter(|_| self.next.pending.is_none())?;
-        let stage = self.view.stage.name_any();
-        let flow = self
-            .view
-            .promotion
-            .as_ref()
-            .map_or(format!("to-{stage}"), |it| it.spec.vector_promotion_config_name.clone());
-        let keep = fields::versions(&self.view.target.fields, &edit.values).map_or_else(
+        let view = self.view;
+        let edit = view.record.edit.as_ref().filter(|_| view.record.pending.is_none())?;
+        if view.is_resumed_since(edit.resumed.as_ref()) && self.obstacle().is_some() {
+            return None;
+        }
+        let stage = view.stage.name_any();
+        let flow =
+            view.promotion.as_ref().map_or(format!("to-{stage}"), |it| it.spec.vector_promotion_config_name.clone());
+        let keep = fields::versions(&view.target.fields, &edit.values).map_or_else(
             |why| why,
             |versions| format!("keep that with `konfidence promote {flow} {}`", vector_of(&versions)),
         );
-        Some((
-            ChangedInGit,
-            format!(
-                "another writer has changed a version in git; {keep}, or overwrite it with `konfidence resume stage/{stage}`"
-            ),
-        ))
+        let overwrite = format!("overwrite it with `konfidence resume stage/{stage}`");
+        Some((ChangedInGit, format!("another writer has changed a version in git; {keep}, or {overwrite}")))
     }
 
     fn verdict(&self, id: &str) -> Verdict {
         let view = self.view;
-        if let Some(holdup) = self.holdup.as_ref().filter(|_| view.remote.is_err()) {
-            return holdup.clone();
-        }
         if view.is_active(id) {
             return self.verdict_on_active(id);
         }
@@ -67,41 +99,91 @@ impl Pass<'_> {
         if let Some(abort) = view.abort() {
             return (UpdateFailed, abort.to_string());
         }
+        let record = &view.record;
+        if record.pending.as_ref().is_some_and(|pending| view.is_active(&pending.release.id)) {
+            return self
+                .holdup()
+                .unwrap_or((Deploying, "the vector waits for the revert of the one that has failed".into()));
+        }
         let is_committed =
-            self.next.pending.is_none() && self.next.committed.as_ref().is_some_and(|release| release.id == id);
-        let verdict = self
-            .progress
-            .clone()
-            .filter(|_| is_committed)
-            .or(self.holdup.clone())
-            .or(self.edit())
-            .or(self.obstacle.clone());
+            record.pending.is_none() && record.committed.as_ref().is_some_and(|release| release.id == id);
+        let progress = self.watch.filter(|_| is_committed).map(|watch| watch.progress.clone());
+        let verdict = progress.or(self.holdup()).or(self.edit()).or(self.obstacle());
         verdict.unwrap_or((Deploying, "the vector is being committed".into()))
     }
 
     fn verdict_on_active(&self, id: &str) -> Verdict {
-        let obstacle = self.edit().or(self.obstacle.clone());
-        let Some(committed) = &self.next.committed else {
+        let view = self.view;
+        let obstacle = self.edit().or(self.obstacle());
+        let Some(committed) = &view.record.committed else {
             return obstacle.unwrap_or((Deploying, "git is being read".into()));
         };
-        match (self.progress.clone(), obstacle) {
-            (Some(progress), _) if committed.id == id && committed.has_run => progress,
-            (Some((DeploymentStalled, why)), _) if committed.id == id => (ReturnFailed, why),
-            (Some((_, awaited)), _) if committed.id == id => (Returning, awaited),
-            (_, obstacle) if committed.id == id => {
-                obstacle.unwrap_or((Returning, "its versions are being committed again".into()))
+        let recommitting = (Returning, "its versions are being committed again".to_owned());
+        if committed.id == id {
+            return match self.watch.map(|watch| watch.progress.clone()) {
+                Some(progress) if committed.phase == Phase::Running => progress,
+                Some((DeploymentStalled, why)) => (ReturnFailed, why),
+                Some((_, awaited)) => (Returning, awaited),
+                None => obstacle.unwrap_or(recommitting),
+            };
+        }
+        match obstacle {
+            _ if committed.phase.is_watched() && view.abort().is_some() => {
+                let remedy = "promote it again, or go back with `konfidence rollback`";
+                (
+                    Replaced,
+                    format!(
+                        "git has the vector {}, which was overtaken before it became active; {remedy}",
+                        committed.vector
+                    ),
+                )
             }
-            _ if committed.aborted.is_none() && self.view.wanted.id != id && self.view.abort().is_none() => {
-                (Replaced, "git has a newer vector".into())
-            }
+            _ if committed.phase.is_watched() && view.wanted.id != id => (Replaced, "git has a newer vector".into()),
             // Delivery announces this reason, and goes on when the obstacle is gone.
-            (_, Some((_, why))) => (ReturnFailed, format!("the failed version still runs: {why}")),
-            (_, None) => (Returning, "its versions are being committed again".into()),
+            Some((_, why)) => (ReturnFailed, format!("the failed version still runs: {why}")),
+            None => recommitting,
         }
     }
 
-    fn report_on(&self, deployment: &VectorDeployment, (reason, message): Verdict) -> Option<Step<GitReleases>> {
+    /// Says that only an applier's status is judged, and why.
+    fn blindness(&self) -> Option<String> {
+        self.view.observed.iter().find_map(|object| match &object.sight {
+            Sight::Pods => None,
+            Sight::Elsewhere => Some(format!("the pods run in another cluster, so only the status of {} is judged", object.name)),
+            Sight::NotGranted(namespace) => Some(format!(
+                "the pods in {namespace} may not be read, so only the status of {} is judged; an admin grants them with `konfidence setup`",
+                object.name
+            )),
+        })
+    }
+
+    /// Returns the conditions beside `VectorDeployed`, each with its reason and its message if it is present.
+    fn remarks(&self, id: &str, (reason, message): &Verdict) -> [(&'static str, Option<(&'static str, String)>); 4] {
+        let record = &self.view.record;
+        let committed = record.committed.as_ref().filter(|release| release.id == id);
+        let link = committed.and_then(|release| release.link.clone());
+        let proposed =
+            record.pending.as_ref().filter(|_| *reason == WaitingForMerge).and_then(|it| it.release.link.clone());
+        let outage = self.obstacle().filter(|(cause, _)| *cause == GitFailed && *reason == VectorDeployed);
+        let remark = link.iter().map(|link| format!("committed as {link}")).chain(committed.and(self.blindness()));
+        let remark = remark.reduce(|all, next| format!("{all}; {next}")).map(|text| (VectorDeployed, text));
+        let watch = self.watch.filter(|_| committed.is_some());
+        let drift = watch.and_then(|watch| watch.changed_by_hand.clone()).map(|text| ("ChangedInCluster", text));
+        let cause = if watch.is_some_and(|watch| watch.has_failed) { RELEASE_FAILED } else { "OtherCause" };
+        let named = |(reason, text): Verdict| (reason.as_str(), text);
+        [
+            (CHANGED_BY_HAND, self.edit().map(named).or(drift)),
+            (REMARKS, outage.or(remark).map(named)),
+            (COMMIT, proposed.map(|link| (*reason, link)).or(link.map(|link| (VectorDeployed, link))).map(named)),
+            (UNREADY, (self.view.is_active(id) && *reason != VectorDeployed).then(|| (cause, message.clone()))),
+        ]
+    }
+
+    fn report(&self, deployment: &VectorDeployment, verdict: Verdict) -> Option<Step<GitReleases>> {
+        let view = self.view;
         let id = deployment.name_any();
+        let remarks = self.remarks(&id, &verdict);
+        let (reason, message) = verdict;
         let needs_user = matches!(
             reason,
             ChangedInGit | DeploymentStalled | InvalidLandscape | InvalidVector | ReturnFailed | UpdateFailed
@@ -114,20 +196,7 @@ impl Pass<'_> {
             notes.set(type_, reason == VectorDeployed, reason, &message);
         }
         notes.stall(READY, needs_user);
-        let committed = self.next.committed.as_ref();
-        let link =
-            committed.filter(|it| it.id == id && !it.link.is_empty()).map(|it| (VectorDeployed, it.link.clone()));
-        let remark = link.as_ref().map(|(reason, link)| (*reason, format!("committed as {link}")));
-        let proposed = self
-            .next
-            .pending
-            .as_ref()
-            .filter(|_| reason == WaitingForMerge)
-            .map(|it| (reason, it.release.link.clone()));
-        let outage = self.obstacle.clone().filter(|(cause, _)| *cause == GitFailed && reason == VectorDeployed);
-        for (type_, remark) in
-            [(CHANGED_BY_HAND, self.edit()), (REMARKS, outage.or(remark)), (COMMIT, proposed.or(link))]
-        {
+        for (type_, remark) in remarks {
             match remark {
                 Some((reason, message)) => _ = notes.set(type_, true, reason, message),
                 None => notes.remove(type_),
@@ -135,10 +204,12 @@ impl Pass<'_> {
         }
         let mut status = deployment.status.clone().unwrap_or_default();
         status.conditions = notes.conditions;
-        status.application_namespace = self.view.observed.iter().find_map(Observed::pod_namespace).map(str::to_owned);
-        status.displaced_by = match committed.filter(|_| self.view.is_active(&id)) {
+        // A parent that other stages observe too has the namespace of their Applications, and not of the pods.
+        let own = view.observed.iter().filter(|object| object.shared_with.is_none());
+        status.application_namespace = own.chain(&view.observed).find_map(Observed::pod_namespace).map(str::to_owned);
+        status.displaced_by = match view.record.committed.as_ref().filter(|_| view.is_active(&id)) {
             Some(other) if other.id != id => Some(other.vector.clone()),
-            Some(revert) if !revert.has_run => status.displaced_by,
+            Some(revert) if revert.phase != Phase::Running => status.displaced_by,
             _ => None,
         };
         (deployment.status.as_ref() != Some(&status)).then(|| {

@@ -1,155 +1,214 @@
-//! Whether the committed release runs or has failed (V13 to V16).
-
-use std::collections::BTreeSet;
+//! Whether the committed release runs or has failed: the verdict of its evidence, and how long that has lasted (V13 to V16, V20).
 
 use jiff::{SignedDuration, Timestamp};
 use konfidence_sdk_core::clock::after;
-use konfidence_sdk_core::kernel::{OnFailure, Step, Write};
-use konfidence_sdk_core::store::{Key, Version};
+use konfidence_sdk_core::condition::foreign;
+use konfidence_sdk_core::internal::deployers::Verdict;
+use konfidence_sdk_core::internal::marks::{Marked, UNPROVEN};
 use konfidence_types::GoDuration;
 use konfidence_types::deployer::DeployerReason::{
     Deploying, DeploymentStalled, Unconfirmed, Updating, VectorDeployed, WaitingForSync,
 };
-use serde_json::{Value, json};
 
-use super::Pass;
+use super::suspects::suspects;
+use crate::evidence::{self, Case, Row, Source, State};
 use crate::exchange::Answer;
-use crate::observe::kinds::Application;
-use crate::observe::{Kind, Observed, Report, State, argocd, unconfirmed};
-use crate::record::Release;
-use crate::{Action, fields};
+use crate::load::View;
+use crate::observe::Sight;
+use crate::observe::workloads::Progress;
+use crate::record::{Aborted, Event, Health, Phase, Record, Release, Timers};
 
 const TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
-/// How long `Degraded` has to last. An HPA makes a good rollout look so for half a minute.
-const PATIENCE: SignedDuration = SignedDuration::from_mins(1);
-/// How often the objects are read during a release.
-const POLL: SignedDuration = SignedDuration::from_secs(2);
-/// How often Argo CD is asked to end a sync that blocks a revert.
+/// How long a failure has to last. A pod may crash until a migration has ended, and an HPA makes an Application `Degraded` briefly.
+const PATIENCE: SignedDuration = SignedDuration::from_secs(90);
+/// How long a later rollout may take before the stage is not ready, and how long all has to be well until a trouble has ended.
+const GRACE: SignedDuration = SignedDuration::from_mins(1);
+/// How long an abort waits for the history of the branch.
+const HISTORY_WAIT: SignedDuration = SignedDuration::from_secs(10);
+/// How often the objects are read while something happens, while a release waits for a person, and at rest.
+const POLLS: [SignedDuration; 3] =
+    [SignedDuration::from_secs(2), SignedDuration::from_secs(10), SignedDuration::from_secs(20)];
+/// How often an applier that is stuck is nudged.
 const NUDGE_INTERVAL: SignedDuration = SignedDuration::from_secs(20);
 
-impl Pass<'_> {
-    /// Returns the commits at which the fields have to be read. In a busy repository, Argo CD may never report ours.
-    pub(super) fn revisions(&self) -> BTreeSet<String> {
-        let Some(release) = self.next.committed.as_ref().filter(|release| !release.has_run) else {
-            return BTreeSet::new();
-        };
-        let revisions = self.view.observed.iter().flat_map(|object| {
-            let is_open = !release.fetched_by.contains(&object.name.to_string());
-            [object.revision(&self.view.target).filter(|_| is_open), object.troubled_revision(&self.view.target)]
-        });
-        revisions
-            .flatten()
-            .filter(|commit| !commit.is_empty() && *commit != release.commit)
-            .map(str::to_owned)
-            .collect()
-    }
+/// What the cluster shows of the committed release.
+pub(super) struct Watch {
+    pub(super) progress: Verdict,
+    /// Whether the release itself has failed.
+    pub(super) has_failed: bool,
+    /// Whether anything fails, so that the history of the branch is needed.
+    pub(super) is_troubled: bool,
+    /// Why the wanted vector is to be aborted.
+    pub(super) abort: Option<String>,
+    /// The workloads that have lost their version.
+    pub(super) changed_by_hand: Option<String>,
+    pub(super) poll: SignedDuration,
+}
 
-    /// Returns whether `commit` has the values of `release`, if that is known.
-    fn has_values(&self, release: &Release, commit: &str, answer: Option<&Answer>) -> Option<bool> {
-        if commit == release.commit {
-            return Some(!commit.is_empty());
-        }
-        Some(fields::differing(&self.view.target.fields, answer?.earlier.get(commit)?, &release.values).is_empty())
+/// Copies an abort into the record, where it outlasts the Stage's next vector, or takes it out for a retry.
+pub(super) fn follow_abort(view: &View, mut record: Record) -> Record {
+    if let Some(release) = record.committed.take_if(|release| release.id == view.wanted.id) {
+        let how =
+            view.abort().map(|abort| if abort.by.is_empty() { Aborted::Automatically } else { Aborted::ByPerson });
+        record.committed = release.after(how.map_or(Event::Retry, Event::Abort));
     }
+    record
+}
 
-    fn judge(&mut self, release: &mut Release, object: &Observed, answer: Option<&Answer>) -> Report {
-        let name = object.name.to_string();
-        let before = release.before.get(&name).cloned().unwrap_or_default();
-        let synced = object.troubled_revision(&self.view.target).map(|commit| self.has_values(release, commit, answer));
-        let is_new_attempt = object.name.kind == Kind::Kustomization || object.before().attempt != before.attempt;
-        // Where git had the values already, no new attempt will follow.
-        let is_settled = release.has_run || (release.link.is_empty() && release.changed.is_empty());
-        let has_failed_sync =
-            object.body.as_ref().is_some_and(|body| ["Failed", "Error"].contains(&argocd::phase(body)));
-        let is_ours = if is_settled { !has_failed_sync } else { is_new_attempt && synced != Some(Some(false)) };
-        let is_blocked = !is_ours && object.body.as_ref().is_some_and(|body| argocd::phase(body) == "Running");
-        if is_blocked
-            && self.view.is_active(&release.id)
-            && release.nudged.is_none_or(|last| after(last, NUDGE_INTERVAL) <= self.now)
-        {
-            release.nudged = Some(self.now);
-            self.nudge(object, json!({"status": {"operationState": {"phase": "Terminating"}}}));
+pub(super) fn watch(
+    view: &View,
+    mut record: Record,
+    answer: Option<&Answer>,
+    now: Timestamp,
+) -> (Record, Option<Watch>) {
+    // While git has other values, the objects say nothing about this release.
+    let is_edited = record.edit.is_some();
+    let Some(mut release) = record.committed.take_if(|release| release.phase.is_watched() && !is_edited) else {
+        return (record, None);
+    };
+    let table = Case::new(&view.target, &release, &record.charts, answer.map(|answer| &answer.earlier), now)
+        .table(&view.observed);
+    let verdict = evidence::verdict(&table.rows, &release);
+    release.fetched_by = table.fetched_by;
+    release.seen_in = table.seen_in;
+    forget_what_has_healed(view, &mut release, now);
+    let has_run = release.phase == Phase::Running;
+    let sees_pods = view.observed.iter().all(|object| object.sight == Sight::Pods);
+    release.timers = measure(release.timers, &verdict, has_run, has_run && sees_pods, now);
+    note_nudge(view, &mut release, now);
+
+    let timeout = view.target.timeout.map_or(TIMEOUT, GoDuration::as_signed_duration);
+    let failure = failure(&verdict, &release.timers, timeout, now).map(|text| text + &suspects(view, answer));
+    let is_troubled = verdict.state == State::Unhealthy || verdict.state > State::Applied || failure.is_some();
+    let verdict = if is_troubled { Row { text: verdict.text + &suspects(view, answer), ..verdict } } else { verdict };
+    let is_explained = answer.is_some_and(|answer| answer.history.is_some())
+        || view.exchange.as_ref().is_some_and(|(_, attempt)| attempt.failures() > 0)
+        || release.baseline.revision.is_none()
+        || release.timers.trouble_since.is_some_and(|since| after(since, HISTORY_WAIT) <= now);
+    // Without an active vector there is nothing to go back to, and the active one is taken back only by a policy's watch.
+    let may_fail = is_explained && view.active.is_some() && !view.is_active(&release.id);
+    let drifted = table.rows.iter().filter(|row| has_run && row.state == State::Old && row.source == Source::Workload);
+    let mut watch = Watch {
+        progress: progress(view, &release, &verdict, failure.as_ref(), now),
+        has_failed: failure.is_some(),
+        is_troubled,
+        abort: None,
+        changed_by_hand: drifted.map(|row| row.text.clone()).reduce(|all, next| format!("{all}; {next}")),
+        poll: poll(view, &release, &verdict, now),
+    };
+    record.committed = match failure.filter(|_| may_fail).map(|reason| foreign(&reason)) {
+        Some(reason) if release.id == view.wanted.id => {
+            watch.abort = Some(reason);
+            Some(release)
         }
-        if let Some(commit) =
-            object.revision(&self.view.target).filter(|_| !release.has_run && !release.fetched_by.contains(&name))
-        {
-            if self.has_values(release, commit, answer) != Some(true) {
-                return (State::Waiting, format!("{name} has yet to fetch the commit"));
+        Some(reason) => release.after(Event::Failure { reason, successor: view.wanted.id.clone() }),
+        None if verdict.state == State::Running => release.after(Event::Ran),
+        None => Some(release),
+    };
+    (record, Some(watch))
+}
+
+/// Takes out of the baseline what has been healthy since. Its next failure is a new one.
+fn forget_what_has_healed(view: &View, release: &mut Release, now: Timestamp) {
+    for object in &view.observed {
+        let present = object.before();
+        if let Some(before) = release.baseline.objects.get_mut(&object.name.to_string()) {
+            before.had_comparison_error &= present.had_comparison_error;
+            if present.health == Health::Healthy && object.body.is_some() {
+                before.health = Health::Healthy;
             }
-            release.fetched_by.insert(name.clone());
         }
-        let (state, text) = object.report(&before, is_ours);
-        // In an app of apps, a child keeps the failed version until its parent has synced the revert.
-        if state == State::Degraded && !is_settled && !is_new_attempt && object.body.is_some() {
-            return (State::Waiting, format!("{name} {text}, and has not synced since the commit"));
+        for healed in object.workloads.iter().filter(|it| it.progress == Progress::Done && !it.is_unhealthy(now)) {
+            release.baseline.unhealthy.remove(&healed.name.to_string());
         }
-        (if synced == Some(None) && state == State::Failed { State::Working } else { state }, format!("{name} {text}"))
     }
+}
 
-    pub(super) fn watch(&mut self, answer: Option<&Answer>) {
-        // While git has other values, the objects say nothing about this release.
-        let Some(mut release) =
-            self.next.committed.clone().filter(|it| it.aborted.is_none() && self.next.edit.is_none())
-        else {
-            return;
-        };
-        let view = self.view;
-        let reports = view.observed.iter().map(|object| self.judge(&mut release, object, answer));
-        let Some((state, text)) = reports.max() else { return };
-        let missing = unconfirmed(&view.target, &release, &view.observed);
-        release.has_run |= state == State::Ready && missing.is_none();
-        let is_proven = release.has_run && view.is_active(&release.id);
-
-        let timeout = view.target.timeout.map_or(TIMEOUT, GoDuration::as_signed_duration);
-        let is_late = self.has_lasted(
-            &mut release.working_since,
-            state >= State::Working,
-            if is_proven { PATIENCE } else { timeout },
-        );
-        let is_degraded = self.has_lasted(&mut release.degraded_since, state >= State::Degraded, PATIENCE);
-        let has_failed = is_late || is_degraded || state == State::Failed;
-        let text = if is_late && !is_proven { format!("after {timeout:#}, {text}") } else { text };
-        if has_failed
-            && release.id == view.wanted.id
-            && view.active.is_some()
-            && !view.is_active(&release.id)
-            && view.abort().is_none()
-        {
-            self.failure = Some(text.clone());
+/// Returns the timers after `verdict`. A trouble ends at once if `ends_at_once`, since a pod's own status remembers its crashes.
+fn measure(mut timers: Timers, verdict: &Row, has_run: bool, ends_at_once: bool, now: Timestamp) -> Timers {
+    timers.entered.get_or_insert(now);
+    let is_working = verdict.state >= State::Applied;
+    if is_working {
+        timers.working_since.get_or_insert(now);
+    } else if let Some(since) = timers.working_since.take() {
+        timers.worked = timers.worked.saturating_add(now.duration_since(since));
+    }
+    let is_trouble = verdict.state > State::Applied || (has_run && verdict.state >= State::Unhealthy);
+    if is_trouble {
+        timers.trouble_since.get_or_insert(now);
+        timers.calm_since = None;
+    } else if timers.trouble_since.is_some() {
+        let calm_since = *timers.calm_since.get_or_insert(now);
+        if ends_at_once || after(calm_since, GRACE) <= now {
+            (timers.trouble_since, timers.calm_since) = (None, None);
         }
-        self.progress = Some(match (state, missing) {
-            _ if has_failed => (if is_proven { Deploying } else { DeploymentStalled }, text),
-            // Other commits and an HPA keep changing the objects, which must not restart a soak.
-            (_, None) if release.has_run => (VectorDeployed, "git has this vector, and the cluster runs it".into()),
-            (State::Ready, Some(missing)) => (Unconfirmed, format!("the release is unconfirmed, because {missing}")),
-            (State::Waiting, _) => (WaitingForSync, text),
+    }
+    if has_run && timers.trouble_since.is_none() {
+        timers.worked = SignedDuration::ZERO;
+    }
+    timers
+}
+
+/// Returns why the release has failed, if it has.
+fn failure(verdict: &Row, timers: &Timers, timeout: SignedDuration, now: Timestamp) -> Option<String> {
+    let worked = timers.working_since.map(|since| timers.worked.saturating_add(now.duration_since(since)));
+    match verdict.state {
+        State::Failed => Some(verdict.text.clone()),
+        State::Failing(until) if timers.trouble_since.is_some_and(|since| after(since, PATIENCE) <= until) => {
+            Some(verdict.text.clone())
+        }
+        _ => worked.filter(|worked| *worked >= timeout).map(|_| format!("after {timeout:#}, {}", verdict.text)),
+    }
+}
+
+fn progress(view: &View, release: &Release, verdict: &Row, failure: Option<&String>, now: Timestamp) -> Verdict {
+    let text = verdict.text.clone();
+    let has_run = release.phase == Phase::Running;
+    let unready = if has_run && view.is_active(&release.id) { Deploying } else { Updating };
+    if let Some(failure) = failure {
+        return (if unready == Deploying { Deploying } else { DeploymentStalled }, failure.clone());
+    }
+    if !has_run {
+        return match (verdict.state, verdict.source) {
+            (State::Old | State::Waiting, Source::Applier) | (State::Waiting, _) => (WaitingForSync, text),
+            (State::Old | State::Unknown, _) => (Unconfirmed, format!("the release is unconfirmed, because {text}")),
             _ => (Updating, text),
-        });
-        if !is_proven {
-            self.wake_in(POLL);
-        }
-        self.next.committed = Some(release);
-    }
-
-    /// Keeps `since` for a state that `holds`, and returns whether that has lasted for `limit`.
-    fn has_lasted(&self, since: &mut Option<Timestamp>, holds: bool, limit: SignedDuration) -> bool {
-        *since = holds.then(|| since.unwrap_or(self.now));
-        since.is_some_and(|since| after(since, limit) <= self.now)
-    }
-
-    /// Asks Argo CD to read git now. By itself it does so every three minutes.
-    pub(super) fn refresh(&mut self) {
-        for object in &self.view.observed {
-            self.nudge(object, json!({"metadata": {"annotations": {"argocd.argoproj.io/refresh": "normal"}}}));
-        }
-    }
-
-    fn nudge(&mut self, object: &Observed, merge: Value) {
-        let Some(application) = object.body.clone().filter(|_| object.name.kind == Kind::Application).map(Application)
-        else {
-            return;
         };
-        let write = Write::patch(&Key::of(&application), Version::of(&application), merge);
-        self.nudges.push(Step::write(Action::Nudge, write).on_failure(OnFailure::CONVENIENCE).continuing());
+    }
+    // Other commits and an HPA keep changing the objects, which must not restart a soak. A failing pod does that at once.
+    let timers = &release.timers;
+    let has_lasted = timers.trouble_since.is_some_and(|since| after(since, GRACE) <= timers.calm_since.unwrap_or(now));
+    match verdict.state {
+        State::Running if has_lasted => {
+            (unready, "the workloads have only just recovered, and are watched for a minute".into())
+        }
+        State::Running | State::Applied if !has_lasted => {
+            (VectorDeployed, "git has this vector, and the cluster runs it".into())
+        }
+        _ if verdict.source == Source::Applier && !has_lasted => {
+            (VectorDeployed, "git has this vector, and the cluster runs it".into())
+        }
+        _ => (unready, text),
+    }
+}
+
+fn poll(view: &View, release: &Release, verdict: &Row, now: Timestamp) -> SignedDuration {
+    let [busy, waiting, at_rest] = POLLS;
+    let is_recent = release.timers.entered.is_some_and(|entered| now < after(entered, TIMEOUT));
+    let is_unproven = view.stage.value(&UNPROVEN).is_some_and(|vectors| vectors.contains(&release.vector));
+    if release.phase != Phase::Running || !view.is_active(&release.id) {
+        if is_recent || verdict.state >= State::Applied { busy } else { waiting }
+    } else if is_unproven || release.timers.trouble_since.is_some() {
+        waiting
+    } else {
+        at_rest
+    }
+}
+
+/// Notes the time if an applier that is stuck is to be nudged. That follows the write of the record (V16).
+fn note_nudge(view: &View, release: &mut Release, now: Timestamp) {
+    let is_due = release.timers.nudged.is_none_or(|last| after(last, NUDGE_INTERVAL) <= now);
+    if is_due && super::jobs::stuck_objects(view, release).next().is_some() {
+        release.timers.nudged = Some(now);
     }
 }

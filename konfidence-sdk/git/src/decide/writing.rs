@@ -1,218 +1,230 @@
 //! The next commit or pull request, and the end of the last one (V6 to V12).
 
+use jiff::Timestamp;
 use konfidence_sdk_core::condition::foreign;
-use konfidence_sdk_core::internal::marks::Marked;
-use konfidence_sdk_core::internal::marks::incidents::{DRIFT_CORRECTION, SUSPENDED};
 use konfidence_sdk_core::naming::fnv;
-use konfidence_sdk_core::text::OneLine;
 use konfidence_types::deployer::DeployerReason::{GitFailed, WaitingForMerge};
 use kube::ResourceExt;
 
-use super::Pass;
+use super::goal::{self, Goal};
+use super::{Obstacle, guards, message, release, vectors};
 use crate::PullRequestState::{Closed, Conflicting, Merged};
-use crate::exchange::{Answer, is_open};
+use crate::exchange::{Answer, Proposal, is_open};
 use crate::fields::{self, Values};
-use crate::load::Placed;
-use crate::record::{Edit, Pending, Phase, Release};
+use crate::load::View;
+use crate::record::{Aborted, Baseline, Edit, Event, Pending, Phase, Record, Release};
 use crate::versions::versions_in_name;
 
-const MESSAGE: &str = "{stage}: {action} {versions}";
-
-impl Pass<'_> {
-    pub(super) fn write(&mut self, answer: Option<&Answer>) {
-        let goal = self.goal();
-        if let Some(pending) = self.next.pending.clone() {
-            let has_form = self.view.target.pull_request == (pending.phase == Phase::Proposing);
-            let is_wanted = has_form && goal.as_ref().is_some_and(|(placed, _)| placed.id == pending.release.id);
-            self.next.pending = self.settle(pending, is_wanted, answer);
-        }
-        // What has just been committed may change the goal, so that is recorded first.
-        if let Some(answer) =
-            answer.filter(|_| self.next.pending.is_none() && self.next.committed == self.view.record.committed)
-        {
-            self.begin(answer);
-        }
-        if self.next.pending != self.view.record.pending {
-            self.next.serial += 1;
-        }
+/// Returns the record after the step that `answer` allows, and what keeps git from the wanted vector.
+pub(super) fn write(
+    view: &View,
+    mut record: Record,
+    answer: Option<&Answer>,
+    now: Timestamp,
+) -> (Record, Vec<Obstacle>) {
+    let (goal, wanted) = goal::goal(view, &record, now);
+    let mut obstacle = None;
+    if let Some(pending) = record.pending.take() {
+        obstacle = settle(view, &mut record, pending, goal.as_ref(), answer);
     }
-
-    fn agree(&self, one: &Values, other: &Values) -> bool {
-        fields::differing(&self.view.target.fields, one, other).is_empty()
+    // The end of a pending release, and an abort, may change the goal. So each is recorded first.
+    if let Some(answer) = answer.filter(|_| view.record.pending.is_none() && record.committed == view.record.committed)
+    {
+        obstacle = begin(view, &mut record, goal.as_ref(), answer, now);
     }
-
-    /// Returns what is still pending. Only values show that a change has arrived, because a squash changes authors and hashes.
-    fn settle(&mut self, mut pending: Pending, mut is_wanted: bool, answer: Option<&Answer>) -> Option<Pending> {
-        if let Some(answer) = answer {
-            let request = answer.pull_request.as_ref();
-            let state = request.map(|request| request.state);
-            let stays_open = pending.phase == Phase::Proposing && request.is_some_and(is_open);
-            let repository = self.view.target.url.trim_end_matches('/').trim_end_matches(".git");
-            pending.number = request.map(|request| request.number);
-            pending.release.link =
-                request.map_or_else(|| format!("{repository}/commit/{}", answer.head), |request| request.url.clone());
-            if !stays_open && (state == Some(Merged) || self.agree(&answer.values, &pending.release.values)) {
-                self.commit(pending.release, answer);
-                return None;
-            }
-            if pending.phase != Phase::Proposing {
-                return None;
-            }
-            // A merge after a person's edit would mix versions that no gate has seen.
-            is_wanted &= state != Some(Conflicting) && self.agree(&answer.values, &pending.replaced);
-            if is_wanted && state == Some(Closed) {
-                let closed = format!("its pull request {} was closed", pending.release.link);
-                if self.view.is_active(&pending.release.id) {
-                    self.obstacle = Some((GitFailed, format!("{closed}; reopen it, or promote another vector")));
-                } else {
-                    self.failure = Some(closed);
-                }
-            }
-        }
-        match pending.phase {
-            Phase::Pushing if !is_wanted => {
-                pending.phase = Phase::Fencing;
-                pending.message = self.message("withdraw", &pending.release, &pending.replaced);
-            }
-            Phase::Proposing if !is_wanted => pending.phase = Phase::Closing,
-            Phase::Proposing if pending.number.is_some() => {
-                let refusal = answer.and_then(|answer| answer.auto_merge_refusal.as_ref());
-                let refusal =
-                    refusal.map(|why| format!("; auto-merge is refused: {}", foreign(why))).unwrap_or_default();
-                self.obstacle.get_or_insert((
-                    WaitingForMerge,
-                    format!("the pull request {} waits for its merge{refusal}", pending.release.link),
-                ));
-            }
-            _ => {}
-        }
-        Some(pending)
+    record.held.take_if(|held| goal.is_some_and(|goal| goal.placed.id != held.id));
+    release::forget_hotfixes(view, &mut record);
+    if record.pending != view.record.pending {
+        record.serial += 1;
     }
+    (record, wanted.into_iter().chain(obstacle).collect())
+}
 
-    fn commit(&mut self, release: Release, answer: &Answer) {
-        if !release.changed.is_empty() {
-            self.refresh();
-        }
-        let commit = if self.agree(&answer.values, &release.values) { answer.head.clone() } else { String::new() };
-        self.next.committed = Some(Release { commit, ..release });
-        self.next.edit = None;
-        self.next.serial += 1;
+fn agree(view: &View, one: &Values, other: &Values) -> bool {
+    fields::differing(&view.target.fields, one, other).is_empty()
+}
+
+/// Returns what has happened to a pending release. Only values show an arrival, because a squash changes authors and hashes.
+fn event(view: &View, release: &Release, goal: Option<&Goal<'_>>, answer: Option<&Answer>) -> Option<Event> {
+    let has_form = view.target.pull_request == (release.phase == Phase::Proposing);
+    let is_wanted = has_form && goal.is_some_and(|goal| goal.placed.id == release.id);
+    let Some(answer) = answer else { return (!is_wanted).then_some(Event::Unwanted) };
+    let request = answer.proposal.as_ref().map(|proposal| &proposal.request);
+    let state = request.map(|request| request.state);
+    let stays_open = release.phase == Phase::Proposing && request.is_some_and(is_open);
+    if !stays_open && (state == Some(Merged) || agree(view, &answer.values, &release.values)) {
+        return Some(Event::Arrived);
     }
+    if release.phase != Phase::Proposing {
+        return Some(Event::Missed);
+    }
+    // A merge after a person's edit would mix versions that no gate has seen.
+    let is_outdated = state == Some(Conflicting) || !agree(view, &answer.values, &release.replaced);
+    // Nothing aborts a revert, so one whose pull request cannot be reopened gets another.
+    let is_lost_revert = view.is_active(&release.id) && answer.proposal.as_ref().is_some_and(|it| it.is_deleted);
+    (!is_wanted || is_outdated || is_lost_revert).then_some(Event::Unwanted)
+}
 
-    /// Returns the values that git has unless another writer has changed them. `None`: they are not known yet.
-    fn expected(&self) -> Option<Values> {
-        let view = self.view;
+/// Moves a pending release on, and puts it back into the record unless it has ended.
+fn settle(
+    view: &View,
+    record: &mut Record,
+    mut pending: Pending,
+    goal: Option<&Goal<'_>>,
+    answer: Option<&Answer>,
+) -> Option<Obstacle> {
+    // Its number and its branch mean nothing in another repository.
+    if pending.repository.as_ref().is_some_and(|(url, branch)| *url != view.target.url || *branch != view.target.branch)
+    {
+        return None;
+    }
+    if let Some(answer) = answer {
+        note_answer(view, &mut pending, answer);
+    }
+    let Some(event) = event(view, &pending.release, goal, answer) else {
+        let obstacle = answer.and_then(|answer| answer.proposal.as_ref()).map(|it| waiting(view, record, &pending, it));
+        let is_proposed = pending.release.phase == Phase::Proposing;
+        let link = pending.release.link.clone().filter(|_| is_proposed);
+        record.pending = Some(pending);
+        return obstacle.or(link.map(|link| waiting_for_merge(&link, None)));
+    };
+    let was_pushing = pending.release.phase == Phase::Pushing;
+    let release = pending.release.after(event)?;
+    match answer.filter(|_| release.phase == Phase::Syncing) {
+        Some(answer) => commit(view, record, release, answer),
+        None if was_pushing => {
+            record.pending = Some(Pending { message: message::of(view, record, &release), release, ..pending })
+        }
+        None => record.pending = Some(Pending { release, ..pending }),
+    }
+    None
+}
+
+fn note_answer(view: &View, pending: &mut Pending, answer: &Answer) {
+    let release = &mut pending.release;
+    if let Some(baseline) = &answer.baseline {
+        let revision = baseline.revision.clone().or(release.baseline.revision.take());
+        release.baseline = Baseline { revision, ..baseline.clone() };
+    }
+    if let Some(proposal) = &answer.proposal {
+        pending.number = Some(proposal.request.number);
+        pending.head = pending.head.take().or(proposal.pushed.clone());
+        release.link = Some(proposal.request.url.clone());
+    } else {
+        let repository = view.target.url.trim_end_matches('/').trim_end_matches(".git");
+        release.link = Some(format!("{repository}/commit/{}", answer.head));
+    }
+}
+
+fn waiting_for_merge(link: &str, remark: Option<&String>) -> Obstacle {
+    let remark = remark.map(|remark| format!("; {}", foreign(remark))).unwrap_or_default();
+    Obstacle::Write((WaitingForMerge, format!("the pull request {link} waits for its merge{remark}")))
+}
+
+/// Returns what follows from a pull request that is still wanted, and is not merged.
+fn waiting(view: &View, record: &mut Record, pending: &Pending, proposal: &Proposal) -> Obstacle {
+    let link = &proposal.request.url;
+    if proposal.request.state != Closed {
+        return waiting_for_merge(link, proposal.remark.as_ref());
+    }
+    let closed = format!("its pull request {link} was {}", if proposal.is_deleted { "deleted" } else { "closed" });
+    if !view.is_active(&pending.release.id) {
+        return Obstacle::Abort(closed);
+    }
+    // A person has declined the revert, so a newer vector no longer waits for it.
+    if let Some(failed) = record.committed.take_if(|failed| matches!(failed.phase, Phase::Overtaken { .. })) {
+        record.committed = failed.after(Event::Abort(Aborted::Automatically));
+    }
+    Obstacle::Write((GitFailed, format!("{closed}; reopen it, or promote another vector")))
+}
+
+fn commit(view: &View, record: &mut Record, release: Release, answer: &Answer) {
+    let commit = agree(view, &answer.values, &release.values).then(|| answer.head.clone());
+    record.committed = Some(Release { commit, ..release });
+    record.edit = None;
+    record.held = None;
+    record.serial += 1;
+}
+
+/// Returns the values that git has unless another writer has changed them. `None`: they are not known yet.
+fn expected(view: &View, record: &Record) -> Option<Values> {
+    let Some(committed) = &record.committed else {
         let first = Some(&view.wanted).filter(|wanted| versions_in_name(&wanted.vector).is_some());
-        match (&self.next.committed, view.active.as_ref().or(first)) {
-            (Some(committed), _) => Some(committed.values.clone()),
-            (None, Some(placed)) => self.values_of(placed)?.ok(),
-            (None, None) => Some(Values::new()),
-        }
+        return view
+            .active
+            .as_ref()
+            .or(first)
+            .map_or(Some(Values::new()), |it| goal::values_of(view, record, it)?.ok());
+    };
+    // A field that has moved to another file is still expected to have its component's version.
+    let mut values = committed.values.clone();
+    if let Some(versions) = record.versions.get(&committed.vector) {
+        fields::complete(&view.target.fields, &mut values, versions);
     }
+    Some(values)
+}
 
-    /// Records values of another writer, and returns whether they hold up the next commit (V8).
-    fn is_edited(&mut self, answer: &Answer) -> bool {
-        let Some(expected) = self.expected() else { return true };
-        if self.agree(&answer.values, &expected) {
-            self.next.edit = None;
-            if let Some(committed) = &mut self.next.committed {
-                // This adds the fields that the target has gained since.
-                committed.values.clone_from(&answer.values);
+/// Records the values of another writer (V8), or else those of the fields that the target has gained.
+fn note_edit(view: &View, record: &mut Record, expected: &Values, answer: &Answer) {
+    if !agree(view, &answer.values, expected) {
+        record.edit.take_if(|edit| edit.values != answer.values);
+        record.edit.get_or_insert_with(|| Edit { values: answer.values.clone(), resumed: view.resumed() });
+        return;
+    }
+    record.edit = None;
+    let Some(committed) = &mut record.committed else { return };
+    committed.values.clone_from(&answer.values);
+    let all = &view.target.fields;
+    record.unversioned.retain(|name, _| all.iter().any(|field| field.component == *name));
+    let Some(versions) = record.versions.get(&committed.vector) else { return };
+    for name in all.iter().map(|field| &field.component).filter(|name| !versions.contains_key(*name)) {
+        record.unversioned.extend(fields::version_of(all, name, &answer.values).map(|version| (name.clone(), version)));
+    }
+}
+
+/// Begins the release of `goal`, unless git has that already.
+fn begin(
+    view: &View,
+    record: &mut Record,
+    goal: Option<&Goal<'_>>,
+    answer: &Answer,
+    now: Timestamp,
+) -> Option<Obstacle> {
+    let expected = expected(view, record)?;
+    note_edit(view, record, &expected, answer);
+    // The goal's values depend on what was just noted, so that is recorded first.
+    let goal = goal.filter(|_| record.unversioned == view.record.unversioned)?;
+    if record.edit.is_none() && record.committed.as_ref().is_some_and(|committed| committed.id == goal.placed.id) {
+        return None;
+    }
+    let mut release = release::new(view, record, goal, answer, now);
+    if agree(view, &answer.values, &release.values) {
+        if record.edit.is_some() && record.committed.is_some() {
+            if vectors::awaits_source(view, record) {
+                return None;
             }
-            return false;
+            let hotfixes = release::adopt(view, record, &mut release, &expected);
+            record.hotfixes.extend(hotfixes);
         }
-        let resumed = self.view.stage.value(&DRIFT_CORRECTION).filter(|value| value != SUSPENDED);
-        self.next.edit.take_if(|edit| edit.values != answer.values);
-        let edit =
-            self.next.edit.get_or_insert_with(|| Edit { values: answer.values.clone(), resumed: resumed.clone() });
-        resumed.is_none() || edit.resumed == resumed
+        commit(view, record, release, answer);
+        return None;
     }
-
-    fn begin(&mut self, answer: &Answer) {
-        let is_edited = self.is_edited(answer);
-        let Some((goal, values)) = self.goal() else { return };
-        if self.next.edit.is_none() && self.next.committed.as_ref().is_some_and(|committed| committed.id == goal.id) {
-            return;
-        }
-        let release = self.release(goal, values, answer);
-        if self.agree(&answer.values, &release.values) {
-            return self.commit(release, answer);
-        }
-        if is_edited {
-            return;
-        }
-        let action = if self.view.is_active(&goal.id) {
-            "revert to"
-        } else if self.view.is_rollback() {
-            "roll back to"
-        } else {
-            "promote"
-        };
-        let attempt = fnv(&format!("{:?} {} {}", self.view.holder.uid(), self.next.serial, answer.head), 8);
-        self.next.pending = Some(Pending {
-            phase: if self.view.target.pull_request { Phase::Proposing } else { Phase::Pushing },
-            parent: answer.head.clone(),
-            replaced: answer.values.clone(),
-            message: self.message(action, &release, &answer.values),
-            branch: format!("konfidence/{}-{attempt}", goal.id),
-            number: None,
-            release,
-        });
+    if record.edit.as_ref().is_some_and(|edit| !view.is_resumed_since(edit.resumed.as_ref())) {
+        return None;
     }
-
-    fn release(&self, goal: &Placed, own: Values, answer: &Answer) -> Release {
-        let mut release = Release {
-            id: goal.id.clone(),
-            vector: goal.vector.clone(),
-            values: answer.values.clone(),
-            ..Release::default()
-        };
-        release.values.extend(own);
-        let last = self.next.committed.as_ref();
-        for earlier in last.map(|last| &last.values).into_iter().chain([&answer.values]) {
-            let changed = fields::differing(&self.view.target.fields, earlier, &release.values);
-            release.changed.extend(changed.into_iter().map(|field| field.component.clone()));
-        }
-        // What an unfinished release has changed is still to be seen, and what it has broken was not red before.
-        let unfinished = last.filter(|last| !last.has_run);
-        release.changed.extend(unfinished.into_iter().flat_map(|last| last.changed.clone()));
-        for object in &self.view.observed {
-            let mut before = object.before();
-            if let Some(earlier) = unfinished.and_then(|last| last.before.get(&object.name.to_string())) {
-                before.was_degraded &= earlier.was_degraded;
-                before.drifting.retain(|resource| earlier.drifting.contains(resource));
-            }
-            release.before.insert(object.name.to_string(), before);
-        }
-        release
+    if let Some(refusal) = guards::check(view, record, goal) {
+        return Some(Obstacle::Write(refusal));
     }
-
-    fn message(&self, action: &str, release: &Release, replaced: &Values) -> String {
-        let view = self.view;
-        let versions = fields::versions(&view.target.fields, &release.values).unwrap_or_default();
-        let differing = fields::differing(&view.target.fields, replaced, &release.values);
-        let changed = versions.iter().filter(|(name, _)| differing.iter().any(|field| field.component == **name));
-        let changed: Vec<_> = changed
-            .map(|(name, it)| format!("{name} {}", if it.tag.is_empty() { &it.digest } else { &it.tag }))
-            .collect();
-        let title = view
-            .target
-            .message
-            .as_deref()
-            .unwrap_or(MESSAGE)
-            .replace("{action}", action)
-            .replace("{stage}", &view.stage.name_any());
-        let mut lines = vec![
-            title.replace("{versions}", &changed.join(", ")),
-            String::new(),
-            format!("Vector: {}", release.vector),
-        ];
-        if let Some(abort) = view.abort() {
-            lines.push(format!("Reason: {abort}"));
-        } else if let Some(promotion) = view.promotion.as_ref().filter(|_| release.id == view.wanted.id) {
-            lines.push(format!("Promotion: {}", promotion.name_any()));
-            lines.extend(view.approvers().iter().map(|approver| format!("Approved-by: {approver}")));
-        }
-        lines.iter().map(|line| OneLine(line).to_string()).collect::<Vec<_>>().join("\n")
-    }
+    release.phase = if view.target.pull_request { Phase::Proposing } else { Phase::Pushing };
+    let attempt = fnv(&format!("{:?} {} {}", view.holder.uid(), record.serial, answer.head), 8);
+    record.pending = Some(Pending {
+        repository: Some((view.target.url.clone(), view.target.branch.clone())),
+        parent: answer.head.clone(),
+        message: message::of(view, record, &release),
+        branch: format!("konfidence/{}-{attempt}", goal.placed.id),
+        number: None,
+        head: None,
+        release,
+    });
+    None
 }

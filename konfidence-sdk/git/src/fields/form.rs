@@ -24,8 +24,13 @@ pub(super) fn text(field: &GitField) -> &str {
     field.value.as_deref().unwrap_or("{tag}")
 }
 
+/// Returns whether a field holds a chart's version. That of an OCI chart is a tag, and is known by its place.
 pub(crate) fn is_chart(field: &GitField) -> bool {
-    text(field).contains("{version}")
+    let path = field.path.as_deref().unwrap_or_default();
+    let is_listed =
+        ["dependencies[", "helmCharts["].iter().any(|list| path.starts_with(list)) && path.ends_with(".version");
+    let is_source = ["spec.chart.spec.version", "spec.ref.tag", "spec.ref.semver", "spec.ref.digest"].contains(&path);
+    text(field).contains("{version}") || is_listed || is_source || path.ends_with(".targetRevision")
 }
 
 /// Returns whether a field holds the digest of `component`.

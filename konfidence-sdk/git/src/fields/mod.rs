@@ -13,9 +13,11 @@ pub(crate) use form::{Form, is_chart, is_pinned};
 use konfidence_sdk_base::located::{self, Content, Node};
 use konfidence_types::git::GitField;
 use locate::locate;
+use path::Segment;
+use serde_json::Value;
 
 use crate::Files;
-use crate::versions::Versions;
+use crate::versions::{Version, Versions};
 
 /// The text of each field, by its [`key`].
 pub(crate) type Values = BTreeMap<String, String>;
@@ -29,6 +31,28 @@ pub(crate) fn key(field: &GitField) -> String {
         field.value.as_ref(),
     ];
     parts.into_iter().flatten().map(String::as_str).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns whether two fields of one branch may name the same value, however their paths are spelt.
+pub(crate) fn is_same_place(one: &GitField, other: &GitField) -> bool {
+    let is_same_path = match (&one.path, &other.path) {
+        (Some(one), Some(other)) => path::parse(one) == path::parse(other),
+        (None, None) => one.component == other.component,
+        _ => false,
+    };
+    let documents = one.document.as_ref().zip(other.document.as_ref());
+    one.file == other.file && is_same_path && documents.is_none_or(|(one, other)| one == other)
+}
+
+/// Returns what a live object has at the field's path, if that has the field's form. `spec` is the object's spec.
+pub(crate) fn value_in_spec(field: &GitField, spec: &Value) -> Option<String> {
+    let segments = path::parse(field.path.as_ref()?.strip_prefix("spec.")?)?;
+    let value = segments.iter().try_fold(spec, |value, segment| match segment {
+        Segment::Key(key) => value.get(key),
+        Segment::Element(key, wanted) => value.as_array()?.iter().find(|element| element[key] == *wanted),
+    })?;
+    let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    Some(text[Form::of(field).ok()?.find(&text)?].to_owned())
 }
 
 /// Returns the lock file and the folder of vendored charts, if the field is a chart's dependency.
@@ -129,6 +153,31 @@ pub(crate) fn render(fields: &[GitField], versions: &Versions) -> Result<Values,
         return Err("the vector has no component that a field names; promote a vector of this project".into());
     }
     Ok(values)
+}
+
+/// Adds a value for each field that `values` lacks, if `versions` has one that fits its form.
+pub(crate) fn complete(fields: &[GitField], values: &mut Values, versions: &Versions) {
+    for field in fields {
+        let rendered = versions.get(&field.component).and_then(|version| Form::of(field).ok()?.render(version).ok());
+        if let Some(rendered) = rendered {
+            values.entry(key(field)).or_insert(rendered);
+        }
+    }
+}
+
+/// Returns the version of one component in `values`, from the first of its fields that has each part.
+pub(crate) fn version_of(fields: &[GitField], component: &str, values: &Values) -> Option<Version> {
+    let own = fields.iter().filter(|field| field.component == component);
+    let found = own.filter_map(|field| Some(Form::of(field).ok()?.version(values.get(&key(field))?)));
+    found.reduce(|known, next| Version {
+        tag: if known.tag.is_empty() { next.tag } else { known.tag },
+        digest: if known.digest.is_empty() { next.digest } else { known.digest },
+    })
+}
+
+/// Returns the components whose fields both sides have, with different values.
+pub(crate) fn differing_components(fields: &[GitField], one: &Values, other: &Values) -> BTreeSet<String> {
+    differing(fields, one, other).into_iter().map(|field| field.component.clone()).collect()
 }
 
 /// Returns the versions that `values` stand for, unless two fields of one component disagree.

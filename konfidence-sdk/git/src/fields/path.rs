@@ -1,5 +1,6 @@
 //! Paths such as `images[name=web].newTag` and `metadata.labels."app.kubernetes.io/version"`.
 
+#[derive(PartialEq, Eq)]
 pub(super) enum Segment<'a> {
     Key(&'a str),
     /// The element of a list in which this key has this value. A position would name another one after an edit.

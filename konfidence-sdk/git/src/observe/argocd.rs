@@ -3,14 +3,14 @@
 use konfidence_types::git::GitTarget;
 use serde_json::Value;
 
-use super::State::{Degraded, Failed, Ready, Waiting, Working};
 use super::kinds::Body;
-use super::{Name, Report, cause, items, text, workloads};
+use super::workloads::WorkloadName;
+use super::{items, text};
 use crate::access::identity;
-use crate::record::Before;
+use crate::record::{Before, Health};
 
-/// Returns the sources of a spec, or of what was compared.
-pub(super) fn sources(holder: &Value) -> &[Value] {
+/// Returns the sources of a spec, of what was compared, or of a sync's result.
+pub(crate) fn sources(holder: &Value) -> &[Value] {
     Some(items(&holder["sources"]))
         .filter(|sources| !sources.is_empty())
         .unwrap_or(std::slice::from_ref(&holder["source"]))
@@ -18,64 +18,76 @@ pub(super) fn sources(holder: &Value) -> &[Value] {
 
 /// Returns the revision in `holder` of the source that follows our branch.
 pub(super) fn revision<'a>(application: &Body, holder: &'a Value, target: &GitTarget) -> Option<&'a str> {
-    let index = sources(&application.spec).iter().position(|source| {
-        let branch = text(&source["targetRevision"]).trim_start_matches("refs/heads/");
-        identity(text(&source["repoURL"])) == identity(&target.url) && ["", "HEAD", &target.branch].contains(&branch)
-    })?;
+    let following = |branches: &[&str]| {
+        sources(&application.spec).iter().position(|source| {
+            let branch = text(&source["targetRevision"]).trim_start_matches("refs/heads/");
+            identity(text(&source["repoURL"])) == identity(&target.url) && branches.contains(&branch)
+        })
+    };
+    // `HEAD` is our branch only if no source names that. A chart at `HEAD` may get its values from another branch.
+    let index = following(&[&target.branch]).or_else(|| following(&["", "HEAD"]))?;
     Some(text(holder["revisions"].get(index).unwrap_or(&holder["revision"])))
 }
 
+pub(crate) fn operation(application: &Body) -> &Value {
+    &application.status["operationState"]
+}
+
+pub(crate) fn result(application: &Body) -> &Value {
+    &operation(application)["syncResult"]
+}
+
 pub(crate) fn phase(application: &Body) -> &str {
-    text(&application.status["operationState"]["phase"])
+    text(&operation(application)["phase"])
 }
 
 pub(super) fn is_local(application: &Body) -> bool {
     let destination = &application.spec["destination"];
-    destination["server"] == "https://kubernetes.default.svc" || destination["name"] == "in-cluster"
+    text(&destination["server"]).starts_with("https://kubernetes.default.svc") || destination["name"] == "in-cluster"
 }
 
 /// Returns the resources of git. Leftovers that are not pruned would keep the Application `OutOfSync` for good.
-pub(super) fn resources(application: &Body) -> impl Iterator<Item = &Value> {
+pub(crate) fn resources(application: &Body) -> impl Iterator<Item = &Value> {
     items(&application.status["resources"])
         .iter()
         .filter(|resource| resource["requiresPruning"] != true && resource["hook"] != true)
 }
 
-fn title(resource: &Value) -> String {
-    ["kind", "namespace", "name"].map(|part| text(&resource[part])).join("/")
+pub(crate) fn has_resource(application: &Body, kind: &str) -> bool {
+    resources(application).any(|resource| resource["kind"] == kind)
 }
 
-fn out_of_sync(application: &Body) -> impl Iterator<Item = String> {
-    resources(application).filter(|resource| resource["status"] != "Synced").map(title)
+pub(crate) fn title(resource: &Value) -> String {
+    format!("{} {}/{}", text(&resource["kind"]), text(&resource["namespace"]), text(&resource["name"]))
 }
 
-pub(super) fn cannot_compare(application: &Body) -> bool {
+/// Returns the resources that differ from git. Argo CD drops a child Application's empty fields, so those always may.
+pub(crate) fn out_of_sync(application: &Body) -> impl Iterator<Item = String> {
+    resources(application).filter(|it| it["status"] == "OutOfSync" && it["kind"] != "Application").map(title)
+}
+
+pub(crate) fn is_hook(synced: &Value) -> bool {
+    !text(&synced["hookType"]).is_empty()
+}
+
+/// Returns its workloads, with the hooks of its last sync.
+pub(super) fn inventory(application: &Body) -> Vec<WorkloadName> {
+    let hooks = items(&result(application)["resources"]).iter().filter(|synced| is_hook(synced));
+    let names = resources(application).chain(hooks).filter_map(|resource| {
+        let [group, kind, namespace, name] = ["group", "kind", "namespace", "name"].map(|key| text(&resource[key]));
+        WorkloadName::new(group, kind, namespace, name)
+    });
+    names.collect()
+}
+
+pub(crate) fn cannot_compare(application: &Body) -> bool {
     !["Synced", "OutOfSync"].contains(&text(&application.status["sync"]["status"]))
 }
 
-fn is_degraded(application: &Body) -> bool {
-    application.status["health"]["status"] == "Degraded"
-}
-
-/// Returns the workloads that have to be read, because the health of the whole Application says nothing about them.
-pub(crate) fn doubtful_workloads(application: &Body) -> Vec<Name> {
-    let is_doubtful =
-        (is_degraded(application) || application.status["health"]["status"] == "Suspended") && is_local(application);
-    let workloads = resources(application).filter(|resource| is_doubtful && resource["group"] == "apps");
-    workloads.filter_map(|resource| Name::parse(&title(resource)).ok()).collect()
-}
-
-fn syncs_by_itself(application: &Body) -> bool {
-    let automated = &application.spec["syncPolicy"]["automated"];
-    automated.is_object() && automated["enabled"] != false
-}
-
-pub(super) fn before(application: &Body) -> Before {
-    Before {
-        attempt: text(&application.status["operationState"]["startedAt"]).into(),
-        was_degraded: is_degraded(application) || cannot_compare(application),
-        drifting: out_of_sync(application).collect(),
-    }
+/// Returns whether what it has last compared with git is its present spec.
+pub(crate) fn has_compared_its_spec(application: &Body) -> bool {
+    let compared = sources(&application.status["sync"]["comparedTo"]);
+    sources(&application.spec).iter().map(essence).eq(compared.iter().map(essence))
 }
 
 /// Returns `value` without its empty parts, which Argo CD leaves out of `comparedTo`.
@@ -90,63 +102,23 @@ fn essence(value: &Value) -> Value {
     if map.is_empty() { Value::Null } else { map.into() }
 }
 
-pub(super) fn report(application: &Body, own_workloads: &[Body], before: &Before, is_our_sync: bool) -> Report {
-    let status = &application.status;
-    let operation = &status["operationState"];
-    if !sources(&application.spec).iter().map(essence).eq(sources(&status["sync"]["comparedTo"]).iter().map(essence)) {
-        return (Waiting, "has changed since Argo CD compared it".into());
-    }
-    match phase(application) {
-        "Failed" | "Error" if is_our_sync => return (Failed, format!("has failed to sync{}", cause(operation))),
-        "Running" | "Terminating" if is_our_sync => return (Working, format!("is being synced{}", cause(operation))),
-        "Running" | "Terminating" => {
-            return (
-                Waiting,
-                "is blocked by an earlier sync; if that lasts, end it with `argocd app terminate-op`".into(),
-            );
-        }
-        _ if !application.operation.is_null() => return (Working, "is about to be synced".into()),
-        _ => {}
-    }
-    // While git is down, Argo CD still assesses what runs.
-    if cannot_compare(application) && is_degraded(application) && !before.was_degraded {
-        return health(application, own_workloads, before);
-    }
-    if cannot_compare(application) {
-        return (
-            if before.was_degraded { Waiting } else { Working },
-            format!("cannot be compared with git{}", cause(&status["conditions"][0])),
-        );
-    }
-    // Argo CD drops a child's empty fields, which keeps its parent out of sync. The child itself has to show the new version.
-    let drifts = |resource: &String| before.drifting.contains(resource) || resource.starts_with("Application/");
-    if let Some(resource) = out_of_sync(application).find(|resource| !(is_our_sync && drifts(resource))) {
-        return match (is_our_sync, syncs_by_itself(application)) {
-            (_, false) => (Waiting, "waits for a sync by hand".into()),
-            (false, true) => (Waiting, "has not begun to sync; a sync window may be closed".into()),
-            (true, true) => (Working, format!("has {resource} out of sync")),
-        };
-    }
-    if text(&status["reconciledAt"]) < text(&operation["finishedAt"]) {
-        return (Working, "has not been assessed since its sync".into());
-    }
-    health(application, own_workloads, before)
+pub(crate) fn syncs_by_itself(application: &Body) -> bool {
+    let automated = &application.spec["syncPolicy"]["automated"];
+    automated.is_object() && automated["enabled"] != false
 }
 
-fn health(application: &Body, own_workloads: &[Body], before: &Before) -> Report {
-    let health = &application.status["health"];
-    let has = |kinds: &[&str]| resources(application).any(|resource| kinds.contains(&text(&resource["kind"])));
-    let of_workloads = own_workloads.iter().map(workloads::report).max().filter(|_| !has(&["Rollout", "DaemonSet"]));
-    let of_workloads = of_workloads.map(|(state, text)| (state, format!("has a workload that {text}")));
-    match text(&health["status"]) {
-        "Healthy" => (Ready, "is synced and healthy".into()),
-        // A suspended CronJob gives the same word as a paused Rollout.
-        "Suspended" => of_workloads.unwrap_or((Waiting, "is paused".into())),
-        "Degraded" if before.was_degraded => of_workloads.unwrap_or((
-            Waiting,
-            "was Degraded before the commit, so it cannot confirm this one; fix its other resources".into(),
-        )),
-        "Degraded" => (Degraded, format!("is Degraded{}", cause(health))),
-        other => (Working, format!("is {}{}", if other.is_empty() { "not assessed" } else { other }, cause(health))),
+pub(crate) fn health_word(application: &Body) -> &str {
+    text(&application.status["health"]["status"])
+}
+
+pub(super) fn before(application: &Body) -> Before {
+    Before {
+        attempt: text(&operation(application)["startedAt"]).into(),
+        health: match health_word(application) {
+            "Healthy" | "Suspended" => Health::Healthy,
+            "Degraded" => Health::Degraded,
+            _ => Health::Progressing,
+        },
+        had_comparison_error: cannot_compare(application),
     }
 }

@@ -1,37 +1,60 @@
-//! The status of a `HelmRelease` or a `Kustomization`.
+//! The status of a HelmRelease or a `Kustomization`.
 
 use konfidence_types::git::GitTarget;
 
-use super::State::{Degraded, Failed, Ready, Waiting, Working};
 use super::kinds::Body;
-use super::{Report, cause, condition, text};
+use super::workloads::WorkloadName;
+use super::{condition, items, text};
+use crate::record::{Before, Health};
 
 /// The reasons with which Flux waits for another object, and has applied nothing.
 const WAITS: [&str; 3] = ["DependencyNotReady", "SourceNotReady", "ArtifactFailed"];
 
-/// Returns the commit of a revision such as `main@sha1:4f2a…`.
-pub(super) fn revision<'a>(kustomization: &'a Body, target: &GitTarget) -> Option<&'a str> {
-    let (branch, digest) = text(&kustomization.status["lastAttemptedRevision"]).rsplit_once('@')?;
+/// Returns the commit of a revision such as `main@sha1:4f2a…`, which stands in this `field` of the status.
+pub(super) fn revision<'a>(kustomization: &'a Body, field: &str, target: &GitTarget) -> Option<&'a str> {
+    let (branch, digest) = text(&kustomization.status[field]).rsplit_once('@')?;
     let is_ours = kustomization.spec["sourceRef"]["kind"] == "GitRepository"
         && branch.trim_start_matches("refs/heads/") == target.branch;
     digest.rsplit(':').next().filter(|_| is_ours)
 }
 
-pub(super) fn report(object: &Body) -> Report {
-    let ready = condition(object, "Ready");
-    let applied = &object.status["lastAppliedRevision"];
-    let says = format!("is not ready{}", cause(ready));
-    match text(&ready["status"]) {
-        _ if object.spec["suspend"] == true => (Waiting, "is suspended".into()),
-        _ if ready["observedGeneration"].as_i64() != object.metadata.generation => {
-            (Waiting, "has changed since Flux reported on it".into())
-        }
-        _ if condition(object, "Stalled")["status"] == "True" => {
-            (Failed, format!("is stalled, until `flux reconcile --reset` or another change{}", cause(ready)))
-        }
-        "True" if applied.is_null() || *applied == object.status["lastAttemptedRevision"] => (Ready, "is ready".into()),
-        "False" if WAITS.contains(&text(&ready["reason"])) => (Waiting, says),
-        "False" => (Degraded, says),
-        _ => (Working, says),
+/// Returns the group, the kind, the namespace and the name of each object that it has applied.
+pub(crate) fn applied(object: &Body) -> impl Iterator<Item = [&str; 4]> {
+    items(&object.status["inventory"]["entries"]).iter().filter_map(|entry| {
+        let [namespace, name, group, kind] = text(&entry["id"]).split('_').collect::<Vec<_>>()[..] else { return None };
+        Some([group, kind, namespace, name])
+    })
+}
+
+pub(super) fn inventory(object: &Body) -> Vec<WorkloadName> {
+    applied(object)
+        .filter_map(|[group, kind, namespace, name]| WorkloadName::new(group, kind, namespace, name))
+        .collect()
+}
+
+/// Returns whether `workload` belongs to a HelmRelease. Flux labels all that it installs, but not the chart's hooks.
+pub(super) fn installs(release: &Body, workload: &Body) -> bool {
+    if workload.label("helm.toolkit.fluxcd.io/name").is_some() {
+        return workload.label("helm.toolkit.fluxcd.io/name") == Some(release.name())
+            && workload.label("helm.toolkit.fluxcd.io/namespace") == Some(release.namespace());
     }
+    let helm_name = text(&release.status["history"][0]["name"]);
+    let is_hook = workload.metadata.annotations.as_ref().is_some_and(|all| all.contains_key("helm.sh/hook"));
+    is_hook && workload.label("app.kubernetes.io/instance").is_none_or(|instance| instance == helm_name)
+}
+
+pub(crate) fn waits_for_another(object: &Body) -> bool {
+    WAITS.contains(&text(&condition(object, "Ready")["reason"]))
+}
+
+/// With `valuesFrom`, new values change only the digest, and not the generation.
+pub(super) fn before(object: &Body) -> Before {
+    let attempt = ["lastAttemptedGeneration", "lastAttemptedRevision", "lastAttemptedConfigDigest"];
+    let health = match text(&condition(object, "Ready")["status"]) {
+        "True" => Health::Healthy,
+        "False" if !waits_for_another(object) => Health::Degraded,
+        _ => Health::Progressing,
+    };
+    let attempt = attempt.map(|field| object.status[field].to_string().replace('"', "")).join(" ");
+    Before { attempt, health, had_comparison_error: false }
 }

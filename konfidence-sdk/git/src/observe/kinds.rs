@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 
 use k8s_openapi::api::apps::v1 as apps;
+use k8s_openapi::api::batch::v1 as batch;
+use k8s_openapi::api::core::v1 as core;
 use konfidence_types::deployer;
 use kube::Resource;
 use kube::core::{NamespaceResourceScope, ObjectMeta};
@@ -19,6 +21,20 @@ pub(crate) struct Body {
     /// The sync that Argo CD has been asked for.
     #[serde(skip_serializing_if = "Value::is_null")]
     pub(crate) operation: Value,
+}
+
+impl Body {
+    pub(crate) fn name(&self) -> &str {
+        self.metadata.name.as_deref().unwrap_or_default()
+    }
+
+    pub(crate) fn namespace(&self) -> &str {
+        self.metadata.namespace.as_deref().unwrap_or_default()
+    }
+
+    pub(crate) fn label(&self, name: &str) -> Option<&str> {
+        self.metadata.labels.as_ref()?.get(name).map(String::as_str)
+    }
 }
 
 macro_rules! kinds {
@@ -41,4 +57,14 @@ macro_rules! kinds {
     )+};
 }
 
-kinds!(deployer::Application, deployer::HelmRelease, deployer::Kustomization, apps::Deployment, apps::StatefulSet);
+kinds!(
+    deployer::Application,
+    deployer::HelmRelease,
+    deployer::Kustomization,
+    apps::Deployment,
+    apps::StatefulSet,
+    apps::DaemonSet,
+    batch::CronJob,
+    batch::Job,
+    core::Pod
+);

@@ -1,22 +1,26 @@
-//! What the observed objects say about a release (V13 to V16).
+//! The objects that a stage observes, and the workloads that those have applied.
 //!
-//! A release runs if every object has fetched its values and is ready, and if each changed version is seen in one of them.
+//! | module | has |
+//! |---|---|
+//! | `read` | the requests, which stay within what an admin has granted |
+//! | `argocd`, `flux` | what the status of each applier says |
+//! | `workloads` | what is kept of a workload and its pods |
 
 pub(crate) mod argocd;
-mod evidence;
-mod flux;
+pub(crate) mod flux;
 pub mod kinds;
-mod workloads;
+pub(crate) mod read;
+pub(crate) mod workloads;
 
 use std::collections::BTreeSet;
 use std::fmt;
 
-pub(crate) use evidence::unconfirmed;
 use kinds::Body;
 use konfidence_sdk_core::condition::foreign;
 use konfidence_types::git::GitTarget;
 use serde::Deserialize;
 use serde_json::Value;
+use workloads::{Workload, WorkloadName};
 
 use crate::record::Before;
 
@@ -61,27 +65,28 @@ impl fmt::Display for Name {
     }
 }
 
-/// The state of an object, from the best to the worst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum State {
-    Ready,
-    /// It waits for a person or for its next poll, which does not count against the timeout.
-    Waiting,
-    Working,
-    /// It fails the release if it lasts.
-    Degraded,
-    Failed,
+/// Whether the pods of an observed object were read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Sight {
+    Pods,
+    /// They run in another cluster.
+    Elsewhere,
+    /// The project or the controllers may not read this namespace.
+    NotGranted(String),
 }
 
-/// A state, and a sentence about it without its subject.
-pub(crate) type Report = (State, String);
-
+/// One object of a stage's list, with what it has applied.
 #[derive(Clone, Debug)]
 pub(crate) struct Observed {
     pub(crate) name: Name,
+    /// `None`: it does not exist.
     pub(crate) body: Option<Body>,
-    /// The workloads of an Application in this cluster that is degraded.
-    pub(crate) workloads: Vec<Body>,
+    /// Another stage that observes it too. It then shows neither a version nor a failure of this one.
+    pub(crate) shared_with: Option<String>,
+    pub(crate) sight: Sight,
+    pub(crate) workloads: Vec<Workload>,
+    /// The workloads that it lists, and that do not exist.
+    pub(crate) missing: Vec<WorkloadName>,
 }
 
 impl Observed {
@@ -89,46 +94,34 @@ impl Observed {
     pub(crate) fn revision(&self, target: &GitTarget) -> Option<&str> {
         let body = self.body.as_ref()?;
         match self.name.kind {
-            // Argo CD reports no commit if it cannot render that, and `report` has the cause.
+            // Argo CD reports no commit if it cannot render that.
             Kind::Application if argocd::cannot_compare(body) => None,
             Kind::Application => argocd::revision(body, &body.status["sync"], target),
-            Kind::Kustomization => flux::revision(body, target),
+            Kind::Kustomization => flux::revision(body, "lastAttemptedRevision", target),
             _ => None,
         }
     }
 
-    /// Returns the commit of a sync by Argo CD that runs or has failed.
-    pub(crate) fn troubled_revision(&self, target: &GitTarget) -> Option<&str> {
-        let body = self.body.as_ref().filter(|body| !["", "Succeeded"].contains(&argocd::phase(body)))?;
-        argocd::revision(body, &body.status["operationState"]["syncResult"], target).filter(|commit| !commit.is_empty())
+    /// Returns the commit of our branch that the object has last synced or applied.
+    pub(crate) fn synced_revision(&self, target: &GitTarget) -> Option<&str> {
+        let body = self.body.as_ref()?;
+        let revision = match self.name.kind {
+            Kind::Application => argocd::revision(body, argocd::result(body), target),
+            Kind::Kustomization => flux::revision(body, "lastAppliedRevision", target),
+            _ => None,
+        };
+        revision.filter(|commit| !commit.is_empty())
     }
 
     pub(crate) fn before(&self) -> Before {
         match (&self.body, self.name.kind) {
             (Some(body), Kind::Application) => argocd::before(body),
-            (None, _) | (_, Kind::Kustomization) => Before::default(),
-            (Some(body), _) => Before {
-                attempt: format!("{:?}", body.metadata.generation),
-                was_degraded: false,
-                drifting: BTreeSet::new(),
-            },
+            (Some(body), Kind::HelmRelease | Kind::Kustomization) => flux::before(body),
+            _ => Before::default(),
         }
     }
 
-    /// Judges the object. Unless `is_our_attempt`, its last attempt was about other values, and its failure does not count.
-    pub(crate) fn report(&self, before: &Before, is_our_attempt: bool) -> Report {
-        let Some(body) = &self.body else {
-            return (State::Degraded, "does not exist; create it, or correct its name".into());
-        };
-        let (state, text) = match self.name.kind {
-            Kind::Application => return argocd::report(body, &self.workloads, before, is_our_attempt),
-            Kind::HelmRelease | Kind::Kustomization => flux::report(body),
-            Kind::Deployment | Kind::StatefulSet => workloads::report(body),
-        };
-        (if is_our_attempt { state } else { state.min(State::Waiting) }, text)
-    }
-
-    /// Returns the namespace of the pods, if those are in this cluster.
+    /// Returns the namespace to which it deploys, if that is in this cluster.
     pub(crate) fn pod_namespace(&self) -> Option<&str> {
         let body = self.body.as_ref()?;
         match self.name.kind {
@@ -138,22 +131,44 @@ impl Observed {
             _ => body.spec["targetNamespace"].as_str().or(Some(&self.name.namespace)),
         }
     }
+
+    /// Returns the workloads that its status lists.
+    pub(crate) fn inventory(&self) -> Vec<WorkloadName> {
+        let Name { kind, namespace, object } = &self.name;
+        match (&self.body, kind) {
+            (None, _) => Vec::new(),
+            (Some(body), Kind::Application) => argocd::inventory(body),
+            (Some(body), Kind::HelmRelease | Kind::Kustomization) => flux::inventory(body),
+            (Some(_), _) => Vec::from_iter(WorkloadName::new("apps", &format!("{kind:?}"), namespace, object)),
+        }
+    }
+
+    /// Returns the namespaces in this cluster that have its workloads. `None`: it deploys to another cluster.
+    pub(crate) fn workload_namespaces(&self) -> Option<BTreeSet<String>> {
+        let is_local = |body: &Body| match self.name.kind {
+            Kind::Application => argocd::is_local(body),
+            _ => body.spec["kubeConfig"].is_null(),
+        };
+        let listed = self.inventory().into_iter().map(|workload| workload.namespace);
+        let own = self.pod_namespace().filter(|_| self.name.kind == Kind::HelmRelease).map(str::to_owned);
+        self.body.as_ref().is_none_or(is_local).then(|| listed.chain(own).collect())
+    }
 }
 
-fn text(value: &Value) -> &str {
+pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-fn items(value: &Value) -> &[Value] {
+pub(crate) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-fn condition<'a>(body: &'a Body, type_: &str) -> &'a Value {
+pub(crate) fn condition<'a>(body: &'a Body, type_: &str) -> &'a Value {
     items(&body.status["conditions"]).iter().find(|condition| condition["type"] == type_).unwrap_or(&Value::Null)
 }
 
 /// Returns the `message` of another program as one line after a colon, or nothing.
-fn cause(holder: &Value) -> String {
+pub(crate) fn cause(holder: &Value) -> String {
     let message = text(&holder["message"]).split_whitespace().collect::<Vec<_>>().join(" ");
     if message.is_empty() { message } else { format!(": {}", foreign(&message)) }
 }

@@ -1,30 +1,173 @@
-//! The status of a Deployment or a `StatefulSet`.
+//! What is kept of a workload and its pods: their images, how far they are, and Kubernetes' reasons.
 
-use super::State::{Degraded, Ready, Waiting, Working};
+use std::fmt;
+
+use jiff::Timestamp;
+use konfidence_sdk_core::internal::pods::{self, Trouble};
+use konfidence_sdk_core::internal::workloads::{self, Lag};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
 use super::kinds::Body;
-use super::{Report, cause, condition};
+use super::{cause, condition, items, text};
 
-pub(super) fn report(workload: &Body) -> Report {
-    let count = |name: &str| workload.status[name].as_i64().unwrap_or(0);
-    let wanted = workload.spec["replicas"].as_i64().unwrap_or(1);
-    let progress = condition(workload, "Progressing");
-    if workload.status["observedGeneration"].as_i64() != workload.metadata.generation {
-        (Working, "has just changed".into())
-    } else if ["replicas", "updatedReplicas", "availableReplicas"].map(count) == [wanted; 3] {
-        (Ready, "is rolled out".into())
-    } else if workload.spec["paused"] == true {
-        (Waiting, "is paused".into())
-    } else if progress["reason"] == "ProgressDeadlineExceeded" {
-        (Degraded, format!("has exceeded its progress deadline{}", cause(progress)))
-    } else {
-        (
-            Working,
-            format!(
-                "has {} updated and {} available pods of {}",
-                count("updatedReplicas"),
-                count("availableReplicas"),
-                count("replicas")
-            ),
-        )
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+pub(crate) enum WorkloadKind {
+    Deployment,
+    StatefulSet,
+    DaemonSet,
+    CronJob,
+    Job,
+}
+
+impl WorkloadKind {
+    pub(super) const ALL: [Self; 5] = [Self::Deployment, Self::StatefulSet, Self::DaemonSet, Self::CronJob, Self::Job];
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct WorkloadName {
+    pub(crate) kind: WorkloadKind,
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+}
+
+impl WorkloadName {
+    /// Returns the name of a resource, if that is a workload.
+    pub(super) fn new(group: &str, kind: &str, namespace: &str, name: &str) -> Option<Self> {
+        let kind = serde_json::from_value(kind.into()).ok().filter(|_| ["apps", "batch"].contains(&group))?;
+        Some(Self { kind, namespace: namespace.into(), name: name.into() })
+    }
+}
+
+impl fmt::Display for WorkloadName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?} {}/{}", self.kind, self.namespace, self.name)
+    }
+}
+
+/// How far a workload is. Each text is the predicate of a sentence about it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Progress {
+    /// It is rolled out, is complete, or runs no pods now.
+    Done,
+    Paused(String),
+    Rolling(String),
+    /// It should have pods, and none is ready.
+    Down(String),
+    /// Kubernetes has given up on it.
+    Failed(String),
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Workload {
+    pub(crate) name: WorkloadName,
+    pub(crate) images: Vec<String>,
+    pub(crate) is_hook: bool,
+    pub(crate) progress: Progress,
+    pub(crate) pods: Vec<Pod>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Pod {
+    pub(crate) name: String,
+    /// What identifies its workload and the template that it was made from.
+    pub(crate) template: String,
+    pub(crate) images: Vec<String>,
+    pub(crate) is_ready: bool,
+    /// Why it is not ready, if it has no trouble.
+    pub(crate) delay: Option<String>,
+    troubles: Vec<Trouble>,
+}
+
+impl Pod {
+    /// Returns the trouble of a container that is down, or else of one that has not recovered yet.
+    pub(crate) fn trouble(&self, now: Timestamp) -> Option<&Trouble> {
+        let present = self.troubles.iter().filter(|it| it.recovery.is_none_or(|(_, recovered)| now < recovered));
+        present.max_by_key(|trouble| trouble.recovery.map_or(Timestamp::MAX, |(crashed, _)| crashed))
+    }
+}
+
+impl Workload {
+    /// `pods` are all those of its namespace.
+    pub(super) fn new(name: WorkloadName, body: &Body, pods: &[Body]) -> Self {
+        let holder = if name.kind == WorkloadKind::CronJob { &body.spec["jobTemplate"]["spec"] } else { &body.spec };
+        let annotations = body.metadata.annotations.iter().flatten();
+        let progress = progress(name.kind, body);
+        let mut own: Vec<_> =
+            pods.iter().filter(|pod| pod.metadata.deletion_timestamp.is_none() && is_owner(&name, pod)).collect();
+        // A pod that has ended says something only about a Job that is still waiting for its next attempt.
+        let has_ended = |pod: &&Body| pod.status["phase"] == "Failed" || pod.status["phase"] == "Succeeded";
+        if name.kind != WorkloadKind::Job || progress == Progress::Done || !own.iter().all(has_ended) {
+            own.retain(|pod| !has_ended(pod));
+        }
+        Self {
+            images: images(&holder["template"]["spec"]),
+            is_hook: annotations
+                .map(|(key, _)| key)
+                .any(|key| key == "helm.sh/hook" || key == "argocd.argoproj.io/hook"),
+            pods: own.into_iter().map(|pod| pod_of(&name, pod)).collect(),
+            progress,
+            name,
+        }
+    }
+
+    pub(crate) fn is_unhealthy(&self, now: Timestamp) -> bool {
+        let has_stopped = matches!(self.progress, Progress::Down(_) | Progress::Failed(_));
+        self.name.kind != WorkloadKind::Job && (has_stopped || self.pods.iter().any(|pod| pod.trouble(now).is_some()))
+    }
+}
+
+fn images(pod: &Value) -> Vec<String> {
+    let containers = ["containers", "initContainers"].into_iter().flat_map(|list| items(&pod[list]));
+    containers.map(|container| text(&container["image"]).to_owned()).collect()
+}
+
+fn is_owner(workload: &WorkloadName, pod: &Body) -> bool {
+    let (kind, name) = match (workload.kind, pod.label("pod-template-hash")) {
+        (WorkloadKind::Deployment, Some(hash)) => ("ReplicaSet".into(), format!("{}-{hash}", workload.name)),
+        (kind, _) => (format!("{kind:?}"), workload.name.clone()),
+    };
+    pod.metadata.owner_references.iter().flatten().any(|owner| owner.kind == kind && owner.name == name)
+}
+
+fn pod_of(workload: &WorkloadName, pod: &Body) -> Pod {
+    let hashes = ["pod-template-hash", "controller-revision-hash", "batch.kubernetes.io/controller-uid"];
+    let hash = hashes.into_iter().find_map(|label| pod.label(label)).unwrap_or_default();
+    Pod {
+        name: pod.name().into(),
+        template: format!("{} {hash}", workload.name),
+        images: images(&pod.spec),
+        is_ready: condition(pod, "Ready")["status"] == "True",
+        delay: pods::cause(&pod.status).or_else(|| pods::delay(&pod.status)),
+        troubles: pods::troubles(&pod.status).collect(),
+    }
+}
+
+fn progress(kind: WorkloadKind, body: &Body) -> Progress {
+    let holds = |type_: &str| condition(body, type_)["status"] == "True";
+    match kind {
+        WorkloadKind::CronJob => Progress::Done,
+        WorkloadKind::Job if holds("Complete") || body.spec["suspend"] == true => Progress::Done,
+        WorkloadKind::Job if holds("Failed") => {
+            Progress::Failed(format!("has failed{}", cause(condition(body, "Failed"))))
+        }
+        WorkloadKind::Job => Progress::Rolling("runs".into()),
+        _ => rollout(&format!("{kind:?}"), body),
+    }
+}
+
+fn rollout(kind: &str, body: &Body) -> Progress {
+    let object = json!(body);
+    let Some(lag) = workloads::lag(kind, &object) else { return Progress::Done };
+    let [_, _, ready] = workloads::pod_counts(kind, &object);
+    let refusal = Some(condition(body, "ReplicaFailure")).filter(|failure| failure["status"] == "True");
+    let text = refusal.map_or(lag.to_string(), |refusal| format!("cannot create its pods{}", cause(refusal)));
+    match lag {
+        Lag::Paused { .. } => Progress::Paused(text),
+        Lag::Pods { .. } if condition(body, "Progressing")["reason"] == "ProgressDeadlineExceeded" => {
+            Progress::Failed(format!("has exceeded its progress deadline, and {text}"))
+        }
+        Lag::Pods { wanted: 1.., .. } if ready == 0 => Progress::Down(text),
+        _ => Progress::Rolling(text),
     }
 }

@@ -43,6 +43,14 @@ pub async fn check_conformance(git: &dyn Git, remote: &Remote) -> Result<(), Git
     commit.parent = git.push(remote, &commit).await?.unwrap_or_default();
     assert_ne!(git.head(remote, Duration::ZERO).await?, second, "an empty commit moves the head");
 
+    // An implementation need not have a history.
+    if let Ok(log) = git.log(remote, &first, &commit.parent).await {
+        let log: Vec<_> = log.iter().map(|it| (&*it.id, &*it.author, it.message.trim_end(), &*it.files)).collect();
+        let expected =
+            [(&*commit.parent, "Test", &*commit.message, &[][..]), (&second, "Test", &commit.message, &paths[..1])];
+        assert_eq!(log, expected, "the history is newest first, and names the changed files");
+    }
+
     let branch = "konfidence/conformance";
     commit.new_branch = Some(branch.into());
     commit.files.insert(paths[0].clone(), "tag: c".into());

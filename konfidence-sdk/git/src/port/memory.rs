@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
-use super::{Commit, Files, Git, GitError, PullRequest, PullRequestState, Remote};
+use super::{Commit, Files, Git, GitError, LoggedCommit, PullRequest, PullRequestState, Remote};
 
 /// One repository in memory, which answers for every URL. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -15,18 +15,35 @@ pub struct MemoryGit(Arc<Mutex<Repository>>);
 #[derive(Debug, Default)]
 struct Repository {
     trees: BTreeMap<String, Files>,
+    /// Each commit, with the id of its parent.
+    log: BTreeMap<String, (LoggedCommit, String)>,
     heads: BTreeMap<String, String>,
     pull_requests: BTreeMap<String, PullRequest>,
 }
 
 impl Repository {
-    fn commit(&mut self, branch: &str, parent: &str, files: Files) -> String {
-        let mut tree = self.trees.get(parent).cloned().unwrap_or_default();
-        tree.extend(files);
+    fn commit(&mut self, branch: &str, commit: &Commit) -> String {
+        let mut tree = self.trees.get(&commit.parent).cloned().unwrap_or_default();
         let id = format!("{:040}", self.trees.len() + 1);
+        let changed = commit.files.iter().filter(|(path, text)| tree.get(*path) != Some(text));
+        let logged = LoggedCommit {
+            id: id.clone(),
+            author: commit.author.split(" <").next().unwrap_or_default().into(),
+            message: commit.message.clone(),
+            files: changed.map(|(path, _)| path.clone()).collect(),
+        };
+        tree.extend(commit.files.clone());
+        self.log.insert(id.clone(), (logged, commit.parent.clone()));
         self.trees.insert(id.clone(), tree);
         self.heads.insert(branch.into(), id.clone());
+        if let Some(request) = self.pull_requests.get_mut(branch) {
+            request.head.clone_from(&id);
+        }
         id
+    }
+
+    fn ancestry<'a>(&'a self, commit: &str) -> impl Iterator<Item = &'a LoggedCommit> + use<'a> {
+        std::iter::successors(self.log.get(commit), |(_, parent)| self.log.get(parent)).map(|(logged, _)| logged)
     }
 }
 
@@ -35,7 +52,9 @@ impl MemoryGit {
     pub fn commit(&self, branch: &str, path: &str, text: &str) -> String {
         let mut repository = self.lock();
         let parent = repository.heads.get(branch).cloned().unwrap_or_default();
-        repository.commit(branch, &parent, [(path.into(), text.into())].into())
+        let files = [(path.into(), text.into())].into();
+        let message = format!("change {path}");
+        repository.commit(branch, &Commit { parent, files, author: "someone".into(), message, new_branch: None })
     }
 
     /// Returns the text of a file at the head of `branch`.
@@ -81,7 +100,13 @@ impl Git for MemoryGit {
         let mut repository = self.lock();
         let branch = commit.new_branch.as_ref().unwrap_or(&remote.branch);
         let holds_lease = repository.heads.get(branch) == commit.new_branch.is_none().then_some(&commit.parent);
-        Ok(holds_lease.then(|| repository.commit(branch, &commit.parent, commit.files.clone())))
+        Ok(holds_lease.then(|| repository.commit(branch, commit)))
+    }
+
+    async fn log(&self, _: &Remote, from: &str, to: &str) -> Result<Vec<LoggedCommit>, GitError> {
+        let repository = self.lock();
+        let known: Vec<_> = repository.ancestry(from).collect();
+        Ok(repository.ancestry(to).take_while(|commit| !known.contains(commit)).take(50).cloned().collect())
     }
 
     async fn pull_request(&self, _: &Remote, branch: &str, _: Option<u64>) -> Result<Option<PullRequest>, GitError> {

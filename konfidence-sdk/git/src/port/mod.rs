@@ -87,12 +87,14 @@ pub struct PullRequest {
     pub head: String,
     /// Whether it is open.
     pub state: PullRequestState,
+    /// Whether a person has marked it as a draft. It is then not merged.
+    pub is_draft: bool,
 }
 
 impl PullRequest {
     /// Describes a pull request.
     pub fn new(number: u64, url: impl Into<String>, head: impl Into<String>, state: PullRequestState) -> Self {
-        Self { number, url: url.into(), head: head.into(), state }
+        Self { number, url: url.into(), head: head.into(), state, is_draft: false }
     }
 }
 
@@ -108,6 +110,20 @@ pub enum PullRequestState {
     Merged,
     /// It was closed without a merge.
     Closed,
+}
+
+/// A commit in the history of a branch.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LoggedCommit {
+    /// Its id.
+    pub id: String,
+    /// The name of its author, which nothing has verified.
+    pub author: String,
+    /// Its message.
+    pub message: String,
+    /// The files in which it differs from all its parents.
+    pub files: Vec<String>,
 }
 
 /// A failed request. Its text names the cause and the remedy, and has no credentials.
@@ -139,7 +155,14 @@ pub trait Git: Send + Sync + 'static {
     /// Commits of different files on the same parent may be pushed together, one on top of the other.
     async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError>;
 
+    /// Returns the commits that `to` has and `from` lacks, newest first, and at most fifty.
+    async fn log(&self, remote: &Remote, _from: &str, _to: &str) -> Result<Vec<LoggedCommit>, GitError> {
+        Err(GitError::Refused(format!("the history of {} cannot be read", remote.url)))
+    }
+
     /// Returns the pull request from `branch` into the remote's branch, in any state. `number` is given once it is known.
+    ///
+    /// Returns `None` if it was deleted, or if that number is now a pull request between other branches.
     async fn pull_request(
         &self,
         remote: &Remote,
@@ -153,9 +176,15 @@ pub trait Git: Send + Sync + 'static {
     /// Closes an open pull request.
     async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError>;
 
-    /// Asks the host to merge a pull request once its own checks and reviews allow that.
+    /// Merges a pull request if its head is that of `request`, and the host's checks and reviews allow that. It is called again until
+    /// then. It should leave no merge scheduled on the host, because that would outlast a push to the branch and a `detach`.
     async fn auto_merge(&self, remote: &Remote, _request: &PullRequest) -> Result<(), GitError> {
         Err(GitError::Refused(format!("{} has no auto-merge; merge the pull request by hand", remote.url)))
+    }
+
+    /// Cancels a merge that the host has scheduled for a pull request, if there is one.
+    async fn cancel_auto_merge(&self, _remote: &Remote, _request: &PullRequest) -> Result<(), GitError> {
+        Ok(())
     }
 
     /// Shows on `commit` whether the gates of its stage are open.

@@ -1,6 +1,6 @@
 //! The file `konfidence.yaml` of a project that is released through git.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use konfidence_sdk_base::{located, yaml};
 use konfidence_sdk_core::registry::Reference;
@@ -73,6 +73,14 @@ pub struct Stage {
     pub(super) needs_approval: bool,
 }
 
+impl Stage {
+    /// Returns the objects that it observes, and none of the other `stages`.
+    pub(super) fn own_objects<'a>(&'a self, stages: &'a [Self]) -> impl Iterator<Item = &'a String> {
+        let others = move || stages.iter().filter(|other| other.name != self.name);
+        self.target.observe.iter().filter(move |name| others().all(|other| !other.target.observe.contains(name)))
+    }
+}
+
 fn require_name(name: &str) -> Result<(), String> {
     let is_plain = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
     if is_plain && (1..=49).contains(&name.len()) && name.trim_matches('-') == name {
@@ -126,9 +134,8 @@ impl File {
         target.observe.extend(one_or_several(&entry.flux).map(str::to_owned));
         target.fields = entry.fields.iter().map(|field| self.field(field)).collect::<Result<_, _>>()?;
         access::validate(&target)?;
-        for other in earlier.iter().filter(|other| other.target.branch == target.branch) {
-            let taken: BTreeSet<_> = other.target.fields.iter().map(fields::key).collect();
-            if let Some(shared) = target.fields.iter().map(fields::key).find(|key| taken.contains(key)) {
+        for other in earlier {
+            if let Some(shared) = access::shared_field(&target, &other.target).map(fields::key) {
                 return Err(format!("it shares `{shared}` with {}; give each stage a value of its own", other.name));
             }
         }
@@ -164,6 +171,12 @@ impl Project {
         let mut stages = Vec::new();
         for name in names {
             stages.push(file.stage(name, &stages).map_err(|why| format!("stage {name}: {why}"))?);
+        }
+        if let Some(stage) = stages.iter().find(|stage| stage.own_objects(&stages).next().is_none()) {
+            let name = &stage.name;
+            return Err(format!(
+                "stage {name} observes only what another stage observes too; name an object of its own"
+            ));
         }
         let first = stages.first().ok_or("it needs a stage")?;
         if let Some(unused) =

@@ -5,9 +5,11 @@ mod naming;
 mod objects;
 mod proposal;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 pub use config::Project;
+use jiff::Timestamp;
 pub use konfidence_sdk_core::internal::named::Choices;
 use konfidence_sdk_core::kernel::Reader;
 use konfidence_sdk_core::store::StoreError;
@@ -18,8 +20,10 @@ pub use objects::{TEMPLATE, flow_to};
 pub use proposal::{StageFiles, propose};
 
 pub use crate::access::credentials;
-use crate::observe::State;
-use crate::record::{Before, Record};
+use crate::evidence::{self, Case, State};
+use crate::observe::Name;
+use crate::observe::read::Observer;
+use crate::record::{Phase, Record, Release};
 pub use crate::versions::{Version, Versions, vector_of, versions_in_content, versions_in_name};
 use crate::{Files, Git, GitStore, Remote, access, fields, load};
 
@@ -68,10 +72,40 @@ pub async fn examine(
     store: &(dyn GitStore + 'static),
     target: &GitTarget,
 ) -> Result<Vec<Result<String, String>>, StoreError> {
-    let sentences = load::observe(&Reader::cached(store), target).await?.into_iter().map(|object| {
-        let (state, text) = object.report(&Before::default(), false);
-        let sentence = format!("{} {text}", object.name);
-        if state == State::Ready { Ok(sentence) } else { Err(sentence) }
+    let release = Release { phase: Phase::Running, ..Release::default() };
+    let case = Case::new(target, &release, &BTreeSet::new(), None, Timestamp::MAX);
+    let observed = load::observe(Observer::new(&Reader::cached(store), None, &|_| false), target, &[]).await?;
+    let sentences = observed.into_iter().map(|object| {
+        let rows = case.table(std::slice::from_ref(&object)).rows;
+        let applier = rows.iter().find(|row| row.source == evidence::Source::Applier && row.state != State::Running);
+        match applier.or(rows.iter().find(|row| row.state != State::Running)) {
+            Some(row) => Err(row.text.clone()),
+            None => Ok(rows.first().map_or(format!("{} exists", object.name), |row| row.text.clone())),
+        }
     });
     Ok(sentences.collect())
+}
+
+impl Project {
+    /// Returns the namespaces of this cluster in which the stages' own objects have their workloads.
+    pub async fn workload_namespaces(&self, store: &(dyn GitStore + 'static)) -> Result<BTreeSet<String>, StoreError> {
+        let read = Reader::cached(store);
+        let mut observer = Observer::new(&read, None, &|_| false);
+        let mut namespaces = BTreeSet::new();
+        for name in
+            self.stages.iter().flat_map(|stage| stage.own_objects(&self.stages)).flat_map(|name| Name::parse(name))
+        {
+            let object = observer.observe(name, None).await?;
+            let found = object.workload_namespaces().unwrap_or_default();
+            // What has not been applied yet lists no workloads.
+            namespaces.extend(object.pod_namespace().filter(|_| object.inventory().is_empty()).map(str::to_owned));
+            namespaces.extend(found);
+        }
+        Ok(namespaces)
+    }
+}
+
+/// Returns whether the admin's list lets a project read the pods in `namespace`.
+pub fn may_read_pods(allowed: &[GitAccess], namespace: &str) -> bool {
+    allowed.iter().any(|access| access::may_read_pods(access, namespace))
 }

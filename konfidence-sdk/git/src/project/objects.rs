@@ -1,11 +1,16 @@
 //! The objects that a `konfidence.yaml` stands for.
 
+use std::collections::BTreeSet;
+
+use konfidence_sdk_core::store::Namespace;
 use konfidence_types::git::{GIT_ACCESS, GIT_TYPE, RECORD_TAGS};
 use konfidence_types::{annotation, label};
+use kube::ResourceExt;
 use serde_json::{Value, json};
 
 use super::Project;
 use super::config::{CHART, Stage};
+use crate::access;
 use crate::observe::{Kind, Name};
 
 /// The name of a project's VectorTemplate and of its DeploymentTargets.
@@ -50,14 +55,17 @@ impl Project {
         format!("git-{}", self.name)
     }
 
-    /// Returns the admin's list, which allows exactly what the stages name.
-    fn access(&self) -> Value {
+    /// Returns the admin's list, which allows exactly what the stages name, and the pods in `namespaces`.
+    fn access(&self, namespaces: &BTreeSet<String>) -> Value {
         let mut entries = Vec::new();
         for own in self.stages.iter().map(|stage| &stage.target) {
             let targets = self.stages.iter().map(|stage| &stage.target).filter(|target| target.branch == own.branch);
-            let paths: std::collections::BTreeSet<_> =
+            let paths: BTreeSet<_> =
                 targets.clone().flat_map(|target| &target.fields).map(|field| &field.file).collect();
-            let observe: Vec<_> = targets.flat_map(|target| &target.observe).collect();
+            let observe: Vec<_> = targets
+                .flat_map(|target| target.observe.clone())
+                .chain(namespaces.iter().map(|it| access::pods_of(it)))
+                .collect();
             let entry = json!({"url": own.url, "branch": own.branch, "paths": paths, "observe": observe, "secret": self.secret()});
             entries.extend((!entries.contains(&entry)).then_some(entry));
         }
@@ -79,6 +87,11 @@ impl Project {
 
     /// Returns all objects but the Stages and the flows, in the order in which they are applied.
     pub fn objects(&self) -> Vec<Value> {
+        self.objects_with_pods(&BTreeSet::new())
+    }
+
+    /// Returns the same, and lets the controllers list the workloads and pods in `namespaces` for this project (V19).
+    pub fn objects_with_pods(&self, namespaces: &BTreeSet<String>) -> Vec<Value> {
         let project = &self.name;
         let reading = json!({"apiGroups": ["konfidence.cloud"], "resources": ["*"], "verbs": ["get", "list", "watch"]});
         let own_namespace = json!({"apiGroups": [""], "resources": ["namespaces"], "verbs": ["get"]});
@@ -88,7 +101,7 @@ impl Project {
                 "Namespace",
                 "",
                 project,
-                json!({"metadata": {"annotations": {GIT_ACCESS.name(): self.access().to_string()}}}),
+                json!({"metadata": {"annotations": {GIT_ACCESS.name(): self.access(namespaces).to_string()}}}),
             ),
             self.template(),
             object("ServiceAccount", project, PUSHER, json!({})),
@@ -104,20 +117,55 @@ impl Project {
             ]);
             objects.extend(grant(&namespace, PUSHER, &json!([reading, own_namespace]), project, &[PUSHER.into()]));
         }
+        let (home, release) = &self.installation;
+        let rules = json!([
+            {"apiGroups": [""], "resources": ["pods"], "verbs": ["list"]},
+            {"apiGroups": ["apps"], "resources": ["daemonsets", "deployments", "statefulsets"], "verbs": ["list"]},
+            {"apiGroups": ["batch"], "resources": ["cronjobs", "jobs"], "verbs": ["list"]},
+        ]);
+        for namespace in namespaces {
+            objects.extend(grant(namespace, &format!("{release}-list-pods"), &rules, home, &self.accounts()));
+        }
         objects
     }
 
-    /// Returns the Roles with which the controllers ask Argo CD for a refresh, and end a sync (V16).
+    /// Returns the ServiceAccounts that the domain may run as, one for each layout of the chart.
+    fn accounts(&self) -> [String; 2] {
+        ["controllers", "git-controller"].map(|account| format!("{}-{account}", self.installation.1))
+    }
+
+    /// Refuses a live namespace that the project would use, if it belongs to another project or to another stage.
+    ///
+    /// The project `shop` with the stage `eu-prod` and the project `shop-eu` with the stage `prod` would have the same one.
+    pub fn require_own(&self, namespace: &Namespace) -> Result<(), String> {
+        let name = namespace.name_any();
+        let owners = [label::PARENT, label::ADOPTABLE_BY].map(|label| namespace.labels().get(label));
+        let other = match owners.into_iter().flatten().find(|owner| **owner != self.name) {
+            Some(owner) => format!("a Landscape of the project {owner}"),
+            None if name != self.name && GIT_ACCESS.read(&namespace.metadata).is_some() => {
+                format!("the project {name}")
+            }
+            None => return Ok(()),
+        };
+        Err(format!("the namespace {name} belongs to {other}; rename this project or its stage"))
+    }
+
+    /// Returns the Roles with which the controllers ask Argo CD or Flux for a refresh, and end a sync (V16).
     pub fn optional_grants(&self) -> Vec<Value> {
-        let (home, release) = &self.installation;
-        let accounts = ["controllers", "git-controller"].map(|account| format!("{release}-{account}"));
+        let home = &self.installation.0;
+        let accounts = self.accounts();
         let names =
             self.stages.iter().flat_map(|stage| &stage.target.observe).filter_map(|name| Name::parse(name).ok());
-        let grants = names.filter(|name| name.kind == Kind::Application).flat_map(|name| {
-            let rules = json!([{"apiGroups": ["argoproj.io"], "resources": ["applications"], "resourceNames": [name.object], "verbs": ["patch"]}]);
-            grant(&name.namespace, &format!("konfidence-refresh-{}", name.object), &rules, home, &accounts)
+        let grants = names.filter_map(|name| {
+            let (group, resource, role) = match name.kind {
+                Kind::Application => ("argoproj.io", "applications", "konfidence-refresh"),
+                Kind::HelmRelease => ("helm.toolkit.fluxcd.io", "helmreleases", "konfidence-reconcile"),
+                _ => return None,
+            };
+            let rules = json!([{"apiGroups": [group], "resources": [resource], "resourceNames": [name.object], "verbs": ["patch"]}]);
+            Some(grant(&name.namespace, &format!("{role}-{}", name.object), &rules, home, &accounts))
         });
-        grants.collect()
+        grants.flatten().collect()
     }
 
     /// Returns the flow that leads to `stage`.

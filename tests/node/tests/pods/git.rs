@@ -10,12 +10,24 @@ use real_apiserver::tools;
 
 use crate::shell::run;
 
+/// A project, its applier, and its scenarios. The projects run side by side, because most of their time is waiting.
+const VERDICTS: [&str; 8] = [
+    "argo-late argocd late",
+    "argo-jobs argocd good without_pods hook colleague",
+    "argo-pods argocd pull crash",
+    "flux-late valuesFrom late",
+    "flux-jobs values good undo without_pods hook colleague",
+    "flux-from valuesFrom good hook",
+    "flux-pull valuesFrom pull crash",
+    "flux-pods values crash",
+];
+
 /// Returns Argo CD and Gitea.
 pub(crate) fn programs() -> (Programs, PathBuf) {
     (argocd::build().unwrap(), tools::gitea().unwrap())
 }
 
-/// V1, V9, V10, V11, V13, V14, V16, V17
+/// V1, V9, V10, V11, V13, V14, V16, V17, V19, V20, V23
 #[test]
 #[ignore = "runs on a node"]
 fn teams_promote_through_their_repositories() {
@@ -30,6 +42,11 @@ fn teams_promote_through_their_repositories() {
         the_program_conforms_on_gitea(&node);
     });
     run("tests/node/git/outage.sh shop-argocd shop-flux");
+    thread::scope(|scope| {
+        for arguments in VERDICTS {
+            scope.spawn(move || run(&format!("tests/node/git/verdicts.sh {arguments}")));
+        }
+    });
 }
 
 fn the_program_conforms_on_gitea(node: &std::path::Path) {

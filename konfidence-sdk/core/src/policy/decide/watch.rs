@@ -1,6 +1,7 @@
 //! The watch: the checks that go on after a vector has become active (G53, G54).
 
 use konfidence_types::condition_type::{READY, SERVING};
+use konfidence_types::git::{RELEASE_FAILED, UNREADY};
 use konfidence_types::policy::Outcome;
 use konfidence_types::{Condition, ServingReason, Stage, StageReason, condition};
 
@@ -38,6 +39,10 @@ fn reported<'a>(stage: &'a Stage, type_: &str) -> Option<&'a Condition> {
 
 /// Returns why the route leads to no pod. The Gateway then answers by itself, and counts that for no Service.
 fn outage(stage: &Stage) -> Option<String> {
+    // Through git, the pods are seen, and an outage that the vector has not caused does not fail it (V20).
+    if let Some(unready) = reported(stage, UNREADY) {
+        return (unready.reason == RELEASE_FAILED).then(|| unready.message.clone());
+    }
     reported(stage, READY).filter(|it| it.reason == StageReason::ActiveVectorNotReady.as_str())?;
     reported(stage, SERVING).filter(|it| it.reason == ServingReason::BackendNotReady.as_str())?;
     Some("a Service has lost its ready endpoints after the vector became active".into())

@@ -6,6 +6,7 @@ use futures::future::try_join_all;
 use konfidence_types::delivery::condition_type::{
     ACTIVE_VECTOR_DOWN, CHANGED_BY_HAND, IMPACT, REMARKS, RETURN_INCOMPLETE, RETURNED,
 };
+use konfidence_types::git::UNREADY;
 use konfidence_types::{SourceRef, Stage, StageReason, VectorPromotionConfig, condition, condition_type};
 use kube::core::ResourceExt;
 use serde_json::Value;
@@ -149,7 +150,7 @@ fn serving(stage: &Stage) -> Option<ServingOverview> {
         konfidence_types::cluster::CONNECTED,
         konfidence_types::cluster::POD_FAILING,
     ];
-    let of_application = [RETURNED, ACTIVE_VECTOR_DOWN, IMPACT, RETURN_INCOMPLETE, CHANGED_BY_HAND, REMARKS];
+    let of_application = [RETURNED, ACTIVE_VECTOR_DOWN, IMPACT, RETURN_INCOMPLETE, CHANGED_BY_HAND, REMARKS, UNREADY];
     let types = types.into_iter().chain(of_application.into_iter().filter(|_| has_application(stage)));
     let conditions: Vec<_> = types.filter_map(|type_| condition(&status.conditions, type_)).cloned().collect();
     let cluster = konfidence_types::cluster::CLUSTER.read(&stage.metadata).and_then(Result::ok);

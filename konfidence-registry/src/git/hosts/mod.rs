@@ -1,5 +1,8 @@
 //! Pull requests and commit statuses on GitHub, GitLab, and Gitea or Forgejo.
 
+mod merging;
+
+use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
 use konfidence_sdk::git::{GitError, PullRequest, PullRequestState, Remote};
@@ -7,24 +10,10 @@ use reqwest::{Client, Method, RequestBuilder, StatusCode, Url, redirect};
 use serde_json::{Value, json};
 
 use super::command::without_token;
+use super::limits::RateLimits;
 use crate::tls_config;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Repository settings of GitHub and Gitea with the merge method that each allows, in the order of preference.
-const MERGE_METHODS: [(&str, &str); 7] = [
-    ("allow_squash_merge", "squash"),
-    ("allow_merge_commit", "merge"),
-    ("allow_rebase_merge", "rebase"),
-    // Gitea's names.
-    ("allow_merge_commits", "merge"),
-    ("allow_rebase", "rebase"),
-    ("allow_rebase_explicit", "rebase-merge"),
-    ("allow_fast_forward_only_merge", "fast-forward-only"),
-];
-
-const ENABLE_AUTO_MERGE: &str = "mutation($input: EnablePullRequestAutoMergeInput!) \
-    { enablePullRequestAutoMerge(input: $input) { clientMutationId } }";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Provider {
@@ -40,10 +29,13 @@ pub(super) struct Host<'a> {
     /// The URL of the repository in the API.
     base: String,
     client: Client,
+    limits: &'a RateLimits,
+    /// The HTTP status of the last response.
+    last_status: AtomicU16,
 }
 
 impl<'a> Host<'a> {
-    pub(super) fn of(remote: &'a Remote) -> Result<Self, GitError> {
+    pub(super) fn of(remote: &'a Remote, limits: &'a RateLimits) -> Result<Self, GitError> {
         let refused = |why: &dyn std::fmt::Display| GitError::Refused(format!("{}: {why}", remote.url));
         let url = Url::parse(&remote.url).map_err(|why| refused(&why))?;
         let origin = url.origin().ascii_serialization();
@@ -68,7 +60,16 @@ impl<'a> Host<'a> {
             Client::builder().tls_backend_preconfigured(tls_config(&roots, true).map_err(|why| refused(&why))?);
         let client = client.user_agent("konfidence").redirect(redirect::Policy::none()).timeout(TIMEOUT).build();
         let owner = path.split('/').next().unwrap_or_default().into();
-        Ok(Self { remote, provider, owner, base, client: client.map_err(|why| refused(&why))? })
+        let client = client.map_err(|why| refused(&why))?;
+        Ok(Self { remote, provider, owner, base, client, limits, last_status: AtomicU16::default() })
+    }
+
+    fn has_answered(&self, status: StatusCode) -> bool {
+        self.last_status.load(Ordering::Relaxed) == status
+    }
+
+    pub(super) fn has_refused_the_token(&self) -> bool {
+        self.has_answered(StatusCode::UNAUTHORIZED) || self.has_answered(StatusCode::FORBIDDEN)
     }
 
     fn pulls(&self) -> String {
@@ -79,8 +80,13 @@ impl<'a> Host<'a> {
         let unavailable = |why: reqwest::Error| {
             GitError::Unavailable(format!("the API of {} is not available: {why}", self.remote.url))
         };
+        self.limits.admit(self.remote)?;
+        self.last_status.store(0, Ordering::Relaxed);
         let response = request.bearer_auth(&self.remote.credentials.password).send().await.map_err(unavailable)?;
         let status = response.status();
+        self.limits.note(self.remote, status, response.headers());
+        self.limits.admit(self.remote)?;
+        self.last_status.store(status.as_u16(), Ordering::Relaxed);
         let body: Value = serde_json::from_slice(&response.bytes().await.map_err(unavailable)?).unwrap_or_default();
         // GraphQL reports its errors with status 200.
         if status.is_success() && body["errors"][0].is_null() { Ok(body) } else { Err(self.error(status, &body)) }
@@ -132,12 +138,40 @@ impl<'a> Host<'a> {
         let number = number.as_u64().ok_or_else(|| {
             GitError::Refused(format!("{} answers with no pull request; check `provider`", self.base))
         })?;
-        Ok(PullRequest::new(number, url.as_str().unwrap_or_default(), head.as_str().unwrap_or_default(), state))
+        let mut parsed =
+            PullRequest::new(number, url.as_str().unwrap_or_default(), head.as_str().unwrap_or_default(), state);
+        parsed.is_draft = request["draft"] == true;
+        Ok(parsed)
+    }
+
+    /// Returns whether `request` leads from `branch` to the remote's branch. A fork can have a branch of the same name.
+    fn is_from(&self, request: &Value, branch: &str) -> bool {
+        let (head, base) = (&request["head"], &request["base"]);
+        match self.provider {
+            Provider::GitLab => {
+                request["source_branch"] == branch
+                    && request["target_branch"] == *self.remote.branch
+                    && request["source_project_id"] == request["target_project_id"]
+            }
+            // Once the branch is deleted, Gitea has its name only in the label.
+            _ => {
+                (head["ref"] == branch || head["label"] == branch)
+                    && base["ref"] == *self.remote.branch
+                    && head["repo"]["id"] == base["repo"]["id"]
+            }
+        }
     }
 
     pub(super) async fn find(&self, branch: &str, number: Option<u64>) -> Result<Option<PullRequest>, GitError> {
         if let Some(number) = number {
-            return self.parse(&self.send(self.client.get(format!("{}/{number}", self.pulls()))).await?).map(Some);
+            match self.send(self.client.get(format!("{}/{number}", self.pulls()))).await {
+                Ok(found) => {
+                    return Some(&found).filter(|it| self.is_from(it, branch)).map(|it| self.parse(it)).transpose();
+                }
+                // It is deleted, unless the token may not see the repository. The list tells those apart.
+                Err(_) if self.has_answered(StatusCode::NOT_FOUND) || self.has_answered(StatusCode::GONE) => {}
+                Err(error) => return Err(error),
+            }
         }
         let filter = match self.provider {
             Provider::GitHub => ("head", format!("{}:{branch}", self.owner)),
@@ -146,12 +180,8 @@ impl<'a> Host<'a> {
             Provider::Gitea => ("limit", "50".into()),
         };
         let listed = self.send(self.client.get(self.pulls()).query(&[filter, ("state", "all".into())])).await?;
-        // A fork can have a branch of the same name.
-        let is_ours = |request: &&Value| match self.provider {
-            Provider::GitLab => request["source_project_id"] == request["target_project_id"],
-            _ => request["head"]["ref"] == branch && request["head"]["repo"]["id"] == request["base"]["repo"]["id"],
-        };
-        listed.as_array().into_iter().flatten().find(is_ours).map(|request| self.parse(request)).transpose()
+        let found = listed.as_array().into_iter().flatten().find(|request| self.is_from(request, branch));
+        found.map(|request| self.parse(request)).transpose()
     }
 
     pub(super) async fn open(&self, branch: &str, description: &str) -> Result<PullRequest, GitError> {
@@ -177,46 +207,6 @@ impl<'a> Host<'a> {
         self.write(method, format!("{}/{number}", self.pulls()), body).await.map(drop)
     }
 
-    /// Returns the first merge method that the repository allows, on GitHub or Gitea.
-    async fn merge_method(&self) -> Result<&'static str, GitError> {
-        let repository = self.send(self.client.get(&self.base)).await?;
-        let allowed = MERGE_METHODS.into_iter().find(|(setting, _)| repository[*setting] == true);
-        // GitHub hides the settings from a token that may not write contents.
-        Ok(allowed.map_or("squash", |(_, method)| method))
-    }
-
-    pub(super) async fn auto_merge(&self, request: &PullRequest) -> Result<(), GitError> {
-        let PullRequest { number, head, .. } = request;
-        let url = format!("{}/{number}", self.pulls());
-        let (method, body) = match self.provider {
-            Provider::Gitea => {
-                let style = self.merge_method().await?;
-                (Method::POST, json!({"Do": style, "head_commit_id": head, "merge_when_checks_succeed": true}))
-            }
-            // Before 17.11, GitLab ignores `auto_merge`, and would merge at once without the deprecated parameter.
-            Provider::GitLab => {
-                (Method::PUT, json!({"sha": head, "auto_merge": true, "merge_when_pipeline_succeeds": true}))
-            }
-            // GitHub has no auto-merge for what could be merged now.
-            Provider::GitHub => match self.send(self.client.get(&url)).await? {
-                found if matches!(found["mergeable_state"].as_str(), Some("clean" | "has_hooks")) => {
-                    let style = self.merge_method().await?;
-                    (Method::PUT, json!({"sha": head, "merge_method": style}))
-                }
-                found if found["auto_merge"].is_object() => return Ok(()),
-                found => {
-                    let style = self.merge_method().await?.to_uppercase();
-                    let input =
-                        json!({"pullRequestId": found["node_id"], "expectedHeadOid": head, "mergeMethod": style});
-                    let body = json!({"query": ENABLE_AUTO_MERGE, "variables": {"input": input}});
-                    let graphql = format!("{}/graphql", self.root().trim_end_matches("/v3"));
-                    return self.write(Method::POST, graphql, body).await.map(drop);
-                }
-            },
-        };
-        self.write(method, format!("{url}/merge"), body).await.map(drop)
-    }
-
     fn root(&self) -> &str {
         self.base.split("/repos/").next().unwrap_or_default()
     }
@@ -234,16 +224,5 @@ impl<'a> Host<'a> {
             .as_str()
             .map(str::to_owned)
             .ok_or_else(|| GitError::Refused(format!("{} gives the App no token", self.base)))
-    }
-
-    pub(super) async fn show_gates(&self, commit: &str, are_open: bool) -> Result<(), GitError> {
-        let (state, description) =
-            if are_open { ("success", "The gates are open") } else { ("pending", "A gate has closed") };
-        let body = json!({"state": state, "context": "konfidence/gates", "description": description});
-        match self.write(Method::POST, format!("{}/statuses/{commit}", self.base), body).await {
-            // GitLab refuses `pending` for a status that is already pending.
-            Err(GitError::Refused(text)) if text.contains("via :enqueue from :pending") => Ok(()),
-            written => written.map(drop),
-        }
     }
 }

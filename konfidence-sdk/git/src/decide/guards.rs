@@ -1,0 +1,70 @@
+//! What no commit may do, whichever path has led to it (V5, V18, V22). Each commit and pull request begins here.
+
+use konfidence_sdk_core::internal::deployers::Verdict;
+use konfidence_sdk_core::internal::named::is_same_version;
+use konfidence_sdk_impact::object::stores::is_known_store;
+use konfidence_types::deployer::DeployerReason::{ChangedInGit, InvalidLandscape, ReturnFailed};
+use konfidence_types::git::GitField;
+use kube::ResourceExt;
+
+use super::goal::{Cause, Goal};
+use crate::load::View;
+use crate::record::{Held, Record};
+use crate::{access, fields};
+
+/// An older chart can prune a PVC, and an older database may not read its files.
+pub(super) fn reverts_by_itself(record: &Record, field: &GitField) -> bool {
+    field.revert.unwrap_or_else(|| {
+        let is_chart = fields::is_chart(field) || record.charts.contains(&field.component);
+        !is_chart && !is_known_store(field.image.as_ref().unwrap_or(&field.component))
+    })
+}
+
+/// Returns why the commit of `goal` may not be made, and notes in the record since when it waits for a consent.
+pub(super) fn check(view: &View, record: &mut Record, goal: &Goal<'_>) -> Option<Verdict> {
+    for sibling in &view.siblings {
+        if let Some(field) = sibling.target.as_ref().and_then(|other| access::shared_field(&view.target, other)) {
+            let message = format!(
+                "{} has the field `{}` too; give each stage a value of its own",
+                sibling.name,
+                fields::key(field)
+            );
+            return Some((InvalidLandscape, message));
+        }
+    }
+    let risk = risk(view, record, goal)?;
+    record.held.take_if(|held| held.id != goal.placed.id);
+    let held = record.held.get_or_insert_with(|| Held { id: goal.placed.id.clone(), resumed: view.resumed() });
+    (!view.is_resumed_since(held.resumed.as_ref())).then_some(risk)
+}
+
+/// Returns what the commit of `goal` could lose without a person's consent.
+pub(super) fn risk(view: &View, record: &Record, goal: &Goal<'_>) -> Option<Verdict> {
+    let all = &view.target.fields;
+    let present = record.edit.as_ref().map(|edit| &edit.values).or(record.committed.as_ref().map(|it| &it.values))?;
+    let changing = fields::differing(all, present, &goal.values);
+    let stage = view.stage.name_any();
+    let resume = format!("`konfidence resume stage/{stage}`");
+    if let Some(field) = changing.iter().find(|field| goal.cause == Cause::Failure && !reverts_by_itself(record, field))
+    {
+        let command = if view.is_recall() { resume } else { format!("`konfidence rollback stage/{stage}`") };
+        let remedy = format!("run {command}, or set `revert: true` for its field");
+        let message =
+            format!("an older {} could lose data, so it is not reverted automatically; {remedy}", field.component);
+        return Some((ReturnFailed, message));
+    }
+    changing.into_iter().filter(|_| goal.cause != Cause::Person).find_map(|field| {
+        let name = &field.component;
+        let hotfix = record.hotfixes.get(name)?;
+        let next = fields::version_of(all, name, &goal.values)?.to_string();
+        let is_in_git = is_same_version(&fields::version_of(all, name, present)?.to_string(), &hotfix.version);
+        let undoes =
+            goal.cause == Cause::Failure || hotfix.replaces.iter().any(|version| is_same_version(version, &next));
+        let message = format!(
+            "{name} {next} would undo the hotfix {}; release a version that has the fix, or go on with {resume}",
+            hotfix.version
+        );
+        (is_in_git && undoes)
+            .then_some((if goal.cause == Cause::Failure { ReturnFailed } else { ChangedInGit }, message))
+    })
+}

@@ -1,0 +1,137 @@
+//! What a new release begins with: its changes, its baseline, and the hotfixes that it adopts (V14, V22).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use konfidence_sdk_core::internal::named::is_same_version;
+
+use super::goal::{self, Goal};
+use crate::exchange::Answer;
+use crate::fields::{self, Values};
+use crate::load::View;
+use crate::observe::workloads::Progress;
+use crate::observe::{Kind, Observed};
+use crate::record::{Baseline, Health, Hotfix, Phase, Record, Release};
+
+/// Maximum number of versions that a hotfix takes over from the hotfix before it.
+const MAX_REPLACED: usize = 32;
+
+/// Returns the release that git has, unless that is the active vector and has been seen to run.
+fn unfinished<'a>(view: &View, record: &'a Record) -> Option<&'a Release> {
+    record.committed.as_ref().filter(|last| last.phase != Phase::Running || !view.is_active(&last.id))
+}
+
+/// Returns what the cluster shows now, as the baseline of the next release.
+pub(super) fn baseline(view: &View, record: &Record, now: Timestamp) -> Baseline {
+    let workloads = || view.observed.iter().flat_map(|object| &object.workloads);
+    let templates: BTreeSet<_> =
+        workloads().flat_map(|workload| &workload.pods).map(|pod| pod.template.clone()).collect();
+    // A commit that is only being applied, or that a HelmRelease has yet to get, may still be the cause of a failure.
+    let is_settled = |object: &&Observed| {
+        object.before().health == Health::Healthy
+            && object.revision(&view.target) == object.synced_revision(&view.target)
+    };
+    let has_helm_release = view.observed.iter().any(|object| object.name.kind == Kind::HelmRelease);
+    let settled = view.observed.iter().filter(is_settled).find_map(|object| object.synced_revision(&view.target));
+    let settled =
+        settled.filter(|_| !has_helm_release && workloads().all(|workload| workload.progress == Progress::Done));
+    let mut baseline = Baseline {
+        objects: view.observed.iter().map(|object| (object.name.to_string(), object.before())).collect(),
+        unhealthy: workloads().filter(|it| it.is_unhealthy(now)).map(|it| it.name.to_string()).collect(),
+        proven_templates: templates.clone(),
+        templates,
+        revision: settled.or(record.committed.as_ref().and_then(|last| last.commit.as_deref())).map(str::to_owned),
+    };
+    // What a release has broken before it became active is no excuse for the next one.
+    if let Some(last) = unfinished(view, record) {
+        keep_only_troubles_of(&mut baseline, &last.baseline);
+        baseline.revision = last.baseline.revision.clone().or(baseline.revision);
+    }
+    baseline
+}
+
+fn keep_only_troubles_of(baseline: &mut Baseline, earlier: &Baseline) {
+    baseline.unhealthy.retain(|workload| earlier.unhealthy.contains(workload));
+    baseline.proven_templates.retain(|template| earlier.proven_templates.contains(template));
+    for (name, before) in &mut baseline.objects {
+        before.health = before.health.min(earlier.objects.get(name).map_or(Health::Healthy, |it| it.health));
+    }
+}
+
+/// Returns the release that takes git from the `answer`'s values to those of `goal`.
+pub(super) fn new(view: &View, record: &Record, goal: &Goal<'_>, answer: &Answer, now: Timestamp) -> Release {
+    let all = &view.target.fields;
+    let mut values = answer.values.clone();
+    values.extend(goal.values.clone());
+    let last = record.committed.as_ref();
+    let differing = |earlier: &Values| fields::differing_components(all, earlier, &values);
+    let mut changed = differing(&answer.values);
+    changed.extend(last.map(|last| differing(&last.values)).unwrap_or_default());
+    let mut required = changed.clone();
+    let active = view.active.as_ref().and_then(|active| goal::values_of(view, record, active)?.ok());
+    if let Some(last) = unfinished(view, record) {
+        // Its versions still have to be verified. One that the cluster was never seen to get needs no evidence of its end.
+        let unverified = active.as_ref().map_or(last.required.clone(), differing);
+        required.retain(|name| active.is_none() || last.seen_in.contains_key(name) || !last.changed.contains(name));
+        required.extend(unverified);
+        changed.extend(last.changed.iter().chain(&required).cloned());
+    }
+    if last.is_none() {
+        // A first vector has to be what runs, too, as far as that can be seen.
+        changed.extend(all.iter().map(|field| field.component.clone()));
+    }
+    let mut seen_in = last.map(|last| last.seen_in.clone()).unwrap_or_default();
+    seen_in.retain(|name, _| !changed.contains(name));
+    let mut baseline = baseline(view, record, now);
+    baseline.revision.get_or_insert_with(|| answer.head.clone());
+    Release {
+        id: goal.placed.id.clone(),
+        vector: goal.placed.vector.clone(),
+        replaced: answer.values.clone(),
+        goes_back: goal::goes_back(view, &goal.placed.id),
+        values,
+        changed,
+        required,
+        baseline,
+        seen_in,
+        ..Release::default()
+    }
+}
+
+/// Makes `release` the adoption of another writer's values, and returns its hotfixes. `expected` is what git had before those.
+pub(super) fn adopt(
+    view: &View,
+    record: &Record,
+    release: &mut Release,
+    expected: &Values,
+) -> BTreeMap<String, Hotfix> {
+    release.replaced.clone_from(expected);
+    // The cluster may have got the values long ago, so any attempt counts, and no trouble from since then is an excuse.
+    release.baseline.objects.values_mut().for_each(|before| before.attempt.clear());
+    if let Some(last) = &record.committed {
+        keep_only_troubles_of(&mut release.baseline, &last.baseline);
+    }
+    let all = &view.target.fields;
+    let vectors = view.active.iter().map(|active| &active.vector).chain(&view.source_vector);
+    let earlier: Vec<_> = vectors.filter_map(|vector| record.versions.get(vector)).collect();
+    let names = fields::differing_components(all, expected, &release.values).into_iter();
+    let hotfixes = names.filter(|_| !view.is_active(&release.id)).filter_map(|name| {
+        let version = fields::version_of(all, &name, &release.values)?.to_string();
+        let first = record.hotfixes.get(&name).map(|first| &first.replaces);
+        let mut replaces: BTreeSet<_> = first.into_iter().flatten().take(MAX_REPLACED).cloned().collect();
+        replaces.extend(fields::version_of(all, &name, expected).map(|version| version.to_string()));
+        replaces.extend(earlier.iter().filter_map(|versions| Some(versions.get(&name)?.to_string())));
+        replaces.retain(|other| !is_same_version(other, &version));
+        Some((name, Hotfix { version, replaces }))
+    });
+    hotfixes.collect()
+}
+
+/// Forgets each hotfix that the active vector has replaced.
+pub(super) fn forget_hotfixes(view: &View, record: &mut Record) {
+    let Some(active) = record.committed.as_ref().filter(|release| view.is_active(&release.id)) else { return };
+    record.hotfixes.retain(|name, hotfix| {
+        let version = fields::version_of(&view.target.fields, name, &active.values);
+        version.is_some_and(|version| is_same_version(&version.to_string(), &hotfix.version))
+    });
+}

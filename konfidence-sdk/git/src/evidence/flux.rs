@@ -1,0 +1,107 @@
+//! The row of a HelmRelease or a `Kustomization` (V13, V14).
+
+use konfidence_types::git::GitField;
+
+use super::State::{self, Applied, Failed, Failing, Old, Running, Unhealthy, Waiting};
+use super::images::Component;
+use super::{Case, Row};
+use crate::fields::{self, Values};
+use crate::observe::flux::waits_for_another;
+use crate::observe::kinds::Body;
+use crate::observe::{Observed, Sight, cause, condition, text};
+use crate::record::{Health, Release};
+
+/// Returns the row of a HelmRelease that has not been upgraded to a component's new version.
+pub(super) fn awaits_values(object: &Observed, component: &Component<'_>) -> Row {
+    Row::applier(Old, &object.name, &format!("gets {} when Flux next polls git and reconciles it", component.label()))
+}
+
+/// Returns the states that mean the same for both kinds.
+fn common(object: &Body) -> Option<(State, String)> {
+    let ready = condition(object, "Ready");
+    Some(match text(&ready["status"]) {
+        _ if object.spec["suspend"] == true => (Old, "is suspended until `flux resume`".into()),
+        _ if ready["observedGeneration"].as_i64() != object.metadata.generation => {
+            (Old, "has changed, which Flux sees once its present attempt has ended".into())
+        }
+        "False" if waits_for_another(object) => (Old, format!("waits for its source or a dependency{}", cause(ready))),
+        _ => return None,
+    })
+}
+
+/// Returns whether the spec of a HelmRelease has the value that `values` has for `field`.
+fn has(release: &Body, field: &GitField, values: &Values) -> bool {
+    fields::value_in_spec(field, &release.spec).is_some_and(|value| values.get(&fields::key(field)) == Some(&value))
+}
+
+/// Returns whether the spec of a HelmRelease still has a value that the release replaces, and no new one.
+fn has_replaced_value(case: &Case<'_>, release: &Body) -> bool {
+    let Release { replaced, values, .. } = case.release;
+    let changed = fields::differing(&case.target.fields, replaced, values);
+    changed.iter().any(|field| has(release, field, replaced))
+        && !changed.iter().any(|field| has(release, field, values))
+}
+
+/// Returns whether the spec of a HelmRelease or one of its workloads has a new value.
+fn shows_new_value(case: &Case<'_>, object: &Observed, release: &Body) -> bool {
+    let mut changed = case.changed().flat_map(|component| &component.fields);
+    let mut images = object.workloads.iter().flat_map(|workload| &workload.images);
+    changed.any(|field| has(release, field, &case.release.values)) || images.any(|image| case.is_new_image(image))
+}
+
+pub(super) fn helm_release(case: &Case<'_>, object: &Observed, release: &Body) -> (State, String) {
+    if let Some(state) = common(release) {
+        return state;
+    }
+    let ready = condition(release, "Ready");
+    let is_ours = case.has_new_attempt(object) && !has_replaced_value(case, release);
+    // Flux resets these counters when the values change, and keeps them while it retries.
+    let has_failed = condition(release, "Stalled")["status"] == "True"
+        || ["installFailures", "upgradeFailures"].iter().any(|counter| release.status[counter].as_i64() > Some(0));
+    let released = Some(condition(release, "Released")).filter(|released| released["status"] == "False");
+    let failure = cause(released.unwrap_or(ready));
+    match text(&ready["status"]) {
+        "True" => (Running, "is ready".into()),
+        _ if is_ours && has_failed && condition(release, "Remediated")["status"] == "True" => {
+            (Failed, format!("has failed, and Flux has rolled it back{failure}"))
+        }
+        _ if is_ours && has_failed && shows_new_value(case, object, release) => {
+            (Failed, format!("has failed{failure}"))
+        }
+        // With `valuesFrom`, the upgrade may have had the values of the release before. Ours then follow, and end the failure.
+        _ if is_ours && has_failed => (Failing(case.now), format!("has failed{failure}")),
+        "False" if is_ours => (Failing(case.now), format!("is not ready{failure}")),
+        _ if is_ours => (Applied, format!("is being upgraded{}", cause(ready))),
+        // A stalled HelmRelease is no longer reconciled at its interval, and so does not see a change of its `valuesFrom`.
+        "False" => {
+            let command = format!("flux reconcile helmrelease {} -n {}", release.name(), release.namespace());
+            (Unhealthy, format!("has failed with other values, until Flux or `{command}` reconciles it{failure}"))
+        }
+        _ => (Old, "waits for Flux to end an earlier upgrade".into()),
+    }
+}
+
+pub(super) fn kustomization(case: &Case<'_>, object: &Observed, kustomization: &Body) -> (State, String) {
+    if let Some(state) = common(kustomization) {
+        return state;
+    }
+    let has_fetched = case.has_fetched(object);
+    if has_fetched == Some(false) && !case.has_run() {
+        return (Old, "has yet to fetch the commit, which Flux does at the interval of its GitRepository".into());
+    }
+    let status = &kustomization.status;
+    let ready = condition(kustomization, "Ready");
+    let before = case.before(object).health;
+    let is_ours = !case.has_run() && (has_fetched.is_some() || case.has_new_attempt(object));
+    // The pods have their own rows, so a health check that fails beside healthy ones is about another resource.
+    let pods_decide = object.sight == Sight::Pods && !object.workloads.is_empty();
+    let is_about_others = pods_decide && ready["reason"] == "HealthCheckFailed";
+    let says = format!("is not ready{}", cause(ready));
+    match text(&ready["status"]) {
+        "True" if status["lastAppliedRevision"] == status["lastAttemptedRevision"] => (Running, "is ready".into()),
+        "False" if is_ours && before < Health::Degraded && !is_about_others => (Failing(case.now), says),
+        "False" => (Unhealthy, says),
+        _ if is_ours && before == Health::Healthy && !pods_decide => (Applied, says),
+        _ => (Waiting, format!("waits for Flux to end its reconciliation{}", cause(ready))),
+    }
+}

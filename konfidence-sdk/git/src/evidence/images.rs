@@ -1,0 +1,205 @@
+//! Which workloads have a component's image, and in which version (V15).
+
+use std::collections::BTreeSet;
+
+use konfidence_types::git::{GitField, GitTarget};
+
+use super::{Case, Row, State};
+use crate::fields;
+use crate::observe::kinds::Body;
+use crate::observe::{Kind, Observed, Sight, argocd, items, text};
+use crate::record::Release;
+use crate::versions::Version;
+
+/// A component with the version that a release gives it.
+pub(super) struct Component<'a> {
+    pub(super) name: &'a str,
+    pub(super) fields: Vec<&'a GitField>,
+    /// Its image without a tag. `None`: it is a chart.
+    pub(super) image: Option<&'a str>,
+    pub(super) version: Version,
+    pub(super) is_changed: bool,
+}
+
+impl<'a> Component<'a> {
+    pub(super) fn all(target: &'a GitTarget, release: &Release, charts: &BTreeSet<String>) -> Vec<Self> {
+        let names: BTreeSet<_> = target.fields.iter().map(|field| &*field.component).collect();
+        let components = names.into_iter().filter_map(|name| {
+            let fields: Vec<_> = target.fields.iter().filter(|field| field.component == name).collect();
+            let is_chart = charts.contains(name) || fields.iter().any(|field| fields::is_chart(field));
+            let image = fields.iter().find_map(|field| field.image.as_deref()).unwrap_or(name);
+            Some(Self {
+                name,
+                image: (!is_chart).then_some(image),
+                version: fields::version_of(&target.fields, name, &release.values)?,
+                is_changed: release.changed.contains(name),
+                fields,
+            })
+        });
+        components.collect()
+    }
+
+    /// Returns in how many parts the end of `image`'s name agrees with this one's. A mirror may have changed all but the last.
+    fn likeness(&self, image: &str) -> usize {
+        let parts = self.image.into_iter().flat_map(|own| own.rsplit('/'));
+        parts.zip(split(image).0.rsplit('/')).take_while(|(own, other)| own == other).count()
+    }
+
+    /// Returns whether `image` has this version. A chart that has a digest often leaves the tag out.
+    fn has_version_of(&self, image: &str) -> bool {
+        let (_, version) = split(image);
+        if self.version.digest.is_empty() {
+            version.split('@').next() == Some(&self.version.tag)
+        } else {
+            version.ends_with(&self.version.digest)
+        }
+    }
+
+    pub(super) fn label(&self) -> String {
+        format!("{} {}", self.name, if self.version.tag.is_empty() { &self.version.digest } else { &self.version.tag })
+    }
+}
+
+/// Splits an image into its name, and its tag with its digest.
+fn split(image: &str) -> (&str, &str) {
+    let last = image.rfind('/').unwrap_or(0);
+    image[last..].find([':', '@']).map_or((image, "latest"), |end| (&image[..last + end], &image[last + end + 1..]))
+}
+
+impl Case<'_> {
+    /// Returns the components that `image` is most like. Several may share one image.
+    fn owners(&self, image: &str) -> impl Iterator<Item = &Component<'_>> {
+        let best = self.components.iter().map(|component| component.likeness(image)).max().unwrap_or(0);
+        self.components.iter().filter(move |component| best > 0 && component.likeness(image) == best)
+    }
+
+    /// Returns whether `image` is the new version of a changed component.
+    pub(super) fn is_new_image(&self, image: &str) -> bool {
+        self.owners(image).any(|component| component.is_changed && component.has_version_of(image))
+    }
+
+    /// Returns whether a changed component of an Application runs in pods that are not read, such as those of an operator.
+    pub(super) fn has_unread_pods(&self, object: &Observed, application: &Body) -> bool {
+        let read = || object.workloads.iter().flat_map(|workload| &workload.images);
+        let is_unread = |image: &&str| read().all(|other| split(other).0 != split(image).0);
+        let live = reported(object, application).into_iter().filter(|it| !it.is_hook).map(|it| it.image);
+        live.filter(is_unread).any(|image| self.owners(image).any(|component| component.is_changed))
+    }
+}
+
+/// One image in one workload.
+struct Use<'a> {
+    subject: String,
+    image: &'a str,
+    is_hook: bool,
+}
+
+/// Returns the images that Argo CD reports for what was not read: those of its last sync, and those of all its pods.
+fn reported<'a>(object: &Observed, application: &'a Body) -> Vec<Use<'a>> {
+    let mut uses = Vec::new();
+    for synced in items(&argocd::result(application)["resources"]) {
+        let subject = argocd::title(synced);
+        let is_hook = argocd::is_hook(synced);
+        let is_read = object.workloads.iter().any(|workload| workload.name.to_string() == subject);
+        let is_present = is_hook || argocd::resources(application).any(|resource| argocd::title(resource) == subject);
+        if is_present && !is_read && synced["status"] != "SyncFailed" {
+            let images = items(&synced["images"]).iter().map(text);
+            uses.extend(images.map(|image| Use { subject: subject.clone(), image, is_hook }));
+        }
+    }
+    let read = object.workloads.iter().flat_map(|it| it.images.iter().map(|image| (&**image, it.is_hook)));
+    let known: Vec<_> = uses.iter().map(|it| (it.image, it.is_hook)).chain(read).collect();
+    let of_pods = items(&application.status["summary"]["images"]).iter().map(text).filter_map(|image| {
+        let mut same = known.iter().filter(|(other, _)| split(other).0 == split(image).0).peekable();
+        let is_known = same.peek().is_some();
+        let is_hook = is_known && same.all(|(_, is_hook)| *is_hook);
+        // The pods of a hook or a CronJob outlast their version, so this list counts only where nothing better is known.
+        let adds_something = !is_known || (!is_hook && object.sight != Sight::Pods);
+        adds_something.then(|| Use { subject: format!("a pod of {}", object.name), image, is_hook })
+    });
+    let of_pods: Vec<_> = of_pods.collect();
+    uses.extend(of_pods);
+    uses
+}
+
+/// Returns where `object` has the image of `component`. A hook counts only if nothing else has that image.
+fn uses_of<'a>(case: &Case<'_>, component: &Component<'_>, object: &'a Observed) -> Vec<Use<'a>> {
+    let mut uses = Vec::new();
+    for workload in &object.workloads {
+        let images = workload.images.iter();
+        uses.extend(images.map(|image| Use { subject: workload.name.to_string(), image, is_hook: workload.is_hook }));
+    }
+    if let Some(application) = object.body.as_ref().filter(|_| object.name.kind == Kind::Application) {
+        uses.extend(reported(object, application));
+    }
+    uses.retain(|it| case.owners(it.image).any(|owner| owner.name == component.name));
+    let best = uses.iter().map(|it| (!it.is_hook, component.likeness(it.image))).max();
+    uses.retain(|it| Some((!it.is_hook, component.likeness(it.image))) == best);
+    uses
+}
+
+/// Returns the rows of one component, and the workloads that have or had its version.
+pub(super) fn rows(case: &Case<'_>, component: &Component<'_>, observed: &[&Observed]) -> (Vec<Row>, BTreeSet<String>) {
+    let earlier = case.release.seen_in.get(component.name).cloned().unwrap_or_default();
+    let mut rows = Vec::new();
+    let mut seen_in = BTreeSet::new();
+    for object in observed {
+        let (new, mut others): (Vec<_>, Vec<_>) =
+            uses_of(case, component, object).into_iter().partition(|it| component.has_version_of(it.image));
+        let has = format!("has {}", component.label());
+        rows.extend(new.iter().map(|it| Row::workload(State::Running, &it.subject, &has)));
+        seen_in.extend(new.iter().filter(|it| !it.is_hook).map(|it| it.subject.clone()));
+        // Where components share an image, a workload may have the version of another one.
+        others.retain(|it| case.owners(it.image).all(|owner| !owner.has_version_of(it.image)));
+        for other in others {
+            let is_shared = case.owners(other.image).count() > 1;
+            if earlier.contains(&other.subject) && new.iter().all(|it| it.subject != other.subject) {
+                rows.push(changed_by_hand(component, &other));
+                seen_in.insert(other.subject);
+            } else if component.is_changed && !case.has_run() && (new.is_empty() || is_shared) {
+                // An applier renders all its workloads at once. So beside one with the new version, another is pinned on purpose.
+                rows.push(lacking(case, component, object, &other));
+            }
+        }
+        for deleted in object.missing.iter().map(ToString::to_string).filter(|name| earlier.contains(name)) {
+            rows.push(Row::workload(
+                State::Unhealthy,
+                &deleted,
+                &format!("is deleted; have {} apply it again", object.name),
+            ));
+            seen_in.insert(deleted);
+        }
+    }
+    (rows.into_iter().map(|row| row.about(component)).collect(), seen_in)
+}
+
+fn changed_by_hand(component: &Component<'_>, other: &Use<'_>) -> Row {
+    let predicate = format!(
+        "runs {} {}, but git has {}; have Argo CD or Flux apply it again, or release the version that should run",
+        component.name,
+        split(other.image).1,
+        component.version
+    );
+    Row::workload(State::Old, &other.subject, &predicate)
+}
+
+/// Returns the row of a workload that has yet to get a new version.
+fn lacking(case: &Case<'_>, component: &Component<'_>, object: &Observed, other: &Use<'_>) -> Row {
+    let old = format!("{} {}", component.name, split(other.image).1);
+    match object.name.kind {
+        _ if other.is_hook && case.release.goes_back => {
+            Row::workload(State::Running, &other.subject, "need not run again")
+        }
+        Kind::Application if other.is_hook => {
+            let sync = format!("`argocd app sync {}`", object.name.object);
+            let predicate = format!("has last run with {old}, and Argo CD does not sync for a hook alone; run {sync}");
+            Row::applier(State::Waiting, format!("the hook {}", other.subject), &predicate)
+        }
+        Kind::HelmRelease if !case.has_new_attempt(object) => super::flux::awaits_values(object, component),
+        _ => {
+            let predicate =
+                format!("still has {old}; a parent may have yet to sync, or another file overrides the field");
+            Row::workload(State::Old, &other.subject, &predicate)
+        }
+    }
+}

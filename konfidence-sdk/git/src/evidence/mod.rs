@@ -1,0 +1,225 @@
+//! What the cluster shows of a release, as a table, and the verdict that follows from that table (V13 to V15, V20).
+//!
+//! | subject | component | state | |
+//! |---|---|---|---|
+//! | Application argocd/shop | | running | is synced |
+//! | Deployment shop/web | web | failed | its pod web-5d9 is in `CrashLoopBackOff` |
+//! | CronJob shop/report | report | old | has 1.0.0 |
+//!
+//! | module | gives the rows about |
+//! |---|---|
+//! | `argocd`, `flux` | each applier's own sync and health |
+//! | `images` | which workloads have a component's version |
+//! | `statuses` | versions that only an applier's status shows |
+//! | `pods` | the rollouts and pods of the workloads, and whose fault a failure is |
+
+mod argocd;
+mod flux;
+mod images;
+mod pods;
+mod statuses;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use images::Component;
+use jiff::Timestamp;
+use konfidence_types::git::GitTarget;
+
+use crate::fields::{self, Values};
+use crate::observe::{Kind, Observed};
+use crate::record::{Before, Phase, Release};
+
+/// The state of one row. Later ones outrank earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum State {
+    Running,
+    /// Nothing shows whether it has the release.
+    Unknown,
+    /// It has the release, and waits for a person or for something that the release has not changed.
+    Waiting,
+    /// It does not have the release.
+    Old,
+    /// It fails, and this release is not the cause.
+    Unhealthy,
+    /// It has the release, and is on its way. Only this and a failure count against the timeout.
+    Applied,
+    /// It fails because of this release, and was last known to do so at this time. That fails the release if it lasts.
+    Failing(Timestamp),
+    /// Its applier has given up on this release.
+    Failed,
+}
+
+/// What a row was read from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Source {
+    Workload,
+    Applier,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Row {
+    pub(crate) state: State,
+    pub(crate) source: Source,
+    /// The component whose version it is about.
+    pub(crate) component: Option<String>,
+    /// A sentence. For a wait, it says what ends that.
+    pub(crate) text: String,
+}
+
+impl Row {
+    fn applier(state: State, subject: impl std::fmt::Display, predicate: &str) -> Self {
+        Self { state, source: Source::Applier, component: None, text: format!("{subject} {predicate}") }
+    }
+
+    fn workload(state: State, subject: impl std::fmt::Display, predicate: &str) -> Self {
+        Self { source: Source::Workload, ..Self::applier(state, subject, predicate) }
+    }
+
+    fn about(self, component: &Component<'_>) -> Self {
+        Self { component: Some(component.name.into()), ..self }
+    }
+}
+
+/// A release, and all that is needed to tell its doing from that of others.
+pub(crate) struct Case<'a> {
+    target: &'a GitTarget,
+    release: &'a Release,
+    components: Vec<Component<'a>>,
+    /// The values at the revisions that the appliers report. `None`: git does not answer.
+    revisions: Option<&'a BTreeMap<String, Values>>,
+    now: Timestamp,
+}
+
+/// The rows, and what they add to the release's record.
+#[derive(Debug, Default)]
+pub(crate) struct Table {
+    pub(crate) rows: Vec<Row>,
+    pub(crate) fetched_by: BTreeSet<String>,
+    pub(crate) seen_in: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl<'a> Case<'a> {
+    pub(crate) fn new(
+        target: &'a GitTarget,
+        release: &'a Release,
+        charts: &BTreeSet<String>,
+        revisions: Option<&'a BTreeMap<String, Values>>,
+        now: Timestamp,
+    ) -> Self {
+        Self { target, release, components: Component::all(target, release, charts), revisions, now }
+    }
+
+    pub(crate) fn table(&self, observed: &[Observed]) -> Table {
+        let mut table = Table::default();
+        let own: Vec<_> = observed.iter().filter(|object| object.shared_with.is_none()).collect();
+        for object in &own {
+            table.fetched_by.extend((self.has_fetched(object) == Some(true)).then(|| object.name.to_string()));
+            table.rows.extend(self.applier_row(object));
+            table.rows.extend(object.workloads.iter().filter_map(|workload| pods::row(self, workload)));
+        }
+        for component in &self.components {
+            let (mut rows, seen_in) = images::rows(self, component, &own);
+            if rows.is_empty() && component.is_changed && !self.has_run() {
+                rows = statuses::rows(self, component, &own);
+            }
+            let is_seen = rows.iter().any(|row| row.state == State::Running);
+            if is_seen || self.release.seen_in.contains_key(component.name) {
+                table.seen_in.insert(component.name.into(), seen_in);
+            }
+            table.rows.extend(rows);
+        }
+        if let Some((object, other)) = observed.iter().find_map(|it| Some((it, it.shared_with.as_ref()?)))
+            && own.is_empty()
+        {
+            let predicate =
+                format!("is observed by {other} too, so it cannot confirm this stage; observe an object of its own");
+            table.rows.push(Row::applier(State::Old, &object.name, &predicate));
+        }
+        table
+    }
+
+    fn applier_row(&self, object: &Observed) -> Option<Row> {
+        let Some(body) = &object.body else {
+            return Some(Row::applier(
+                State::Unhealthy,
+                &object.name,
+                "does not exist; create it, or correct its name",
+            ));
+        };
+        let (state, predicate) = match object.name.kind {
+            Kind::Application => argocd::state(self, object, body),
+            Kind::HelmRelease => flux::helm_release(self, object, body),
+            Kind::Kustomization => flux::kustomization(self, object, body),
+            Kind::Deployment | Kind::StatefulSet => return None,
+        };
+        Some(Row::applier(state, &object.name, &predicate))
+    }
+
+    fn has_run(&self) -> bool {
+        self.release.phase == Phase::Running
+    }
+
+    fn changed(&self) -> impl Iterator<Item = &Component<'a>> {
+        self.components.iter().filter(|component| component.is_changed)
+    }
+
+    fn before(&self, object: &Observed) -> Before {
+        self.release.baseline.objects.get(&object.name.to_string()).cloned().unwrap_or_default()
+    }
+
+    /// Returns whether the object has begun a sync or an upgrade since the baseline. Those after the release has run are others'.
+    fn has_new_attempt(&self, object: &Observed) -> bool {
+        !self.has_run() && object.before().attempt != self.before(object).attempt
+    }
+
+    /// Returns whether `commit` is known to have the release's values.
+    fn has_values(&self, commit: &str) -> bool {
+        let agree = |values| fields::differing(&self.target.fields, values, &self.release.values).is_empty();
+        self.release.commit.as_deref() == Some(commit)
+            || self.revisions.and_then(|all| all.get(commit)).is_some_and(agree)
+    }
+
+    /// Returns whether the object has fetched the release's values. `None`: it does not read our branch.
+    fn has_fetched(&self, object: &Observed) -> Option<bool> {
+        if self.release.fetched_by.contains(&object.name.to_string()) {
+            return Some(true);
+        }
+        Some(self.has_values(object.revision(self.target)?))
+    }
+}
+
+/// Returns the row that decides about `release`.
+///
+/// Until the release has run, each required component needs a row that shows it, so an empty table is never an agreement. Afterwards,
+/// an applier that waits or has moved on says nothing against it.
+pub(crate) fn verdict(rows: &[Row], release: &Release) -> Row {
+    let has_run = release.phase == Phase::Running;
+    let has_other_cause = rows.iter().any(|row| row.state == State::Unhealthy && row.source == Source::Workload);
+    let counts = |row: &&Row| match (row.source, row.state) {
+        // An applier reports on all its workloads, so it also waits for one that was broken before.
+        (Source::Applier, State::Applied | State::Failing(_)) if has_other_cause => false,
+        (Source::Applier, State::Old) | (_, State::Waiting | State::Unknown) => !has_run,
+        _ => true,
+    };
+    // A rollout that is under way is normal once the release has run, so it must not hide a failure or a change by hand.
+    let is_normal =
+        |row: &Row| row.state == State::Applied || (row.state == State::Unhealthy && row.source == Source::Applier);
+    // An applier explains why a workload waits, and a pod explains why an applier fails.
+    let explains =
+        |row: &Row| (row.source == Source::Applier) == (row.state <= State::Old || row.state == State::Applied);
+    let rank = |row: &Row| (if has_run && is_normal(row) { State::Waiting } else { row.state }, explains(row));
+    let is_shown = |name: &&String| {
+        release.seen_in.contains_key(*name) || rows.iter().any(|row| row.component.as_ref() == Some(name))
+    };
+    let unknown = |text| Row { state: State::Unknown, source: Source::Workload, component: None, text };
+    let unseen = release.required.iter().filter(|name| !has_run && !is_shown(name)).map(|name| {
+        unknown(format!("no workload uses {name}; correct its field's `image`, or observe the object that deploys it"))
+    });
+    let worst = rows.iter().filter(counts).cloned().chain(unseen).max_by_key(rank);
+    worst.unwrap_or_else(|| match rows.first() {
+        Some(row) => Row { state: State::Running, ..row.clone() },
+        None => unknown("nothing is observed".into()),
+    })
+}

@@ -1,0 +1,96 @@
+//! The row of a workload's rollout and pods, which says whose fault a failure is (V20).
+
+use jiff::SignedDuration;
+use konfidence_sdk_core::clock::after;
+
+use super::State::{Applied, Failing, Running, Unhealthy, Waiting};
+use super::{Case, Row};
+use crate::observe::workloads::{Pod, Progress, Workload, WorkloadKind};
+
+/// After this time, a rollout's message says what its pods wait for.
+const SLOW: SignedDuration = SignedDuration::from_secs(30);
+
+impl Case<'_> {
+    /// Returns whether the release has changed a workload. A new chart may change any.
+    fn has_changed(&self, workload: &Workload) -> bool {
+        self.changed().any(|component| component.image.is_none())
+            || workload.images.iter().any(|image| self.is_new_image(image))
+    }
+
+    /// Returns whether the release has made a pod. Admission may have rewritten its image, so a new template counts too.
+    fn has_made(&self, workload: &Workload, pod: &Pod) -> bool {
+        let is_new_template = !self.release.baseline.templates.contains(&pod.template);
+        // A failed Job from an earlier attempt with the same version stays until the next sync.
+        let has_new_image =
+            workload.name.kind != WorkloadKind::Job && pod.images.iter().any(|image| self.is_new_image(image));
+        has_new_image || (is_new_template && self.has_changed(workload))
+    }
+
+    /// Returns whether a workload failed before the commit, or its pods from before fail too.
+    fn is_shared_failure(&self, workload: &Workload) -> bool {
+        let baseline = &self.release.baseline;
+        let is_old = |pod: &&Pod| baseline.proven_templates.contains(&pod.template) && !self.has_made(workload, pod);
+        let mut old = workload.pods.iter().filter(is_old);
+        baseline.unhealthy.contains(&workload.name.to_string())
+            || old.any(|pod| !pod.is_ready || pod.trouble(self.now).is_some())
+    }
+}
+
+pub(super) fn row(case: &Case<'_>, workload: &Workload) -> Option<Row> {
+    let name = &workload.name;
+    let is_job = name.kind == WorkloadKind::Job;
+    let is_shared = !is_job && case.is_shared_failure(workload);
+    let is_ours = case.has_changed(workload);
+    if is_job && (!is_ours || case.has_run()) {
+        return None;
+    }
+    let troubled = workload.pods.iter().filter_map(|pod| Some((pod, pod.trouble(case.now)?)));
+    let rows = troubled.filter_map(|(pod, trouble)| {
+        let says = format!("has the pod {}, which {}", pod.name, trouble.text);
+        let is_own = case.has_made(workload, pod);
+        if is_own && (trouble.is_pull || !is_shared) {
+            let last_seen = trouble.recovery.map_or(case.now, |(crashed, _)| crashed);
+            return Some(Row::workload(Failing(last_seen), name, &says));
+        }
+        // The pod of a release that has failed is about to be replaced, and is no cause that this one shares.
+        let baseline = &case.release.baseline;
+        let is_unproven =
+            baseline.templates.contains(&pod.template) && !baseline.proven_templates.contains(&pod.template);
+        let is_replaced = (is_ours || is_unproven) && !is_shared && workload.progress != Progress::Done;
+        let is_leftover = !is_own && (is_job || is_replaced);
+        (!is_leftover).then(|| Row::workload(Unhealthy, name, &format!("{says}; {}", other_cause(is_own))))
+    });
+    rows.max_by_key(|row| row.state).or_else(|| rollout(case, workload, is_ours && !is_shared))
+}
+
+fn other_cause(is_own_pod: bool) -> &'static str {
+    if is_own_pod {
+        "the previous version fails too, so fix what both need"
+    } else {
+        "this release has not changed that pod"
+    }
+}
+
+fn rollout(case: &Case<'_>, workload: &Workload, is_ours: bool) -> Option<Row> {
+    // Every pod is slow for a moment.
+    let is_slow = case.release.timers.working_since.is_some_and(|since| after(since, SLOW) <= case.now);
+    let delayed = workload.pods.iter().filter(|_| is_slow);
+    let delayed = delayed.filter_map(|pod| Some(format!(", and its pod {} {}", pod.name, pod.delay.as_ref()?))).next();
+    let (state, text) = match &workload.progress {
+        Progress::Done => (Running, "is rolled out"),
+        Progress::Paused(text) => (Waiting, &**text),
+        // The applier reports on its hooks, and may try one again.
+        Progress::Failed(_) if workload.is_hook => return None,
+        Progress::Failed(text) if is_ours => (Failing(case.now), &**text),
+        Progress::Down(text) if is_ours && case.has_run() => (Failing(case.now), &**text),
+        Progress::Down(text) | Progress::Rolling(text) if is_ours => (Applied, &**text),
+        Progress::Down(text) | Progress::Failed(text) => (Unhealthy, &**text),
+        Progress::Rolling(text) if case.has_run() => (Applied, &**text),
+        Progress::Rolling(text) => (Waiting, &**text),
+    };
+    Some(Row::workload(
+        state,
+        &workload.name,
+        &format!("{text}{}", delayed.filter(|_| state != Running).unwrap_or_default()),
+    ))
+}

@@ -1,0 +1,134 @@
+//! The requests to the repository that a record calls for. They run in the background, and are safe to repeat.
+
+mod proposal;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use konfidence_types::git::GitTarget;
+pub(crate) use proposal::{Proposal, is_open};
+
+use crate::fields::{self, Values};
+use crate::record::{Baseline, Pending, Phase};
+use crate::{Commit, Files, Git, GitError, LoggedCommit, Remote};
+
+const AUTHOR: &str = "Konfidence <noreply@konfidence.cloud>";
+
+/// What an [`Answer`] is valid for.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Question {
+    pub(crate) remote: Remote,
+    pub(crate) target: GitTarget,
+    pub(crate) serial: u64,
+    pub(crate) pending: Option<Pending>,
+    /// What the status of a pull request is to show.
+    pub(crate) are_gates_open: bool,
+}
+
+/// One run of a question.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Exchange {
+    pub(crate) question: Question,
+    /// The commits that Argo CD or Flux report, at which the fields are read too.
+    pub(crate) revisions: BTreeSet<String>,
+    /// While a release fails: the commit after which the history is read.
+    pub(crate) history_since: Option<String>,
+    /// What the cluster shows as this run begins, while a release is pending.
+    pub(crate) baseline: Option<Baseline>,
+    /// The answer of the last run, from which this one takes what cannot have changed.
+    pub(crate) last: Option<Arc<Answer>>,
+    /// Zero for a new question. A repetition may use the head that another stage has fetched.
+    pub(crate) max_age: Duration,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Answer {
+    pub(crate) head: String,
+    pub(crate) values: Values,
+    /// The values at those of the revisions that could be read.
+    pub(crate) earlier: BTreeMap<String, Values>,
+    /// The commits up to the head, if they were asked for. It is empty if they cannot be read.
+    pub(crate) history: Option<Vec<LoggedCommit>>,
+    /// The exchange's baseline, if the branch is known not to have had the pending values when that was taken (V14).
+    pub(crate) baseline: Option<Baseline>,
+    pub(crate) proposal: Option<Proposal>,
+}
+
+impl Exchange {
+    /// Acts first and reads afterwards, because a push or a merge may have won against a withdrawal.
+    pub(crate) async fn run(self, git: Arc<dyn Git>) -> Result<Arc<Answer>, String> {
+        let git = &*git;
+        let Question { remote, target, pending, .. } = &self.question;
+        let mut answer = Answer::default();
+        let mut pushed = None;
+        if let Some(pending) = pending {
+            (pushed, answer.proposal) = self.act(git, pending).await.map_err(|error| error.to_string())?;
+        }
+        let max_age = match pending.as_ref().map(|pending| &pending.release.phase) {
+            // The push has lost its race, and so has just shown the head.
+            Some(Phase::Pushing) => Duration::from_secs(5),
+            Some(_) => Duration::ZERO,
+            None => self.max_age,
+        };
+        answer.head = match &pushed {
+            Some(head) => head.clone(),
+            None => git.head(remote, max_age).await.map_err(|error| error.to_string())?,
+        };
+        answer.values = self.values(git, &answer.head).await?;
+        if let Some(pending) = pending {
+            let has_arrived = fields::differing(&target.fields, &answer.values, &pending.release.values).is_empty();
+            answer.baseline = self.baseline.clone().filter(|_| pushed.is_some() || !has_arrived);
+        }
+        for revision in &self.revisions {
+            answer.earlier.extend(self.values(git, revision).await.map(|values| (revision.clone(), values)));
+        }
+        if let Some(since) = &self.history_since {
+            answer.history = match self.last.as_ref().filter(|last| last.head == answer.head && last.history.is_some())
+            {
+                Some(last) => last.history.clone(),
+                None => Some(git.log(remote, since, &answer.head).await.unwrap_or_default()),
+            };
+        }
+        Ok(Arc::new(answer))
+    }
+
+    async fn files(&self, git: &dyn Git, commit: &str) -> Result<Files, GitError> {
+        git.read(&self.question.remote, commit, &fields::paths(&self.question.target.fields)).await
+    }
+
+    async fn values(&self, git: &dyn Git, commit: &str) -> Result<Values, String> {
+        fields::read(&self.question.target.fields, &self.files(git, commit).await.map_err(|error| error.to_string())?)
+    }
+
+    /// Returns the commit that it has pushed to the branch, or the pull request.
+    async fn act(&self, git: &dyn Git, pending: &Pending) -> Result<(Option<String>, Option<Proposal>), GitError> {
+        Ok(match pending.release.phase {
+            Phase::Pushing => (self.push(git, pending).await?, None),
+            Phase::Fencing => match self.push(git, pending).await {
+                // A branch that is protected from this commit is protected from the one that it is to prevent as well.
+                Err(GitError::Rejected(_)) => (None, None),
+                pushed => (pushed?, None),
+            },
+            Phase::Proposing => (None, Some(self.propose(git, pending).await?)),
+            _ => (None, self.withdraw(git, pending).await?),
+        })
+    }
+
+    async fn push(&self, git: &dyn Git, pending: &Pending) -> Result<Option<String>, GitError> {
+        let Question { remote, target, .. } = &self.question;
+        let release = &pending.release;
+        let mut commit = Commit {
+            parent: pending.parent.clone(),
+            files: Files::new(),
+            author: target.author.as_deref().unwrap_or(AUTHOR).into(),
+            message: pending.message.clone(),
+            new_branch: (release.phase == Phase::Proposing).then(|| pending.branch.clone()),
+        };
+        if release.phase != Phase::Fencing {
+            let files = self.files(git, &pending.parent).await?;
+            commit.files = fields::write(&target.fields, &files, &release.values).map_err(GitError::Refused)?;
+        }
+        git.push(remote, &commit).await
+    }
+}

@@ -1,0 +1,167 @@
+//! The requests about a pull request, which is identified by its repository, its branch and its head (V11, V12).
+
+use std::time::Duration;
+
+use super::{Exchange, Question};
+use crate::record::Pending;
+use crate::{Git, GitError, PullRequest, PullRequestState, fields};
+
+/// A pull request, and what is known about its head.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Proposal {
+    pub(crate) request: PullRequest,
+    /// Whether the host no longer has it. Its state is then `Closed`.
+    pub(crate) is_deleted: bool,
+    /// The commit that this run has pushed to its branch.
+    pub(crate) pushed: Option<String>,
+    /// `None`: that was not looked at.
+    content: Option<Content>,
+    /// The status that its head is known to have.
+    shown: Option<bool>,
+    /// What a person should know while it waits.
+    pub(crate) remark: Option<String>,
+}
+
+/// What the head of a pull request would bring to the branch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Content {
+    /// The release, and nothing else. The branch may have been merged into it, or it was rebased.
+    Release,
+    /// The release, and changes by another writer.
+    More,
+    /// Versions that no gate has seen.
+    OtherVersions,
+}
+
+impl Proposal {
+    fn new(request: PullRequest) -> Self {
+        Self { request, is_deleted: false, pushed: None, content: None, shown: None, remark: None }
+    }
+}
+
+pub(crate) fn is_open(request: &PullRequest) -> bool {
+    matches!(request.state, PullRequestState::Open | PullRequestState::Conflicting)
+}
+
+impl Exchange {
+    /// Closes the pull request, if there is one.
+    pub(super) async fn withdraw(&self, git: &dyn Git, pending: &Pending) -> Result<Option<Proposal>, GitError> {
+        let remote = &self.question.remote;
+        let request = git.pull_request(remote, &pending.branch, pending.number).await?;
+        if let Some(request) = request.as_ref().filter(|request| is_open(request)) {
+            git.close(remote, request.number).await?;
+        }
+        Ok(request.map(Proposal::new))
+    }
+
+    /// Opens the pull request, or brings its status up to date and merges it if that is allowed.
+    pub(super) async fn propose(&self, git: &dyn Git, pending: &Pending) -> Result<Proposal, GitError> {
+        let remote = &self.question.remote;
+        let mut request = match (git.pull_request(remote, &pending.branch, pending.number).await?, pending.number) {
+            (Some(request), _) => request,
+            (None, Some(number)) => {
+                let link = pending.release.link.clone().unwrap_or_default();
+                let gone = PullRequest::new(number, link, "", PullRequestState::Closed);
+                return Ok(Proposal { is_deleted: true, ..Proposal::new(gone) });
+            }
+            (None, None) => {
+                let pushed = self.push(git, pending).await?;
+                let opened = git.open(remote, &pending.branch, &pending.message).await?;
+                return Ok(Proposal {
+                    pushed,
+                    ..Proposal::new(PullRequest { state: PullRequestState::Open, ..opened })
+                });
+            }
+        };
+        if !is_open(&request) {
+            return Ok(Proposal::new(request));
+        }
+        // Gitea also calls a pull request unmergeable while it is checking that. Without a change of our files there is no conflict.
+        if request.state == PullRequestState::Conflicting {
+            let head = git.head(remote, Duration::ZERO).await?;
+            if self.files(git, &head).await? == self.files(git, &pending.parent).await? {
+                request.state = PullRequestState::Open;
+            }
+        }
+        let known =
+            self.last.as_ref().and_then(|last| last.proposal.as_ref()).filter(|last| last.request.head == request.head);
+        let content = match known.and_then(|last| last.content) {
+            Some(content) => content,
+            None => self.content(git, pending, &request.head).await?,
+        };
+        let mut proposal =
+            Proposal { content: Some(content), shown: known.and_then(|last| last.shown), ..Proposal::new(request) };
+        self.show_gates(git, &mut proposal, content).await;
+        if proposal.remark.is_none() && self.question.target.auto_merge {
+            proposal.remark = self.merge(git, pending, &proposal.request, content).await;
+        }
+        Ok(proposal)
+    }
+
+    async fn content(&self, git: &dyn Git, pending: &Pending, head: &str) -> Result<Content, GitError> {
+        if pending.head.as_deref() == Some(head) {
+            return Ok(Content::Release);
+        }
+        let Question { remote, target, .. } = &self.question;
+        let files = self.files(git, head).await?;
+        let values = fields::read(&target.fields, &files);
+        if !values.is_ok_and(|values| fields::differing(&target.fields, &values, &pending.release.values).is_empty()) {
+            return Ok(Content::OtherVersions);
+        }
+        let base = git.head(remote, Duration::ZERO).await?;
+        let commits = match git.log(remote, &base, head).await {
+            Err(GitError::Refused(_)) => return Ok(Content::More),
+            commits => commits?,
+        };
+        let has_other_files = commits.iter().flat_map(|commit| &commit.files).any(|file| !files.contains_key(file));
+        for parent in [&pending.parent, &base].into_iter().filter(|_| !has_other_files) {
+            let mut expected = self.files(git, parent).await?;
+            expected.extend(fields::write(&target.fields, &expected, &pending.release.values).unwrap_or_default());
+            if expected == files {
+                return Ok(Content::Release);
+            }
+        }
+        Ok(Content::More)
+    }
+
+    /// Gives the head its status. A failure is repeated by the next run, and holds nothing up, because a token may lack that permission.
+    async fn show_gates(&self, git: &dyn Git, proposal: &mut Proposal, content: Content) {
+        let remote = &self.question.remote;
+        let may_merge = self.question.are_gates_open && content != Content::OtherVersions;
+        let mut failure = None;
+        if proposal.shown != Some(may_merge) {
+            failure = git.show_gates(remote, &proposal.request.head, may_merge).await.err();
+            proposal.shown = failure.is_none().then_some(may_merge);
+        }
+        if may_merge {
+            return;
+        }
+        let failure = git.cancel_auto_merge(remote, &proposal.request).await.err().or(failure);
+        let cause = if content == Content::OtherVersions {
+            "another writer has pushed other versions to it, so undo that or close it"
+        } else {
+            "a gate has closed, so do not merge it yet"
+        };
+        proposal.remark =
+            Some(failure.map_or(cause.into(), |why| format!("{cause}; the host could not be told: {why}")));
+    }
+
+    /// Asks for the merge, and returns why that has not happened.
+    async fn merge(&self, git: &dyn Git, pending: &Pending, request: &PullRequest, content: Content) -> Option<String> {
+        let Question { remote, target, .. } = &self.question;
+        if request.is_draft {
+            return Some("it is a draft, and is merged once it is marked as ready".into());
+        }
+        if content != Content::Release {
+            return Some("another writer has pushed to it, so merge it by hand".into());
+        }
+        // A merge after a person's edit would mix versions that no gate has seen. The next decision closes it.
+        let values = self.values(git, &git.head(remote, Duration::ZERO).await.ok()?).await.ok()?;
+        if request.state != PullRequestState::Open
+            || !fields::differing(&target.fields, &values, &pending.release.replaced).is_empty()
+        {
+            return None;
+        }
+        git.auto_merge(remote, request).await.err().map(|why| format!("it is merged once the host allows that: {why}"))
+    }
+}

@@ -1,0 +1,180 @@
+//! What is stored for a Stage, in the status of its DeploymentTarget.
+//!
+//! A Stage has up to two releases: the one that git has, and the one that is on its way there. `phase` has their states.
+
+mod phase;
+mod upgrade;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::{SignedDuration, Timestamp};
+use konfidence_types::delivery::DeploymentTarget;
+pub(crate) use phase::{Aborted, Event, Phase};
+use serde::{Deserialize, Serialize};
+
+use crate::fields::Values;
+use crate::versions::Versions;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Record {
+    /// Counts the changes of `pending` and `committed`. A read of git from before the last one is not decided on.
+    pub(crate) serial: u64,
+    /// The versions of the vectors that the rules need, so that a revert needs no registry.
+    pub(crate) versions: BTreeMap<String, Versions>,
+    /// The components that a vector has shown to be a chart or another artifact, and no image.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) charts: BTreeSet<String>,
+    /// The version that git had for a component while the Stage's vector lacked it. A rollback to such a vector restores that.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) unversioned: Versions,
+    /// The adopted hotfixes, by component.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) hotfixes: BTreeMap<String, Hotfix>,
+    /// The release that git was last seen to have.
+    pub(crate) committed: Option<Release>,
+    pub(crate) pending: Option<Pending>,
+    pub(crate) edit: Option<Edit>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) held: Option<Held>,
+}
+
+impl Record {
+    /// Returns the record, or an empty one. Nothing is overwritten then either, because git is compared with the active vector.
+    pub(crate) fn of(holder: &DeploymentTarget) -> Self {
+        let stored = holder.status.as_ref().and_then(|status| serde_json::from_str(status.git.as_ref()?).ok());
+        stored.and_then(|stored| serde_json::from_value(upgrade::to_phases(stored)).ok()).unwrap_or_default()
+    }
+}
+
+/// One change of a stage's fields.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Release {
+    /// The name of its VectorDeployment.
+    pub(crate) id: String,
+    pub(crate) vector: String,
+    pub(crate) phase: Phase,
+    pub(crate) values: Values,
+    /// The values that it has taken the place of.
+    pub(crate) replaced: Values,
+    /// The components whose workloads have to get another version.
+    pub(crate) changed: BTreeSet<String>,
+    /// Those of them that need evidence even if no workload is found that uses them.
+    pub(crate) required: BTreeSet<String>,
+    /// Whether it is a revert or a rollback. Those do not wait for a hook to run again.
+    pub(crate) goes_back: bool,
+    /// A commit that has the values, if one is known.
+    pub(crate) commit: Option<String>,
+    /// The page of its commit or pull request. `None`: git had the values already.
+    pub(crate) link: Option<String>,
+    pub(crate) baseline: Baseline,
+    /// The observed objects that have fetched a revision with the values.
+    pub(crate) fetched_by: BTreeSet<String>,
+    /// The components that were seen at their version, each with the workloads that had it.
+    pub(crate) seen_in: BTreeMap<String, BTreeSet<String>>,
+    pub(crate) timers: Timers,
+}
+
+impl Release {
+    /// Returns the release after `event`. `None`: it has ended.
+    pub(crate) fn after(self, event: Event) -> Option<Self> {
+        let phase = self.phase.after(event)?;
+        // Each phase gets its whole timeout, also after a retry.
+        let timers = if phase == self.phase { self.timers } else { Timers::default() };
+        Some(Self { phase, timers, ..self })
+    }
+}
+
+/// What the cluster showed before a release's values reached the branch, and what is therefore not that release's fault (V14).
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Baseline {
+    /// By observed object.
+    pub(crate) objects: BTreeMap<String, Before>,
+    /// The workloads that had failing pods.
+    pub(crate) unhealthy: BTreeSet<String>,
+    /// The templates of all pods.
+    pub(crate) templates: BTreeSet<String>,
+    /// The templates of the pods of the last release that ran.
+    pub(crate) proven_templates: BTreeSet<String>,
+    /// The last commit that is known to have run. A failure names the commits of others after it.
+    pub(crate) revision: Option<String>,
+}
+
+/// The part of a [`Baseline`] that is about one observed object.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Before {
+    /// What identifies its last sync or upgrade.
+    pub(crate) attempt: String,
+    pub(crate) health: Health,
+    /// Whether Argo CD could not compare it with git.
+    pub(crate) had_comparison_error: bool,
+}
+
+/// The health of an observed object, from the best to the worst.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Health {
+    #[default]
+    Healthy,
+    Progressing,
+    Degraded,
+}
+
+/// The times that a release's phase has measured. They change only when its verdict does, so a poll costs no write.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Timers {
+    pub(crate) entered: Option<Timestamp>,
+    /// The time that counts against the timeout, without that since `working_since`.
+    pub(crate) worked: SignedDuration,
+    pub(crate) working_since: Option<Timestamp>,
+    /// The start of a trouble. Short moments of health do not end it.
+    pub(crate) trouble_since: Option<Timestamp>,
+    pub(crate) calm_since: Option<Timestamp>,
+    /// When an applier that is stuck was last nudged.
+    pub(crate) nudged: Option<Timestamp>,
+}
+
+/// A release that may or may not have reached the branch.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Pending {
+    pub(crate) release: Release,
+    /// The URL and the branch for which it was decided.
+    pub(crate) repository: Option<(String, String)>,
+    /// The head on which it was decided.
+    pub(crate) parent: String,
+    pub(crate) message: String,
+    /// The branch of its pull request, which no other attempt uses.
+    pub(crate) branch: String,
+    pub(crate) number: Option<u64>,
+    /// The commit that was pushed to that branch.
+    pub(crate) head: Option<String>,
+}
+
+/// Values in git that another writer has set (V8).
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Edit {
+    pub(crate) values: Values,
+    /// The Stage's last `resume` when they were first seen. Only a later one overwrites them.
+    pub(crate) resumed: Option<String>,
+}
+
+/// A version that a person has committed, and that the Stage has adopted (V22).
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Hotfix {
+    pub(crate) version: String,
+    /// The versions that lack the fix: those that the Stage and its source had at the time.
+    pub(crate) replaces: BTreeSet<String>,
+}
+
+/// A commit that a guard holds until a person consents.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Held {
+    /// The name of its VectorDeployment.
+    pub(crate) id: String,
+    /// The Stage's last `resume` when it was first held. Only a later one is a consent.
+    pub(crate) resumed: Option<String>,
+}

@@ -1,0 +1,165 @@
+//! Single stories whose messages and times the generated histories do not look at.
+
+use konfidence_sdk::types::Stage;
+use serde_json::json;
+
+use super::appliers::Tool::{self, ArgoCd, Kustomization, Values, ValuesFrom};
+use super::{Shop, vector_of, with};
+
+const ACTIVE: &str = r#""reason":"Active""#;
+const RETURNED: &str = "has returned";
+
+fn shop(tool: Tool) -> Shop {
+    Shop::new(tool, true, &json!({}))
+}
+
+#[test]
+fn the_simulated_appliers_report_what_the_real_ones_do() {
+    let recordings = include_str!("recordings.txt");
+    for (tool, name) in [(ArgoCd, "argocd"), (Values, "values"), (ValuesFrom, "valuesFrom")] {
+        for (scenario, change, end) in [
+            ("good", vec![("web", "v2")], ACTIVE),
+            ("crash", vec![("web", "crash")], RETURNED),
+            ("hook", vec![("migrate", "crash"), ("cart", "v2")], RETURNED),
+        ] {
+            let mut shop = shop(tool);
+            shop.release(&change);
+            shop.says_within(600, end);
+            let line = recordings.lines().find_map(|line| line.strip_prefix(&format!("{name}-{scenario} "))).unwrap();
+            // The real programs pass through further states, for less than the ten seconds of a step.
+            let mut real = line.split(' ');
+            let shapes = &shop.applier.shapes;
+            assert!(shapes.iter().all(|shape| real.any(|it| it == shape)), "{name}-{scenario}: {shapes:?}");
+        }
+    }
+}
+
+#[test]
+fn v20_a_failing_pod_is_named_at_once_and_then_reverted() {
+    for tool in [ArgoCd, Values, ValuesFrom, Kustomization] {
+        for (tag, reason) in [("crash", "CrashLoopBackOff"), ("pull", "ImagePullBackOff")] {
+            let mut shop = shop(tool);
+            shop.release(&[("web", tag)]);
+            shop.says_within(120, reason);
+            shop.world.host.git.commit("main", "chart/config.yaml", "broken");
+            shop.says_within(100, "a commit of another writer: 0000000 by someone (change chart/config.yaml)");
+            shop.says_within(100, "aborted");
+            assert_eq!(shop.in_git(), shop.first);
+        }
+    }
+}
+
+#[test]
+fn v20_a_crash_that_the_old_pods_share_aborts_nothing() {
+    for is_before in [true, false] {
+        let mut shop = shop(ArgoCd);
+        shop.workloads.lack_database = is_before;
+        shop.wait(30);
+        shop.release(&[("web", "v2")]);
+        shop.tick();
+        shop.workloads.lack_database = true;
+        shop.wait(700);
+        shop.says_within(0, "the previous version fails too");
+        shop.workloads.lack_database = false;
+        shop.says_within(30, ACTIVE);
+    }
+}
+
+#[test]
+fn v20_only_its_own_lasting_failure_is_blamed_on_a_vector() {
+    let mut shop = shop(Values);
+    shop.release(&[("cart", "late")]);
+    shop.says_within(120, ACTIVE);
+    shop.says_within(60, "OtherCause");
+    shop.says_within(120, "ReleaseFailed");
+    shop.release(&[("cart", "v2")]);
+    shop.says_within(120, ACTIVE);
+    shop.workloads.lack_database = true;
+    shop.wait(200);
+    shop.says_within(0, "OtherCause");
+}
+
+#[test]
+fn v19_without_pods_the_first_rollback_of_flux_aborts() {
+    let mut shop = Shop::new(Values, false, &json!({}));
+    shop.says_within(0, "the pods in unseen may not be read");
+    shop.release(&[("web", "crash")]);
+    shop.says_within(400, "aborted: HelmRelease shop/dev has failed, and Flux has rolled it back");
+}
+
+#[test]
+fn v15_a_hook_counts_only_once_it_has_run() {
+    let mut shop = shop(ArgoCd);
+    shop.release(&[("migrate", "v2")]);
+    shop.wait(700);
+    shop.says_within(0, "run `argocd app sync dev`");
+    shop.applier.is_asked_to_sync = true;
+    shop.says_within(30, ACTIVE);
+}
+
+#[test]
+fn v15_a_workload_that_has_lost_its_version_is_named() {
+    let mut shop = shop(Values);
+    shop.release(&[("web", "v2")]);
+    shop.says_within(120, ACTIVE);
+    shop.workloads.apply(&shop.first, shop.now());
+    shop.says_within(30, "Deployment seen/web runs web v1, but git has v2");
+    assert!(!shop.is_ready());
+}
+
+#[test]
+fn v21_a_merged_vector_is_judged_beside_a_newer_pull_request() {
+    for (tag, newer, closes, in_git) in
+        [("v2", "v2", true, "v2"), ("crash", "crash", false, "v1"), ("crash", "v3", false, "v1")]
+    {
+        let mut shop = Shop::new(ArgoCd, true, &json!({"pullRequest": true}));
+        shop.release(&[("web", tag)]);
+        shop.says_within(20, "waits for its merge");
+        shop.world.host.merge();
+        shop.wait(20);
+        shop.release(&[("web", newer), ("cart", "v2")]);
+        shop.says_within(20, "pulls/2 waits for its merge");
+        if closes {
+            shop.world.host.decline();
+        }
+        shop.wait(150);
+        shop.world.host.merge();
+        shop.wait(60);
+        assert_eq!(shop.in_git()["web"], in_git);
+        let text = [("v2", "was overtaken"), ("crash", "it has the versions of"), ("v3", "pulls/4 waits")];
+        shop.says_within(0, text.into_iter().find(|(tag, _)| *tag == newer).unwrap().1);
+    }
+}
+
+#[test]
+fn v22_an_adopted_hotfix_is_undone_only_by_a_person() {
+    for hotfix in ["fix", "crash"] {
+        let mut shop = shop(ArgoCd);
+        let fixed = with(&shop.first, &[("web", hotfix)]);
+        shop.commit(&fixed);
+        shop.says_within(40, "another writer");
+        shop.promote(&fixed);
+        shop.wait(200);
+        if hotfix == "fix" {
+            assert_eq!(shop.world.get::<Stage>()["status"]["active"]["vector"], vector_of(&fixed));
+            shop.release(&[("cart", "v2")]);
+        }
+        shop.says_within(20, "web v1 would undo the hotfix");
+        assert_eq!(shop.in_git(), fixed);
+        shop.annotate("drift-correction", Some("now"));
+        shop.wait(20);
+        assert_eq!(shop.in_git()["web"], "v1");
+    }
+}
+
+#[test]
+fn v17_the_first_release_of_an_added_component_is_reverted() {
+    let mut shop = shop(ArgoCd);
+    let mut earlier = shop.first.clone();
+    earlier.remove("cart");
+    shop.promote(&earlier);
+    shop.says_within(30, ACTIVE);
+    shop.release(&[("cart", "crash")]);
+    shop.says_within(300, RETURNED);
+    assert_eq!(shop.in_git(), shop.first);
+}

@@ -1,0 +1,138 @@
+//! A git host whose pushes can arrive late, which can be down, and whose pull requests people merge, delete and push to.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard};
+use std::time::Duration;
+
+use futures::executor::block_on;
+use konfidence_sdk::git::{
+    Commit, Files, Git, GitError, LoggedCommit, MemoryGit, PullRequest, PullRequestState, Remote,
+};
+
+pub(crate) const URL: &str = "https://git.example/deploy";
+pub(crate) const FILE: &str = "dev/values.yaml";
+
+pub(crate) fn remote() -> Remote {
+    Remote::new(URL, "main")
+}
+
+#[derive(Default)]
+pub(crate) struct Host {
+    pub(crate) git: MemoryGit,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+pub(crate) struct State {
+    /// While it has a list, pushes end there without an answer.
+    pub(crate) held: Option<Vec<Commit>>,
+    pub(crate) is_down: bool,
+    /// Each status that was shown, with its commit.
+    pub(crate) gates: Vec<(String, bool)>,
+    pub(crate) refuses_statuses: bool,
+    pub(crate) refuses_merges: bool,
+    pub(crate) has_drafts: bool,
+    pub(crate) cancellations: usize,
+    pub(crate) last_branch: String,
+    pub(crate) last_message: String,
+    merged: BTreeSet<u64>,
+    deleted: BTreeSet<u64>,
+}
+
+impl Host {
+    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap()
+    }
+
+    fn answer(&self) -> Result<&MemoryGit, GitError> {
+        if self.state().is_down { Err(GitError::Unavailable("the host is down".into())) } else { Ok(&self.git) }
+    }
+
+    pub(crate) fn open_request(&self) -> Option<PullRequest> {
+        self.git.open_pull_requests().pop()
+    }
+
+    /// Closes the open pull request, and returns its number.
+    pub(crate) fn decline(&self) -> Option<u64> {
+        let number = self.open_request()?.number;
+        block_on(self.git.close(&remote(), number)).ok().map(|()| number)
+    }
+
+    pub(crate) fn delete(&self) {
+        let number = self.decline();
+        self.state().deleted.extend(number);
+    }
+
+    /// Squashes the open pull request.
+    pub(crate) fn merge(&self) {
+        let Some(request) = self.open_request() else { return };
+        let files = block_on(self.git.read(&remote(), &request.head, &[FILE.into()])).unwrap();
+        self.git.commit("main", FILE, &files[FILE]);
+        self.decline();
+        self.state().merged.insert(request.number);
+    }
+}
+
+#[async_trait::async_trait]
+impl Git for Host {
+    async fn head(&self, remote: &Remote, max_age: Duration) -> Result<String, GitError> {
+        self.answer()?.head(remote, max_age).await
+    }
+    async fn read(&self, remote: &Remote, commit: &str, paths: &[String]) -> Result<Files, GitError> {
+        self.answer()?.read(remote, commit, paths).await
+    }
+    async fn log(&self, remote: &Remote, from: &str, to: &str) -> Result<Vec<LoggedCommit>, GitError> {
+        self.answer()?.log(remote, from, to).await
+    }
+    async fn push(&self, remote: &Remote, commit: &Commit) -> Result<Option<String>, GitError> {
+        self.state().last_message.clone_from(&commit.message);
+        if let Some(held) = &mut self.state().held {
+            held.push(commit.clone());
+            return Err(GitError::Unavailable("no answer".into()));
+        }
+        self.answer()?.push(remote, commit).await
+    }
+    async fn pull_request(
+        &self,
+        remote: &Remote,
+        branch: &str,
+        number: Option<u64>,
+    ) -> Result<Option<PullRequest>, GitError> {
+        let found = self.answer()?.pull_request(remote, branch, number).await?;
+        let state = self.state();
+        Ok(found.filter(|request| !state.deleted.contains(&request.number)).map(|mut request| {
+            request.is_draft = state.has_drafts;
+            if state.merged.contains(&request.number) {
+                request.state = PullRequestState::Merged;
+            }
+            request
+        }))
+    }
+    async fn open(&self, remote: &Remote, branch: &str, message: &str) -> Result<PullRequest, GitError> {
+        self.state().last_branch = branch.into();
+        self.answer()?.open(remote, branch, message).await
+    }
+    async fn close(&self, remote: &Remote, number: u64) -> Result<(), GitError> {
+        self.answer()?.close(remote, number).await
+    }
+    async fn auto_merge(&self, _: &Remote, _: &PullRequest) -> Result<(), GitError> {
+        if self.state().refuses_merges {
+            return Err(GitError::Refused("a review is missing".into()));
+        }
+        // The executor of the caller cannot be entered again.
+        std::thread::scope(|scope| _ = scope.spawn(|| self.merge()));
+        Ok(())
+    }
+    async fn cancel_auto_merge(&self, _: &Remote, _: &PullRequest) -> Result<(), GitError> {
+        self.state().cancellations += 1;
+        Ok(())
+    }
+    async fn show_gates(&self, _: &Remote, commit: &str, are_open: bool) -> Result<(), GitError> {
+        let mut state = self.state();
+        if state.refuses_statuses {
+            return Err(GitError::Unavailable("502".into()));
+        }
+        state.gates.push((commit.into(), are_open));
+        Ok(())
+    }
+}

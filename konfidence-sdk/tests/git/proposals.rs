@@ -1,0 +1,94 @@
+//! Pull requests, their status and their merge.
+
+use konfidence_sdk::types::delivery::DeploymentTarget;
+use serde_json::json;
+
+use crate::CLOSED;
+use crate::host::FILE;
+use crate::world::World;
+
+#[test]
+fn v11_v12_a_pull_request_outlasts_a_freeze_but_not_an_edit() {
+    let world = World::new(&json!({"pullRequest": true}));
+    world.promote("v2");
+    world.annotate("mark", Some(CLOSED));
+    world.run(86_400);
+    world.expect("v1", "v1", "pulls/1 waits for its merge");
+    assert_eq!(world.host.state().gates.last().map(|(_, are_open)| *are_open), Some(false));
+    assert_ne!(world.host.state().cancellations, 0);
+    world.edit("fix");
+    world.run(1);
+    assert_eq!(world.host.git.open_pull_requests(), []);
+}
+
+/// Returns a world whose pull request for `v2` is merged as soon as the host allows that.
+fn awaiting_review() -> World {
+    let world = World::new(&json!({"pullRequest": true, "autoMerge": true}));
+    world.host.state().refuses_merges = true;
+    world.promote("v2");
+    world.expect("v1", "v1", "a review is missing");
+    world.host.state().refuses_merges = false;
+    world
+}
+
+#[test]
+fn v24_only_our_own_head_is_merged_and_each_head_has_a_status() {
+    // What another writer pushes to the branch, and then the tag in git, the status of the new head, and what the Stage says.
+    for (file, text, in_git, status, says) in [
+        (FILE, "tag: v2", "v2", true, ""),
+        (FILE, "tag: v9", "v1", false, "pushed other versions"),
+        (FILE, "tag: v2\nreplicas: 9", "v1", true, "merge it by hand"),
+        ("dev/config.yaml", "", "v1", true, "merge it by hand"),
+    ] {
+        let world = awaiting_review();
+        let branch = world.host.state().last_branch.clone();
+        let head = world.host.git.commit(&branch, file, text);
+        world.run(20);
+        world.expect(in_git, "v1", says);
+        assert_eq!(world.host.state().gates.last(), Some(&(head, status)));
+    }
+}
+
+#[test]
+fn v24_a_draft_is_not_merged() {
+    let world = awaiting_review();
+    world.host.state().has_drafts = true;
+    world.run(20);
+    world.expect("v1", "v1", "is a draft");
+}
+
+#[test]
+fn v12_a_status_that_has_failed_is_shown_again() {
+    let world = awaiting_review();
+    let (controller, _) = world.controllers();
+    let mut runner = konfidence_sdk::kernel::Runner::new(&controller, world.store.clone());
+    world.patch::<konfidence_sdk::types::Stage>(
+        &json!({"metadata": {"annotations": {"konfidence.cloud/mark": CLOSED}}}),
+    );
+    for is_refused in [true, false] {
+        world.host.state().refuses_statuses = is_refused;
+        world.clock.advance(jiff::SignedDuration::from_secs(20));
+        futures::executor::block_on(runner.run_until_idle()).unwrap();
+        assert_eq!(world.host.state().gates.last().unwrap().1, is_refused);
+    }
+}
+
+#[test]
+fn v11_a_deleted_pull_request_aborts_its_vector() {
+    let world = awaiting_review();
+    world.host.delete();
+    world.run(20);
+    world.expect("v1", "v1", "pulls/1 was deleted");
+}
+
+#[test]
+fn v24_a_number_means_nothing_in_another_repository() {
+    let world = World::new(&json!({"pullRequest": true}));
+    world.promote("v2");
+    let mut record: serde_json::Value =
+        world.get::<DeploymentTarget>()["status"]["git"].as_str().unwrap().parse().unwrap();
+    record["pending"]["repository"][0] = "https://git.example/earlier".into();
+    world.patch::<DeploymentTarget>(&json!({"status": {"git": record.to_string()}}));
+    world.run(20);
+    world.expect("v1", "v1", "pulls/2 waits");
+}
