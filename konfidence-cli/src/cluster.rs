@@ -11,9 +11,9 @@ use konfidence_kube::store::KubeStore;
 use konfidence_sdk::clock::Clock;
 use konfidence_sdk::kernel::Reconciler;
 use konfidence_sdk::policy::Policies;
-use konfidence_sdk::project::operations::Operations;
 use konfidence_sdk::project::pushes::Pushes;
-use konfidence_sdk::promotion::{Promotions, Refusal};
+use konfidence_sdk::project::{Project, ProjectError, Request};
+use konfidence_sdk::promotion::Promotions;
 use konfidence_sdk::store::StoreError;
 use konfidence_types::policy::Author;
 use kube::api::PostParams;
@@ -211,20 +211,14 @@ impl Cluster {
 
     /// Performs `operation` for the caller, and waits until its events are posted, because the process ends after that.
     /// Returns the result and the caller.
-    pub(crate) async fn operate<T>(
-        &self,
-        operation: impl AsyncFnOnce(&str, &Reconciler<Promotions>) -> Result<T, Refusal>,
-    ) -> Result<(T, String), Failure> {
-        self.act(async |caller, promotions, _| Ok(operation(&caller.name, promotions).await?)).await
-    }
-
-    /// Like [`operate`](Self::operate), with the caller's groups and the operations of policies.
     pub(crate) async fn act<T>(
         &self,
         operation: impl AsyncFnOnce(&Author, &Reconciler<Promotions>, &Reconciler<Policies>) -> Result<T, Failure>,
     ) -> Result<(T, String), Failure> {
         let author = self.author().await?;
-        let (promotions, policies, posting) = self.with_events();
+        let (events, posting) = self.events();
+        let (promotions, policies) =
+            (self.promotions().with_events(events.clone()), self.policies().with_events(events));
         let done = Box::pin(operation(&author, &promotions, &policies)).await;
         drop((promotions, policies));
         posting.await;
@@ -236,22 +230,34 @@ impl Cluster {
         Ok(Author::new(&caller, groups))
     }
 
-    /// Calls one of the SDK's entries for the command's project, and waits until its events are posted.
-    pub(crate) async fn with_operations<T>(&self, call: impl AsyncFnOnce(&Operations<'_>) -> T) -> T {
-        let (promotions, policies, posting) = self.with_events();
-        let done = Box::pin(call(&Operations::new(&self.store, promotions, policies, &self.namespace))).await;
+    /// Calls the SDK's entry for the command's project, and waits until its events are posted.
+    pub(crate) async fn in_project<T>(&self, call: impl AsyncFnOnce(&Project<KubeStore>) -> T) -> T {
+        let (events, posting) = self.events();
+        let project =
+            Project::open(self.store.clone(), &self.namespace).with_clock(self.clock.clone()).with_events(events);
+        let done = Box::pin(call(&project)).await;
+        drop(project);
         posting.await;
         done
     }
 
-    /// Returns the operations with events, and the posting of those, which ends when both are dropped.
-    fn with_events(&self) -> (Reconciler<Promotions>, Reconciler<Policies>, impl Future<Output = ()>) {
+    /// Calls it with a request of the caller that has `comment`. Returns the result and the caller.
+    pub(crate) async fn decide<T>(
+        &self,
+        comment: &str,
+        call: impl AsyncFnOnce(&Project<KubeStore>, Request) -> Result<T, ProjectError>,
+    ) -> Result<(T, String), Failure> {
+        let author = self.author().await?;
+        let request = Request::from(author.clone()).comment(comment);
+        Ok((self.in_project(async |project| call(project, request).await).await?, author.name))
+    }
+
+    /// Returns a sink for events, and the posting of those, which ends when the sink is dropped.
+    fn events(&self) -> (Arc<PostedEvents>, impl Future<Output = ()>) {
         let controller = "konfidence.cloud/cli";
         let (events, posting) = PostedEvents::start(self.client.clone(), self.clock.clone(), controller, "konfidence");
-        let events = Arc::new(events);
         // The operation is complete, also if its events are not posted in time.
-        let posting = async { _ = tokio::time::timeout(LAST_EVENTS, posting).await };
-        (self.promotions().with_events(events.clone()), self.policies().with_events(events), posting)
+        (Arc::new(events), async { _ = tokio::time::timeout(LAST_EVENTS, posting).await })
     }
 }
 

@@ -113,6 +113,16 @@ impl From<Box<dyn Classified>> for Failure {
 }
 
 #[cfg(feature = "full")]
+impl From<konfidence_sdk::project::ProjectError> for Failure {
+    fn from(error: konfidence_sdk::project::ProjectError) -> Self {
+        match error {
+            konfidence_sdk::project::ProjectError::Push(error) => (*error).into(),
+            error => Self::of(&error),
+        }
+    }
+}
+
+#[cfg(feature = "full")]
 impl From<UpgradeRefusal> for Failure {
     fn from(refusal: UpgradeRefusal) -> Self {
         Self::of(&refusal)

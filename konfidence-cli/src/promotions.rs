@@ -6,11 +6,10 @@ use clap::Args;
 use futures::TryFutureExt;
 use konfidence_sdk::git::project::versions_in_name;
 use konfidence_sdk::policy::StageName;
-use konfidence_sdk::project::Endorsed;
-use konfidence_sdk::promotion::{awaits_clearance, is_version};
+use konfidence_sdk::project::{Endorsed, Request};
+use konfidence_sdk::promotion::awaits_clearance;
 use konfidence_sdk::store::Key;
-use konfidence_types::condition_type::READY;
-use konfidence_types::{StageReason, VectorPromotion, condition};
+use konfidence_types::VectorPromotion;
 use kube::ResourceExt;
 
 use crate::cluster::Cluster;
@@ -54,20 +53,10 @@ impl Approve {
         let message = format!("promotion {}/{} approved by {caller}{again}", cluster.namespace, self.name);
         let stage = StageName::target_of(&approved.promotion);
         let mut remarks = policy::remarks(&approved);
-        remarks.extend(source_is_down(&cluster, &approved.promotion).await);
+        remarks.extend(approved.warnings.iter().map(|warning| format!("warning: {warning}")));
         remarks.extend(application::lines_of_origin(&cluster, &stage, &approved.promotion.spec.vector).await);
         self.outcome.report_with(&cluster, &approved.promotion, message, &remarks).await
     }
-}
-
-/// Returns a warning if the source has lost its pods with this very vector. The flow only asks that it has served it once.
-async fn source_is_down(cluster: &Cluster, promotion: &VectorPromotion) -> Option<String> {
-    let source = &promotion.spec.source;
-    let name = StageName::new(&cluster.namespace, source.landscape.as_ref()?, &source.name);
-    let stage = cluster.policies().stage(&name).await.ok().filter(|it| it.spec.vector == promotion.spec.vector)?;
-    let ready = condition(&stage.status.as_ref()?.conditions, READY)?;
-    (ready.reason == StageReason::ActiveVectorNotReady.as_str())
-        .then(|| format!("warning: this vector is down in {name} now: {}", ready.message))
 }
 
 /// Approves the promotion `name`; returns it and the caller.
@@ -77,11 +66,10 @@ pub(crate) async fn approve(
     vector: Option<&str>,
     comment: &str,
 ) -> Result<(Endorsed, String), Failure> {
-    let author = cluster.author().await?;
-    match cluster.with_operations(async |operations| operations.approve(name, vector, &author, comment).await).await {
-        Ok(endorsed) => Ok((endorsed, author.name)),
-        Err(refusal) => Err(hints::config_for_promotion(cluster, name, refusal.into()).await),
-    }
+    let approving = cluster.decide(comment, async |project, request| {
+        project.approve(name, &vector.into_iter().fold(request, Request::reviewed)).await
+    });
+    approving.or_else(async |failure| Err(hints::config_for_promotion(cluster, name, failure).await)).await
 }
 
 /// Reject a promotion that has not started, as your Kubernetes user
@@ -117,8 +105,7 @@ pub(crate) async fn reject(
     name: &str,
     reason: &str,
 ) -> Result<(Arc<VectorPromotion>, String), Failure> {
-    let key = Key::new(&cluster.namespace, name);
-    let rejecting = cluster.operate(async |caller, promotions| promotions.reject(&key, caller, reason).await);
+    let rejecting = cluster.decide(reason, async |project, request| project.reject(name, &request).await);
     rejecting.or_else(async |failure| Err(hints::config_for_promotion(cluster, name, failure).await)).await
 }
 
@@ -149,12 +136,9 @@ impl Retry {
         if self.name.kind == Kind::Stages {
             return policy::retry(&cluster, &self.name, self.accept.as_deref(), &self.outcome).await;
         }
-        let author = cluster.author().await?;
-        let retrying = cluster
-            .with_operations(async |operations| operations.retry_promotion(&self.name.name, &author, &|_| true).await)
-            .map_err(Failure::from);
+        let retrying = cluster.decide("", async |project, request| project.retry(&self.name.name, &request).await);
         let hinted = async |failure| Err(hints::config_for_retry(&cluster, &self.name.name, failure).await);
-        let created = retrying.or_else(hinted).await?;
+        let (created, _) = retrying.or_else(hinted).await?;
         self.outcome.report(&cluster, &created, creation(&created)).await
     }
 }
@@ -189,21 +173,12 @@ impl Promote {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let cluster = self.outcome.result.cluster.connect().await?;
         let key = Key::new(&cluster.namespace, &self.config);
-        let ((created, is_known), _) = cluster
-            .operate(async |caller, promotions| {
-                let (vector, is_known) = match promotions.resolve_vector(&key, &self.vector).await {
-                    Ok(resolved) => (resolved.vector, resolved.is_known),
-                    // A whole vector is promoted also by a user who may not read the rest of the project.
-                    Err(_) if !is_version(&self.vector) => (self.vector.clone(), true),
-                    Err(refusal) => return Err(refusal),
-                };
-                Ok((
-                    promotions
-                        .promote_as(&key, &vector, caller, self.reason.as_deref().or(Some("")), &|_| true)
-                        .await?,
-                    is_known,
-                ))
-            })
+        // A user who may not read the rest of the project gets no warning.
+        let resolved = cluster.promotions().resolve_vector(&key, &self.vector).await;
+        let is_known = resolved.ok().is_none_or(|resolved| resolved.is_known);
+        let reason = self.reason.as_deref().unwrap_or_default();
+        let (created, _) = cluster
+            .decide(reason, async |project, request| project.promote(&self.config, &self.vector, &request).await)
             .await?;
         let is_known = is_known || versions_in_name(&created.spec.vector).is_some();
         // Only its origin names a hotfix that a CI job has stored.

@@ -15,7 +15,7 @@ for image in web:1.0.0 cart:{1.0.0,RC1} cart:broken; do oras push --plain-http $
 konfidence init --registry http://$SHOP --git dev=dev.yaml --git prod=prod.yaml
 [ "$(wc -l <konfidence.yaml)" -le 25 ]
 sed -i 's|/web"$|/web:^1"|' konfidence.yaml
-konfidence setup --yes; rm konfidence.yaml"#;
+konfidence setup --yes"#;
 
 #[test]
 fn v1_v2_what_the_first_stage_has_dropped_stays_out_of_later_vectors() {
@@ -33,18 +33,31 @@ fn v1_v2_what_the_first_stage_has_dropped_stays_out_of_later_vectors() {
     let push = |tag: &str| bash(&format!("konfidence push --project shop --wait --image cart={tag}"));
     let log = || bash("git -C origin log --reverse --format=%s").ok();
     bash(SET_UP).ok();
+    bash("konfidence render").fails(1, &["`konfidence push --image COMPONENT=TAG` releases"]);
+    bash(
+        "sed 's/^project: shop/project: copy/' konfidence.yaml >kept; mv kept konfidence.yaml; konfidence setup --yes",
+    )
+    .fails(3, &["shop-dev-stage writes `dev.yaml cart.image"]);
+    bash("sed -i 's/^  prod:/&\\n    from: qa/' konfidence.yaml; konfidence doctor")
+        .fails(1, &["stages.prod.from: qa", "(line 14)"]);
+    bash("rm konfidence.yaml").ok();
     assert_eq!(push(r#"$'a"\nb'"#).code, Some(2));
     push("other.example/cart:1").fails(2, &["is no tag of"]);
     assert_eq!(log(), "begin\n");
 
     assert_eq!(push("broken").code, Some(6));
     eventually("the revert", || log().contains("revert"));
+    // The job runs again.
+    assert_eq!(push("broken").code, Some(6));
+    eventually("the second revert", || log().matches("revert").count() == 2);
     bash("oras push --plain-http $SHOP/web:1.1.0 dev.yaml; kubectl -n shop annotate vectortemplate git konfidence.cloud/refresh=1").ok();
     eventually("the followed tag", || log().contains("web 1.1.0"));
     bash("kubectl -n shop-dev-stage wait stage/dev --for=condition=Ready --timeout=10m").ok();
     bash("konfidence rollback stage/dev -n shop -m slow --wait").ok();
     assert!(push("RC1").stderr.contains("web stays at 1.0.0"));
     let titles = [
+        "promote cart broken",
+        "revert to cart 1.0.0",
         "promote cart broken",
         "revert to cart 1.0.0",
         "promote web 1.1.0",

@@ -62,6 +62,15 @@ pub(crate) struct Done<K> {
     pub(crate) object: K,
     /// Whether the action had been done before, so that nothing was written.
     pub(crate) repeated: bool,
+    /// What an approver has to know: that the source has rolled the vector back or is down with it, or that it replaces a hotfix.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Done<Value> {
+    fn of(object: Value) -> Self {
+        Self { object, repeated: false, warnings: Vec::new() }
+    }
 }
 
 /// The prediction whether an action is possible.

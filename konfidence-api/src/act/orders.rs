@@ -1,9 +1,8 @@
 //! The operations behind the operations of pipelines.
 
-use konfidence_sdk::kernel::{Seen, operate};
 use konfidence_sdk::pipeline::{self, Refusal, Subject, indexes};
-use konfidence_sdk::store::{Key, ObjectRef, ObjectStore, Patch, Query};
-use konfidence_sdk::types::pipeline::{After, Approval, Decision, Mode, NameRef, Order, OrderSpec, Serving};
+use konfidence_sdk::store::{Key, ObjectStore, Query};
+use konfidence_sdk::types::pipeline::{After, Approval, Decision, Mode, Order, Serving};
 
 use super::Done;
 use super::perform::{Performed, Performer, done};
@@ -15,44 +14,21 @@ pub(crate) struct Stage {
     pub(crate) after: Vec<After>,
 }
 
-impl Stage {
-    fn apply(&self, spec: &mut OrderSpec) {
-        let promotion = spec.promotion.get_or_insert_default();
-        promotion.mode = self.mode;
-        promotion.after.clone_from(&self.after);
-    }
-}
-
 impl Performer<'_> {
     fn order_is_unchanged(&self, order: &Order, serving: Option<&Serving>) -> bool {
         self.tag.is_none_or(|tag| tag == order_tag(order, serving))
     }
 
     pub(super) async fn create_order(&self, [name, product, environment]: &[String; 3], stage: &Stage) -> Performed {
-        let mut spec = OrderSpec::default();
-        (spec.product_ref, spec.environment_ref) = (NameRef::new(product), NameRef::new(environment));
-        stage.apply(&mut spec);
-        let mut order = Order::new(name, spec);
-        order.metadata.namespace = Some(self.action.project.clone());
-        Ok(done(&self.store.create(&order).await?))
+        let key = Key::new(&*self.action.project, &**name);
+        Ok(done(&pipeline::create_order(&self.store, &key, product, environment, stage.mode, &stage.after).await?))
     }
 
-    /// Patches only what differs in the mode and the upstream stages, so that every other field stays (W123).
     pub(super) async fn edit_order(&self, stage: &Stage) -> Performed {
-        let key = self.key::<Order>();
-        let edited = operate::<_, Refusal, _>(|| async {
-            let order = self.store.get(&key).await?.ok_or_else(|| Refusal::OrderNotFound { order: key.clone() })?;
-            let serving = Seen::from_read(self.store.get(&self.key::<Serving>()).await)?;
-            if !self.order_is_unchanged(&order, serving.found().map(|serving| &**serving)) {
-                return Err(self.store.changed(ObjectRef::named(&key)).into());
-            }
-            if order.mode() == stage.mode && order.after() == stage.after {
-                return Ok(Ok(Done { repeated: true, ..done(&order) }));
-            }
-            let patch = Patch::edit(&*order, |order| stage.apply(&mut order.spec));
-            Ok(self.store.patch(&key, &patch).await.map(|order| done(&order)))
-        });
-        Ok(edited.await?)
+        let is_unchanged = |order: &Order, serving: Option<&Serving>| self.order_is_unchanged(order, serving);
+        let (order, is_written) =
+            pipeline::edit_order(&self.store, &self.key(), stage.mode, &stage.after, &is_unchanged).await?;
+        Ok(Done { repeated: !is_written, ..done(&order) })
     }
 
     /// Promotes `preparation`, or with `None` the newest.

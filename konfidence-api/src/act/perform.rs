@@ -5,7 +5,7 @@ use std::sync::Arc;
 use konfidence_sdk::event::RecordedEvents;
 use konfidence_sdk::kernel::{Classified, Edited, Reconciler, RefusalClass};
 use konfidence_sdk::policy::{Verifications, freeze_environment};
-use konfidence_sdk::promotion::{Inbox, Promotions, Snapshot, is_version, load};
+use konfidence_sdk::promotion::{Inbox, Promotions, Snapshot, load};
 use konfidence_sdk::store::{Key, Object, ObjectRef, ObjectStore, StoreError};
 use konfidence_sdk::types::{VectorPromotion, VectorPromotionConfig, VectorPromotionStatus};
 use konfidence_sdk::upgrade::Upgrades;
@@ -50,7 +50,7 @@ impl Classified for Refused {
 }
 
 pub(super) fn done<K: Object>(object: &Arc<K>) -> Done<Value> {
-    Done { object: json!(**object), repeated: false }
+    Done::of(json!(**object))
 }
 
 pub(super) fn edited<K: Object>(edited: &Edited<K>) -> Done<Value> {
@@ -62,9 +62,9 @@ impl Performer<'_> {
         Box::pin(async move {
             let (user, is_unchanged) = (&*self.call.user.name, |flow: &Snapshot| self.is_unchanged(flow));
             Ok(match &self.action.operation {
-                Operation::Approve(comment) => self.approve(comment).await?,
+                Operation::Approve(comment) => self.approve(self.request(comment)).await?,
                 Operation::ApproveAccepting { comment, hash } => {
-                    Box::pin(self.approve_accepting(comment, hash)).await?
+                    self.approve(self.request(comment).accepting(hash)).await?
                 }
                 Operation::Stage(landscape, operation) => Box::pin(self.on_stage(landscape, operation)).await?,
                 Operation::Lift => done(&self.policies().lift_as(&self.key(), user).await?),
@@ -81,21 +81,13 @@ impl Performer<'_> {
                     &freeze_environment(&self.store, &self.key(), reason.as_deref().map(|it| (user, it, None))).await?,
                 ),
                 Operation::Reject(reason) => {
-                    let rejected = self.promotions().reject(&self.key(), user, reason).await;
+                    let rejected = self.project().reject(&self.action.name, &self.request(reason)).await;
                     self.once(rejected.map_err(Into::into), |status| Some(&status.rejection.as_ref()?.rejected_by))
                         .await?
                 }
-                Operation::Retry => {
-                    done(&self.operations().retry_promotion(&self.action.name, &self.author(), &is_unchanged).await?)
-                }
+                Operation::Retry => done(&self.project().retry(&self.action.name, &self.request("")).await?),
                 Operation::Promote(text, reason) => {
-                    let (promotions, key) = (self.promotions(), self.key());
-                    let vector = if is_version(text) {
-                        promotions.resolve_vector(&key, text).await?.vector
-                    } else {
-                        text.clone()
-                    };
-                    done(&promotions.promote_as(&key, &vector, user, Some(reason), &is_unchanged).await?)
+                    done(&self.project().promote(&self.action.name, text, &self.request(reason)).await?)
                 }
                 Operation::Release => done(&self.promotions().release_if(&self.key(), user, &is_unchanged).await?),
                 Operation::SuspendFlow(wanted) => self.suspend_flow(*wanted).await?,

@@ -2,15 +2,18 @@
 
 use konfidence_sdk::kernel::Reconciler;
 use konfidence_sdk::policy::{CheckReport, Policies, StageName};
-use konfidence_sdk::project::operations::Operations;
-use konfidence_sdk::promotion::{Refusal, RollbackRequest};
+use konfidence_sdk::project::{Project, ProjectError, Request};
+use konfidence_sdk::promotion::Refusal;
 use konfidence_sdk::store::{Key, ObjectStore};
 use konfidence_sdk::types::policy::{Author, GateRecord, PolicyTarget, StagePolicy};
 use konfidence_sdk::types::{GoDuration, Stage, VectorPromotion};
+use serde_json::Value;
 
 use super::Done;
 use super::perform::{Performed, Performer, Refused, done, edited};
+use super::store::Acting;
 use crate::auth::{Resource, Right};
+use crate::read::flow_tag;
 
 pub(crate) enum StageOperation {
     Freeze { reason: String, whole_landscape: bool },
@@ -79,37 +82,31 @@ impl Performer<'_> {
         Author::new(&self.call.user.name, self.call.user.groups.clone())
     }
 
-    pub(super) fn operations(&self) -> Operations<'_> {
-        Operations::new(&self.store, self.promotions(), self.policies(), &self.action.project)
+    pub(super) fn project(&self) -> Project<Acting> {
+        let project = Project::open(self.store.clone(), &self.action.project);
+        project.with_clock(self.call.service.clock.clone()).with_events(self.events.clone())
     }
 
-    pub(super) async fn approve(&self, comment: &str) -> Performed {
-        let (operations, author) = (self.operations(), self.author());
-        let approved = match operations.approve(&self.action.name, None, &author, comment).await {
-            // A page asks whether the user could approve before there is a comment. The refusal names what that has to name.
-            Err(refusal) if self.store.is_dry() && comment.is_empty() && refusal.code() == "HotfixAtStake" => {
-                operations.approve(&self.action.name, None, &author, &refusal.to_string()).await
-            }
-            approved => approved,
-        };
-        match approved {
-            Ok(endorsed) if !endorsed.changed && self.store.is_dry() => {
+    pub(super) fn request(&self, comment: &str) -> Request {
+        let tag = self.tag.map(str::to_owned);
+        Request::from(self.author())
+            .comment(comment)
+            .only_if(move |flow| tag.as_ref().is_none_or(|tag| *tag == flow_tag(flow)))
+    }
+
+    pub(super) async fn approve(&self, request: Request) -> Performed {
+        let is_dry = self.store.is_dry();
+        match self.project().approve(&self.action.name, &request.dry_run(is_dry)).await {
+            // A page asks whether the user could approve before there is a comment.
+            Err(ProjectError::ConsentRequired { .. }) if is_dry => Ok(Done::of(Value::Null)),
+            Ok(endorsed) if !endorsed.changed && is_dry => {
                 Err(Refused { code: "AlreadyVoted", message: "you have voted for it already".into() }.into())
             }
-            Ok(endorsed) => Ok(Done { repeated: !endorsed.changed, ..done(&endorsed.promotion) }),
-            Err(refusal) => self.once(Err(refusal), |status| Some(&status.approval.as_ref()?.approved_by)).await,
+            Ok(endorsed) => {
+                Ok(Done { repeated: !endorsed.changed, warnings: endorsed.warnings, ..done(&endorsed.promotion) })
+            }
+            Err(refusal) => self.once(Err(refusal.into()), |status| Some(&status.approval.as_ref()?.approved_by)).await,
         }
-    }
-
-    /// The approval comes first, so that a user whom it refuses accepts nothing (D189).
-    pub(super) async fn approve_accepting(&self, comment: &str, hash: &str) -> Performed {
-        let key = self.key::<VectorPromotion>();
-        let promotion = self.store.get(&key).await?.ok_or(Refusal::PromotionNotFound { promotion: key })?;
-        let approved = self.approve(comment).await?;
-        let target = &promotion.spec.target;
-        let stage = StageName::new(&self.action.project, &target.landscape, &target.name);
-        self.policies().accept_findings(&stage, &promotion.spec.vector, hash, &self.call.user.name).await?;
-        Ok(approved)
     }
 
     pub(super) async fn on_stage(&self, landscape: &str, operation: &StageOperation) -> Performed {
@@ -140,22 +137,16 @@ impl Performer<'_> {
                 done(&policies.continue_rollout(&stage, attempt, &author, comment).await?)
             }
             StageOperation::Abort { vector, reason } => {
-                edited(&policies.abort(&stage, vector.as_deref(), &author.name, reason).await?)
+                let request = vector.iter().fold(self.request(reason), Request::reviewed);
+                edited(&self.project().abort(landscape, &stage.name, &request).await?)
             }
             StageOperation::Retry { vector } => {
-                done(&self.operations().retry(&stage, Some(vector), None, &author).await?)
+                done(&self.project().retry_stage(landscape, &stage.name, &self.request("").reviewed(vector)).await?)
             }
             StageOperation::RollBack { from, to, reason } => {
-                self.roll_back(&stage, from, to.as_deref(), reason).await?
+                let request = self.request(reason).reviewed(from);
+                done(&self.project().roll_back(landscape, &stage.name, to.as_deref(), &request).await?.promotion)
             }
         })
-    }
-
-    async fn roll_back(&self, stage: &StageName, from: &str, to: Option<&str>, reason: &str) -> Performed {
-        let mut request = RollbackRequest::default();
-        request.from = Some(from.into());
-        request.to = to.map(str::to_owned);
-        let endorsed = self.operations().roll_back(stage, &request, &self.author(), reason).await?;
-        Ok(done(&endorsed.promotion))
     }
 }

@@ -144,6 +144,10 @@ impl<K: Object> ObjectStore<K> for Acting {
     }
 
     async fn list(&self, query: &Query<K>) -> Result<Listed<K>, StoreError> {
+        // Targets are not cached. They only decide whether an approval needs a comment, which a prediction does not ask.
+        if self.is_dry() && K::kind(&()) == "DeploymentTarget" {
+            return Ok(Listed::default());
+        }
         self.reader().list(query).await
     }
 

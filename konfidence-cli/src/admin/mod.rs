@@ -17,7 +17,9 @@ mod values;
 use std::io::Write;
 
 use futures::future::try_join_all;
-use kube::api::{ApiResource, PatchParams};
+use kube::api::{ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams};
+use kube::{Api, ResourceExt};
+use serde_json::Value;
 
 pub(crate) use self::install::Install;
 pub(crate) use self::setup::Setup;
@@ -26,8 +28,26 @@ use crate::cluster::Cluster;
 use crate::failure::Failure;
 
 /// Applies as `kubectl apply --server-side` does, so that an admin can change between that and these commands.
-pub(crate) fn applying() -> PatchParams {
+fn applying() -> PatchParams {
     PatchParams::apply("kubectl").force()
+}
+
+/// Applies an object of a kind whose plural follows from its name.
+pub(crate) async fn apply_value(cluster: &Cluster, object: &Value) -> Result<(), Failure> {
+    let parsed: DynamicObject = serde_json::from_value(object.clone()).map_err(Failure::other)?;
+    let kind = ApiResource::from_gvk(
+        &GroupVersionKind::try_from(parsed.types.clone().unwrap_or_default()).map_err(Failure::other)?,
+    );
+    let client = cluster.client.clone();
+    let api: Api<DynamicObject> = match parsed.namespace() {
+        Some(namespace) => Api::namespaced_with(client, &namespace, &kind),
+        None => Api::all_with(client, &kind),
+    };
+    api.patch(&parsed.name_any(), &applying(), &Patch::Apply(object)).await.map(drop).map_err(|error| {
+        cluster.failure(error).within(|why| {
+            format!("{} {} is refused: {why}; correct that, and run this again", kind.kind, parsed.name_any())
+        })
+    })
 }
 
 /// Asks a question, unless `--yes` has answered it. Without an input, as in a CI job, it fails and names the `options`.

@@ -86,8 +86,6 @@ pub(crate) struct Schema {}
 
 impl Schema {
     pub(crate) fn run() -> Result<(), Failure> {
-        // Editors know this draft best.
-        let generator = schemars::generate::SchemaSettings::draft07().into_generator();
-        ObjectFormat::Json.print(&generator.into_root_schema_for::<Config>())
+        ObjectFormat::Json.print(&konfidence_sdk::project::file_schema())
     }
 }

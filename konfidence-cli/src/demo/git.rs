@@ -55,7 +55,7 @@ async fn release(narrator: &Narrator, embedded: &Embedded, folder: &Path) -> Res
     {
         narrator.run_in(folder, command, code).await?;
     }
-    let log = crate::git::push::until(crate::git::push::PATIENCE, async || {
+    let log = crate::git::follow::until(std::time::Duration::from_mins(1), async || {
         let log = git(&folder.join("origin"), "log --reverse --format=%w(0,2)%s")?;
         Ok(if log.lines().count() < 4 { Err("the failed release was not reverted".into()) } else { Ok(log) })
     });

@@ -1,7 +1,7 @@
 //! What `init`, `setup`, `push`, `diff`, `doctor` and `detach` do for a project that is released through git.
 
+pub(crate) mod follow;
 pub(crate) mod init;
-pub(crate) mod push;
 pub(crate) mod setup;
 
 use std::path::Path;
@@ -11,11 +11,11 @@ use konfidence_registry::GitProgram;
 use konfidence_sdk::git::Remote;
 use konfidence_sdk::git::project::{self, Checkout, Project, Versions};
 use konfidence_sdk::registry::vector;
-use konfidence_types::Stage;
+use konfidence_types::VectorTemplate;
 use konfidence_types::delivery::DeploymentTarget;
-use konfidence_types::git::{GIT_ACCESS, GIT_TYPE, GitTarget};
-use kube::api::{DeleteParams, ListParams};
-use kube::{Api, ResourceExt};
+use konfidence_types::git::{GIT_ACCESS, GIT_TYPE, GitTarget, RECORD_TAGS};
+use kube::Api;
+use kube::api::ListParams;
 
 use crate::cluster::Cluster;
 use crate::failure::Failure;
@@ -26,6 +26,12 @@ use crate::vector::Reader;
 pub(crate) fn project_in(path: &Path) -> Result<Option<Project>, Failure> {
     let parsed = path.is_file().then(|| Project::parse(&manifest::read_text(path).ok()?)).flatten();
     parsed.transpose().map_err(|why| Failure::Other(format!("{}: {why}", path.display())))
+}
+
+/// Returns whether the project of `cluster` is released through git.
+pub(crate) async fn is_set_up(cluster: &Cluster) -> bool {
+    let template = cluster.api::<VectorTemplate>().get(project::TEMPLATE).await;
+    template.is_ok_and(|template| RECORD_TAGS.read(&template.metadata).is_some())
 }
 
 pub(crate) fn program() -> GitProgram {
@@ -51,18 +57,6 @@ async fn versions(reader: &Reader, vector: &str) -> Result<Versions, Failure> {
 /// Returns the fields that a promotion of `vector` would change. The record has their values, so an approver needs no token.
 pub(crate) async fn diff(reader: &Reader, target: &DeploymentTarget, vector: &str) -> Result<Vec<String>, Failure> {
     project::diff(target, &versions(reader, vector).await?).map_err(Failure::Refused)
-}
-
-/// Ends the releases of a stage. The target goes first, so that nothing is committed afterwards.
-pub(crate) async fn detach(cluster: &Cluster, target: &DeploymentTarget, stage: &str) -> Result<(), Failure> {
-    let namespace = target.namespace().unwrap_or_default();
-    Api::<DeploymentTarget>::namespaced(cluster.client.clone(), &namespace)
-        .delete(&target.name_any(), &DeleteParams::default())
-        .await?;
-    Ok(Api::<Stage>::namespaced(cluster.client.clone(), &namespace)
-        .delete(stage, &DeleteParams::default())
-        .await
-        .map(drop)?)
 }
 
 /// Reads a stage's versions, and proves that they could be pushed.

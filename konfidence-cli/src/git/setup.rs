@@ -2,24 +2,24 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{Namespace, Secret};
-use konfidence_sdk::git::project::{self, Project, Versions, flow_to, vector_of};
-use konfidence_sdk::store::Key;
-use konfidence_types::{Landscape, Stage, StageSpec, VectorPromotionConfig, VectorTemplate, condition};
-use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PostParams};
+use konfidence_sdk::git::project::{self, Project, Versions, vector_of};
+use konfidence_sdk::project::SetupHost;
+use konfidence_sdk::project::pushes::PushesError;
+use konfidence_types::Landscape;
+use konfidence_types::delivery::DeploymentTarget;
+use konfidence_types::policy::Author;
+use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 
-use super::push::{self, PATIENCE, until};
-use crate::admin::applying;
+use crate::admin::apply_value;
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use crate::logins::read_certificates;
-
-/// The label of a flow that is not held yet, and needs an approval until it is. A second run goes on from there.
-const UNFINISHED: &str = "konfidence.cloud/setting-up";
 
 /// A set-up whose checks have passed.
 pub(crate) struct Plan<'a> {
@@ -65,12 +65,6 @@ async fn secret(cluster: &Cluster, project: &Project, ca_files: &[PathBuf]) -> R
         .map_err(Failure::other)
 }
 
-fn unfinished(mut flow: Value) -> Value {
-    flow["spec"]["requireApproval"] = true.into();
-    flow["metadata"]["labels"][UNFINISHED] = "true".into();
-    flow
-}
-
 impl<'a> Plan<'a> {
     pub(crate) async fn new(
         cluster: &'a Cluster,
@@ -110,6 +104,15 @@ impl<'a> Plan<'a> {
                 )));
             }
         }
+        let targets = Api::<DeploymentTarget>::all(cluster.client.clone()).list(&ListParams::default()).await?;
+        project
+            .require_unshared(&targets.items)
+            .map_err(|why| Failure::Refused(format!("{why}; nothing was changed")))?;
+        plan.summary.extend(project.images_outside().map(|image| {
+            format!(
+                "warning: {image} is not below `registry`, so the controllers may lack the login and the CA to read it"
+            )
+        }));
         let git = super::program();
         for stage in &project.stages {
             let target = &stage.target;
@@ -144,113 +147,28 @@ impl<'a> Plan<'a> {
         Ok(plan)
     }
 
-    async fn write(&self, object: &Value) -> Result<(), Failure> {
-        let parsed: DynamicObject = serde_json::from_value(object.clone()).map_err(Failure::other)?;
-        let kind = ApiResource::from_gvk(
-            &GroupVersionKind::try_from(parsed.types.clone().unwrap_or_default()).map_err(Failure::other)?,
-        );
-        let client = self.cluster.client.clone();
-        let api: Api<DynamicObject> = match parsed.namespace() {
-            Some(namespace) => Api::namespaced_with(client, &namespace, &kind),
-            None => Api::all_with(client, &kind),
-        };
-        api.patch(&parsed.name_any(), &applying(), &Patch::Apply(object)).await.map(drop).map_err(|error| {
-            self.cluster.failure(error).within(|why| {
-                format!("{} {} is refused: {why}; correct that, and run this again", kind.kind, parsed.name_any())
-            })
-        })
-    }
-
-    /// Writes all objects, and returns a line for each flow that it has held.
+    /// Writes all objects, and returns a line for each flow that was held.
     pub(crate) async fn apply(&self) -> Result<Vec<String>, Failure> {
-        let Self { cluster, project, .. } = *self;
-        // Other components give a new vector, against which the first flow is held too.
-        let stored = json!(cluster.api::<VectorTemplate>().get_opt(project::TEMPLATE).await?);
-        let is_changed = !stored.is_null()
-            && ["components", "vectorConfig", "uploadTarget"]
-                .iter()
-                .any(|part| stored["spec"][part] != project.template()["spec"][part]);
-        if is_changed {
-            self.write(&unfinished(project.flow(&project.stages[0]))).await?;
-        }
-        for object in
-            [json!(self.secret)].iter().chain(&project.objects_with_pods(&self.pod_namespaces)).chain(&self.grants)
-        {
-            self.write(object).await?;
-        }
-        push::name(cluster, |choices| {
-            if is_changed {
-                choices.named.clear();
-            }
-            for (component, version) in self.versions[0].iter().filter(|(component, _)| project.is_named(component)) {
-                choices.named.entry(component.clone()).or_insert_with(|| version.to_string());
-            }
-        })
-        .await?;
-        push::assembled(cluster, async |_| Ok(true)).await?;
-        let mut held = Vec::new();
-        for (stage, versions) in project.stages.iter().zip(&self.versions) {
-            let stages = Api::<Stage>::namespaced(cluster.client.clone(), &project.namespace_of(stage));
-            let name = flow_to(&stage.name);
-            let stored = stages.get_opt(&stage.name).await?;
-            let flow = cluster.api::<VectorPromotionConfig>().get_opt(&name).await?;
-            if stored.is_none() || flow.is_none_or(|flow| flow.labels().contains_key(UNFINISHED)) {
-                self.write(&unfinished(project.flow(stage))).await?;
-                if stored.is_none() {
-                    stages.create(&PostParams::default(), &Stage::new(&stage.name, StageSpec::default())).await?;
-                }
-                let vector = stored.map(|stored| stored.spec.vector).filter(|vector| !vector.is_empty());
-                self.hold(&name, &vector.unwrap_or_else(|| vector_of(versions))).await?;
-                // The next flow can be held only against a vector that its source has.
-                until(PATIENCE, async || {
-                    let why = format!(
-                        "{} has not got its first vector: see `konfidence status`, and run this again",
-                        stage.name
-                    );
-                    Ok(if stages.get(&stage.name).await?.spec.vector.is_empty() { Err(why) } else { Ok(()) })
-                })
-                .await?;
-                held.push(format!("{} keeps what git has until its source gets a new vector", stage.name));
-            }
-            self.write(&project.flow(stage)).await?;
-        }
-        let activated = until(PATIENCE, async || {
-            for stage in &project.stages {
-                let stored = Api::<Stage>::namespaced(cluster.client.clone(), &project.namespace_of(stage))
-                    .get(&stage.name)
-                    .await?;
-                if stored.status.is_none_or(|status| status.active.is_none()) {
-                    return Ok(Err(format!(
-                        "{} is not active yet, so a release could not be reverted; see `konfidence status`",
-                        stage.name
-                    )));
-                }
-            }
-            Ok(Ok(()))
-        });
-        held.extend(activated.await.err().map(|why| format!("warning: {why}")));
-        Ok(held)
+        let objects =
+            [vec![json!(self.secret)], self.project.objects_with_pods(&self.pod_namespaces), self.grants.clone()]
+                .concat();
+        Ok(self
+            .cluster
+            .in_project(async |it| it.set_up_git(self.project, &self.versions, &objects, self).await)
+            .await?)
+    }
+}
+
+impl SetupHost for Plan<'_> {
+    async fn apply(&self, object: &Value) -> Result<(), PushesError> {
+        Ok(apply_value(self.cluster, object).await?)
     }
 
-    /// Promotes the vector that the stage runs, which holds its flow against the source's present one (P52).
-    async fn hold(&self, flow: &str, vector: &str) -> Result<(), Failure> {
-        until(PATIENCE, async || {
-            let status = self.cluster.api::<VectorPromotionConfig>().get(flow).await?.status.unwrap_or_default();
-            let ready = condition(&status.conditions, "Ready");
-            let why = ready.map_or("check that the controllers run", |ready| &ready.message);
-            Ok(ready
-                .filter(|ready| ready.status == "True")
-                .map(drop)
-                .ok_or_else(|| format!("the flow {flow} is not ready: {why}")))
-        })
-        .await?;
-        let key = Key::new(&self.project.name, flow);
-        let (promotion, _) =
-            self.cluster.operate(async |caller, promotions| promotions.promote(&key, vector, caller).await).await?;
-        let author = self.cluster.author().await?;
-        let approving = self.cluster.with_operations(async |operations| {
-            operations.approve(&promotion.name_any(), Some(vector), &author, "").await
-        });
-        Ok(approving.await.map(drop)?)
+    async fn author(&self) -> Result<Author, PushesError> {
+        Ok(self.cluster.author().await?)
+    }
+
+    async fn pause(&self, duration: Duration) {
+        tokio::time::sleep(duration).await;
     }
 }

@@ -3,6 +3,7 @@
 use clap::Args;
 use konfidence_sdk::delivery::remote;
 use konfidence_sdk::policy::{StageName, has_rollout};
+use konfidence_sdk::project::Request;
 use konfidence_sdk::promotion::RollbackRequest;
 use konfidence_sdk::store::Key;
 use konfidence_types::delivery::condition_type::RETURNED;
@@ -57,10 +58,11 @@ impl Rollback {
         warn_of_failed_return(&*cluster.policies().stage(&stage).await?, &to);
         Box::pin(crate::application::warn_of_stores(&cluster, &stage, &to)).await;
 
-        let author = cluster.author().await?;
-        let rolling = cluster
-            .with_operations(async |operations| operations.roll_back(&stage, &request, &author, &self.reason).await);
-        let endorsed = rolling.await?;
+        let rolling = cluster.decide(&self.reason, async |project, request| {
+            let request = self.from.iter().fold(request, Request::reviewed);
+            project.roll_back(&stage.landscape, &stage.name, self.to.as_deref(), &request).await
+        });
+        let (endorsed, _) = rolling.await?;
         let promotion = &*endorsed.promotion;
         let message =
             format!("promotion {} takes {stage} back to vector {}", Key::of(promotion), promotion.spec.vector);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use konfidence_sdk::policy::StageName;
+use konfidence_sdk::project::Request;
 use konfidence_types::cluster::{CONNECTED, HELD};
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::ReleaseStep;
@@ -106,7 +107,7 @@ impl Abort {
         let cluster = self.result.cluster.connect().await?;
         let stage = self.stage.stage(&cluster).await?;
         let (done, _) = cluster
-            .act(async |author, _, policies| Ok(policies.abort(&stage, None, &author.name, &self.reason).await?))
+            .decide(&self.reason, async |project, request| project.abort(&stage.landscape, &stage.name, &request).await)
             .await?;
         wording::adopt(&cluster).await;
         let change = if done.changed { "is aborted" } else { "was aborted already" };
@@ -154,10 +155,10 @@ pub(crate) async fn retry(
     outcome: &OutcomeArgs,
 ) -> Result<(), Failure> {
     let stage = stage.stage(cluster).await?;
-    let author = cluster.author().await?;
-    let retried =
-        cluster.with_operations(async |operations| operations.retry(&stage, None, hash, &author).await).await?;
-    let by = author.name;
+    let retrying = cluster.decide("", async |project, request| {
+        project.retry_stage(&stage.landscape, &stage.name, &hash.into_iter().fold(request, Request::accepting)).await
+    });
+    let (retried, by) = retrying.await?;
     wording::adopt(cluster).await;
     let begins = format!("the rollout of {} in {stage} begins again", retried.spec.vector);
     let message = match hash {

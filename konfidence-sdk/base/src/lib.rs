@@ -1,9 +1,12 @@
 //! What both the core and the impact need. It knows no kind of Kubernetes, so the impact compiles without the core.
 
+#[cfg(feature = "yaml")]
+pub mod document;
 mod hash;
 mod lists;
 #[cfg(feature = "yaml")]
 pub mod located;
+pub mod path;
 mod refusal;
 #[cfg(feature = "yaml")]
 pub mod respelling;

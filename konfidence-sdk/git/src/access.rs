@@ -2,8 +2,9 @@
 
 use k8s_openapi::api::core::v1::Secret;
 use konfidence_sdk_core::internal::value_of;
-use konfidence_types::git::{GIT_ACCESS, GitAccess, GitField, GitTarget};
+use konfidence_types::git::{GitAccess, GitField, GitTarget};
 
+use crate::fault::Fault;
 use crate::observe::Name;
 use crate::{Credentials, fields};
 
@@ -22,23 +23,26 @@ pub(crate) fn origin(url: &str) -> &str {
 }
 
 /// Refuses a target whose texts could mean something else to git.
-pub(crate) fn validate(target: &GitTarget) -> Result<(), String> {
+pub(crate) fn validate(target: &GitTarget) -> Result<(), Fault> {
     let GitTarget { url, branch, .. } = target;
     let has_scheme = ["https://", "http://", "file:///"].iter().any(|scheme| url.starts_with(scheme));
     if !has_scheme || origin(url).contains('@') || url.contains(|letter: char| letter <= ' ' || "?#\\".contains(letter))
     {
         let (host, path) = identity(url.split(['?', '#']).next().unwrap_or_default());
-        return Err(format!("the repository needs an HTTPS URL without credentials; write https://{host}/{path}"));
+        return Err(Fault::Repository(
+            "url",
+            format!("the repository needs an HTTPS URL without credentials; write https://{host}/{path}"),
+        ));
     }
     let is_plain = |letter: char| letter.is_alphanumeric() || "._/-".contains(letter);
     if !branch.starts_with(char::is_alphanumeric) || !branch.chars().all(is_plain) || branch.contains("..") {
-        return Err(format!("{branch:?} is not the name of a branch; correct it"));
+        return Err(Fault::Repository("branch", format!("{branch:?} is not the name of a branch; correct it")));
     }
     for file in target.fields.iter().map(|field| &field.file) {
         if file.split('/').any(|part| ["", ".", "..", ".git"].contains(&part)) || file.contains(char::is_control) {
-            return Err(format!(
+            return Err(Fault::Target(format!(
                 "the file {file:?} needs a plain path from the repository's root, such as envs/dev/values.yaml"
-            ));
+            )));
         }
     }
     if target
@@ -46,26 +50,24 @@ pub(crate) fn validate(target: &GitTarget) -> Result<(), String> {
         .as_ref()
         .is_some_and(|it| !it.contains(" <") || !it.ends_with('>') || it.contains(char::is_control))
     {
-        return Err("the author needs the form `Name <address>`".into());
+        return Err(Fault::Repository("author", "the author needs the form `Name <address>`".into()));
     }
     let title = target.message.clone().unwrap_or_default();
     if ["{action}", "{stage}", "{versions}"].iter().fold(title, |title, name| title.replace(name, "")).contains('{') {
-        return Err("the message has an unknown placeholder; use {action}, {stage} or {versions}".into());
+        return Err(Fault::Repository(
+            "message",
+            "the message has an unknown placeholder; use {action}, {stage} or {versions}".into(),
+        ));
     }
     if target.fields.is_empty() || target.observe.is_empty() {
-        return Err("a stage needs a field, and an Application or an object of Flux to observe".into());
+        return Err(Fault::Target("a stage needs a field, and an Application or an object of Flux to observe".into()));
     }
     target.observe.iter().try_for_each(|name| Name::parse(name).map(drop))
 }
 
 /// Returns the entry that allows all that `target` names.
-pub(crate) fn admit<'a>(target: &GitTarget, allowed: &'a [GitAccess], project: &str) -> Result<&'a GitAccess, String> {
-    let refusal = |deed: String| {
-        let list = GIT_ACCESS.name();
-        format!(
-            "the project may not {deed}; have an admin run `konfidence setup`, or add that to the annotation {list} of the namespace {project}"
-        )
-    };
+pub(crate) fn admit<'a>(target: &GitTarget, allowed: &'a [GitAccess], project: &str) -> Result<&'a GitAccess, Fault> {
+    let refusal = |deed| Fault::NotAllowed { deed, project: project.into() };
     let access = allowed.iter().find(|access| access.url == target.url && access.branch == target.branch);
     let access = access.ok_or_else(|| refusal(format!("write the branch {} of {}", target.branch, target.url)))?;
     for file in target.fields.iter().map(|field| &field.file) {

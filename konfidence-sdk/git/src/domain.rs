@@ -15,6 +15,7 @@ use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeploym
 use konfidence_types::{Landscape, VectorPromotion, VectorTemplate};
 
 use crate::exchange::{Answer, Exchange};
+use crate::fault::Fault;
 use crate::load::{self, Read};
 use crate::observe::kinds::{
     Application, CronJob, DaemonSet, Deployment, HelmRelease, Job, Kustomization, Pod, StatefulSet,
@@ -68,8 +69,8 @@ pub enum Effect {
 /// The last job of each sort, with what it was asked.
 #[derive(Default)]
 pub struct Memory {
-    pub(crate) exchange: Option<(Exchange, RetriedJob<Arc<Answer>, String>)>,
-    pub(crate) reading: Option<(ReadVector, RetriedJob<Contents, String>)>,
+    pub(crate) exchange: Option<(Exchange, RetriedJob<Arc<Answer>, Fault>)>,
+    pub(crate) reading: Option<(ReadVector, RetriedJob<Contents, Fault>)>,
 }
 
 impl Domain for GitReleases {

@@ -30,6 +30,7 @@ mod decide;
 mod domain;
 mod evidence;
 mod exchange;
+mod fault;
 mod fields;
 mod load;
 mod observe;

@@ -11,6 +11,7 @@ use konfidence_sdk_core::internal::retried::JobAttempt;
 use konfidence_sdk_core::internal::stages::{git_target, recorded_namespace};
 use konfidence_sdk_core::internal::{split_vector_id, vector_id};
 use konfidence_sdk_core::kernel::Reader;
+use konfidence_sdk_core::promotion::approval_comment;
 use konfidence_sdk_core::store::{Key, Namespace, Query, StoreError, Strict};
 use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorDeployment};
 use konfidence_types::git::{GIT_ACCESS, GitAccess, GitTarget, RECORD_TAGS};
@@ -18,6 +19,7 @@ use konfidence_types::{Landscape, SourceKind, VectorPromotion, VectorTemplate, a
 use kube::ResourceExt;
 
 use crate::exchange::{Answer, Exchange};
+use crate::fault::Fault;
 use crate::observe::read::Observer;
 use crate::observe::{Name, Observed};
 use crate::record::Record;
@@ -55,7 +57,7 @@ pub(crate) struct View {
     /// The project's name in the prefixes of registries.
     pub(crate) project: String,
     /// The branch with its credentials, or why the Stage may not use it.
-    pub(crate) remote: Result<Remote, String>,
+    pub(crate) remote: Result<Remote, Fault>,
     pub(crate) siblings: Vec<Sibling>,
     pub(crate) observed: Vec<Observed>,
     /// The promotion that has written the wanted vector.
@@ -64,8 +66,8 @@ pub(crate) struct View {
     pub(crate) template: Option<Arc<Strict<VectorTemplate>>>,
     /// The vector that the source of that promotion has now.
     pub(crate) source_vector: Option<String>,
-    pub(crate) exchange: Option<(Exchange, JobAttempt<Arc<Answer>, String>)>,
-    pub(crate) reading: Option<(ReadVector, JobAttempt<Contents, String>)>,
+    pub(crate) exchange: Option<(Exchange, JobAttempt<Arc<Answer>, Fault>)>,
+    pub(crate) reading: Option<(ReadVector, JobAttempt<Contents, Fault>)>,
 }
 
 impl View {
@@ -93,6 +95,11 @@ impl View {
         by_hand.is_some_and(|it| {
             it.has(&ROLLBACK) || it.has(&REQUESTED_BY) || it.annotations().contains_key(annotation::OVERRULES)
         })
+    }
+
+    /// Returns the comment with which the wanted vector was approved.
+    pub(crate) fn comment(&self) -> &str {
+        self.promotion.as_ref().and_then(|promotion| approval_comment(promotion)).unwrap_or_default()
     }
 
     /// Returns the time of the last `konfidence resume`.
@@ -142,9 +149,13 @@ pub(crate) async fn load(
     siblings.retain(|sibling| sibling.namespace != key.namespace());
     // Any user who may create a namespace can give it the label, so only the project's own Landscape counts (V10).
     let access = if cluster.is_some() && parent != key.namespace() && !has_landscape {
-        Err(format!("no Landscape of the project {parent} has this namespace; create one, or run `konfidence setup`"))
+        Err(Fault::Access(format!(
+            "no Landscape of the project {parent} has this namespace; create one, or run `konfidence setup`"
+        )))
     } else if read.list(&Query::<DeliveredStage>::within(key.namespace())).await?.items.len() > 1 {
-        Err("the landscape has several Stages, which would share its fields; give each a Landscape of its own".into())
+        Err(Fault::Target(
+            "the landscape has several Stages, which would share its fields; give each a Landscape of its own".into(),
+        ))
     } else {
         admitted(read, &target, parent).await?
     };
@@ -224,11 +235,11 @@ async fn deployments(read: &Read<'_>, stage: &Key<DeliveredStage>) -> Result<Vec
 }
 
 /// Returns the entry of the admin's list that allows `target`, or why there is none.
-async fn admitted(read: &Read<'_>, target: &GitTarget, project: &str) -> Result<Result<GitAccess, String>, StoreError> {
+async fn admitted(read: &Read<'_>, target: &GitTarget, project: &str) -> Result<Result<GitAccess, Fault>, StoreError> {
     let namespace = read.live().get(&Key::<Namespace>::cluster(project)).await?;
     let allowed =
         namespace.found().and_then(|namespace| GIT_ACCESS.read(&namespace.metadata)).unwrap_or(Ok(Vec::new()));
-    let allowed = access::validate(target).and(allowed.map_err(|why| why.to_string()));
+    let allowed = access::validate(target).and(allowed.map_err(|why| Fault::Access(why.to_string())));
     Ok(allowed.and_then(|allowed| access::admit(target, &allowed, project).cloned()))
 }
 
@@ -237,13 +248,17 @@ async fn remote(
     settings: &Settings,
     target: &GitTarget,
     access: &GitAccess,
-) -> Result<Result<Remote, String>, StoreError> {
+) -> Result<Result<Remote, Fault>, StoreError> {
     let remote = Remote::new(&target.url, &target.branch);
     let Some(secret) = &access.secret else { return Ok(Ok(remote)) };
     let key = Key::<Secret>::new(&settings.namespace, secret);
     Ok(match read.live().get(&key).await?.found() {
-        Some(secret) => access::credentials(secret, &target.url).map(|credentials| Remote { credentials, ..remote }),
-        None => Err(format!("the Secret {key} does not exist; run `konfidence setup` with KONFIDENCE_GIT_TOKEN")),
+        Some(secret) => access::credentials(secret, &target.url)
+            .map(|credentials| Remote { credentials, ..remote })
+            .map_err(Fault::Access),
+        None => Err(Fault::Access(format!(
+            "the Secret {key} does not exist; run `konfidence setup` with KONFIDENCE_GIT_TOKEN"
+        ))),
     })
 }
 

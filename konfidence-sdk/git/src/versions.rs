@@ -12,6 +12,8 @@ use konfidence_sdk_core::registry::vector::{self, Component, Content};
 use konfidence_sdk_core::registry::{Logins, Reference, RegistryExt};
 use serde::{Deserialize, Serialize};
 
+use crate::fault::Fault;
+
 const IN_GIT: &str = "git//versions:";
 
 /// The tag or chart version of a component, and its digest. Either is empty if it is not known.
@@ -35,6 +37,12 @@ pub fn vector_of(versions: &Versions) -> String {
     let entries: Vec<_> =
         versions.iter().map(|(name, version)| format!("{name}={version}").replace("@sha256:", "@")).collect();
     format!("{IN_GIT}{}", entries.join(","))
+}
+
+/// Returns `COMPONENT=TAG`, by which an approver names a hotfix.
+pub(crate) fn name_of_hotfix(component: &str, version: &str) -> String {
+    let tag = version.split('@').next().filter(|tag| !tag.is_empty());
+    format!("{component}={}", tag.unwrap_or(version))
 }
 
 /// Returns the versions in a vector's name, if it has that form.
@@ -75,16 +83,21 @@ pub struct ReadVector {
 #[derive(Clone, Debug)]
 pub(crate) struct Contents {
     pub(crate) versions: Versions,
-    /// The components that are a chart or another artifact, and no image.
+    /// The components that are a chart or an artifact of Flux, and no image.
     pub(crate) charts: BTreeSet<String>,
 }
 
 impl ReadVector {
-    pub(crate) async fn run(self, source: Option<VectorSource>) -> Result<Contents, String> {
-        let reference = self.vector.parse::<Reference>().map_err(|why| format!("{why}; promote another vector"))?;
-        let (registry, keyring) = open(source.as_ref(), &reference, &self.project, &self.namespace)?;
-        let stored =
-            vector::read(registry, &keyring, &reference).await.map_err(|why| foreign(&why.with_flag_remedy()))?;
+    pub(crate) async fn run(self, source: Option<VectorSource>) -> Result<Contents, Fault> {
+        let reference = self
+            .vector
+            .parse::<Reference>()
+            .map_err(|why| Fault::Registry(format!("{why}; promote another vector")))?;
+        let (registry, keyring) =
+            open(source.as_ref(), &reference, &self.project, &self.namespace).map_err(Fault::Registry)?;
+        let stored = vector::read(registry, &keyring, &reference)
+            .await
+            .map_err(|why| Fault::Registry(foreign(&why.with_flag_remedy())))?;
         let content = stored.vector.content;
         // A tag that git has already is not committed, and its image may have expired since.
         let is_new =
@@ -94,14 +107,17 @@ impl ReadVector {
             let is_admitted = |image: &Reference| open(source.as_ref(), image, &self.project, &self.namespace).is_ok();
             let Some(image) = component.reference(&reference).filter(is_admitted) else { continue };
             let digest = registry.resolve(&keyring.location(&image), &component.version).await;
-            if digest.map_err(|why| foreign(&why.with_flag_remedy()))? != component.digest {
-                return Err(format!(
+            if digest.map_err(|why| Fault::Registry(foreign(&why.with_flag_remedy())))? != component.digest {
+                return Err(Fault::Versions(format!(
                     "the tag {} of {} has moved since the vector was assembled; promote a newer vector, or add {{digest}} to its field",
                     component.version, component.name
-                ));
+                )));
             }
         }
-        let charts = content.components.iter().filter(|component| component.artifact_type.is_some());
+        let is_chart = |kind: &str| {
+            ["application/vnd.cncf.helm.", "application/vnd.cncf.flux."].iter().any(|it| kind.starts_with(it))
+        };
+        let charts = content.components.iter().filter(|it| it.artifact_type.as_deref().is_some_and(is_chart));
         Ok(Contents {
             versions: versions_in_content(&content),
             charts: charts.map(|chart| chart.name.clone()).collect(),

@@ -56,7 +56,7 @@ pub use konfidence_sdk_core::helm::{Helm, Release};
 pub use konfidence_sdk_core::internal::respelling::in_standard_yaml;
 pub use operations::{
     Deployment, History, Link, Promoted, RecordCheck, RecordKind, RecordState, Refusal, Subject, Unchanged, User,
-    Verifier, history, kitchen_keys, promote, vote, withdraw,
+    Verifier, create_order, edit_order, history, kitchen_keys, promote, vote, withdraw,
 };
 #[doc(inline)]
 pub use orders::Orders;

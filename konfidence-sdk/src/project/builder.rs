@@ -96,7 +96,7 @@ impl ProjectBuilder {
         for config in self.configs {
             create_in(&store, &self.name, config).await?;
         }
-        Ok(Project { name: self.name, store, namespaces })
+        Ok(Project { namespaces, ..Project::open(store, self.name) })
     }
 }
 

@@ -1,56 +1,90 @@
-//! A project with its templates, Landscapes, Stages and configs, declared in code.
+//! The entry of the SDK: a [`Project`], and what users do in it.
 //!
-//! This is the counterpart of a folder of manifests, for tools and tests that have a store of their own. It stands above
-//! the domains: the rules of [`landscape`](crate::landscape) create the namespaces, as they do on a cluster.
+//! [`Project::open`] needs a store and a name. [`Project::builder`] also declares the templates, Landscapes, Stages and configs, as
+//! a folder of manifests would. The [front page](crate) has an example.
 //!
-//! ```
-//! use konfidence_sdk::kernel::Runner;
-//! use konfidence_sdk::project::Project;
-//! use konfidence_sdk::promotion::Promotions;
-//! use konfidence_sdk::store::MemoryStore;
-//! use konfidence_sdk::types::{SourceRef, TargetRef};
-//!
-//! # futures::executor::block_on(async {
-//! let store = MemoryStore::new();
-//! let bakery = Project::builder("bakery")
-//!     .template("menu", "registry.example/bakery//menu", ["registry.example/bakery//bread:2.1.0"])
-//!     .landscape("eu", ["dev", "prod"])
-//!     .config("menu-to-dev", SourceRef::template("menu"), TargetRef::stage("eu", "dev"))
-//!     .config("dev-to-prod", SourceRef::stage("eu", "dev"), TargetRef::stage("eu", "prod"))
-//!     .create(store.clone())
-//!     .await?;
-//!
-//! bakery.publish("menu", "registry.example/bakery//menu:1.0.0").await?;
-//! Runner::new(&Promotions::over(store.clone()), store).run_until_idle().await?;
-//!
-//! assert_eq!(bakery.vector("eu", "dev").await?.as_deref(), Some("registry.example/bakery//menu:1.0.0"));
-//! // A config with a Stage as its source waits for approval.
-//! assert_eq!(bakery.vector("eu", "prod").await?, None);
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! # }).unwrap();
-//! ```
+//! | file | says |
+//! |---|---|
+//! | `entry` `request` `error` | what a program calls, with which arguments, and what it gets back |
+//! | `guards` | what an approver has to know, and what needs their consent |
+//! | `releases` | how an approval becomes a vote, and how a rollback passes its gates |
+//! | `rehearsal` | the store of a dry run |
+//! | `operations` `pushes` | the push of an application |
+//! | `git` | the push, the set-up and the end of a project that is released through git |
+//! | `schema` | the JSON schema of `konfidence.yaml` |
 
 mod builder;
+mod entry;
+mod error;
+#[cfg(all(feature = "application", feature = "delivery", feature = "git", feature = "policy"))]
+mod git;
+mod guards;
 #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
 pub mod operations;
 #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
 pub mod pushes;
-#[cfg(feature = "policy")]
+mod rehearsal;
 mod releases;
+mod request;
+#[cfg(all(feature = "application", feature = "git"))]
+mod schema;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 
-use konfidence_types::{Landscape, Stage, VectorPromotionConfig, VectorTemplate};
+use k8s_openapi::api::core::v1::ConfigMap;
+use konfidence_sdk_core::internal::stages::namespace_of;
+use konfidence_types::delivery::{DeliveredStage, DeploymentTarget, VectorActivation};
+use konfidence_types::policy::{GateRecord, Job, StagePolicy};
+use konfidence_types::pushes::PushedTemplate;
+use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 
 pub use builder::ProjectBuilder;
+pub use error::ProjectError;
+#[cfg(all(feature = "application", feature = "delivery", feature = "git", feature = "policy"))]
+pub use git::SetupHost;
+pub use releases::Endorsed;
 #[cfg(feature = "policy")]
-pub use releases::{Endorsed, Releases};
+pub use releases::Releases;
+pub use request::Request;
+#[cfg(all(feature = "application", feature = "git"))]
+pub use schema::file_schema;
 
-use crate::kernel::Interrupted;
+use crate::clock::{Clock, SystemClock};
+use crate::event::{EventSink, NoEvents};
+use crate::kernel::{Reader, domain_store};
 use crate::store::{Key, Namespace, Object, ObjectRef, ObjectStore, Patch, StoreError};
+
+domain_store! {
+    /// The kinds that the operations of a [`Project`] read and write. `MemoryStore` and `KubeStore` have all kinds.
+    pub trait ReleaseStore:
+        Namespace, Landscape, VectorTemplate, Stage, VectorPromotion, VectorPromotionConfig, StagePolicy, GateRecord,
+        VectorActivation, Job, ConfigMap, PushedTemplate, DeliveredStage, DeploymentTarget
+}
+
+#[cfg(feature = "mock")]
+konfidence_sdk_core::overlay! {
+    /// A memory store with some kinds mocked, for injecting one error into a [`Project`]. Put it into an `Arc` to open one.
+    ProjectOverlay {
+        namespaces: Namespace,
+        landscapes: Landscape,
+        templates: VectorTemplate,
+        stages: Stage,
+        promotions: VectorPromotion,
+        configs: VectorPromotionConfig,
+        policies: StagePolicy,
+        records: GateRecord,
+        activations: VectorActivation,
+        jobs: Job,
+        config_maps: ConfigMap,
+        pushed_templates: PushedTemplate,
+        delivered_stages: DeliveredStage,
+        targets: DeploymentTarget,
+    }
+}
 
 /// A store of the kinds of a project, whose clones share their objects. Every such store implements it.
 pub trait ProjectStore:
@@ -75,41 +109,29 @@ impl<S> ProjectStore for S where
 {
 }
 
-/// Why a project was not created, or one of its objects was not found or written.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum ProjectError {
-    /// A request to the store failed.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    /// The reconcile of a Landscape failed.
-    #[error(transparent)]
-    Interrupted(#[from] Interrupted),
-    /// A Landscape has no namespace for its Stages.
-    #[error("Landscape {landscape} got no namespace: {message}")]
-    #[non_exhaustive]
-    LandscapeNotReady {
-        /// The Landscape.
-        landscape: Key<Landscape>,
-        /// The message of its condition `Ready`.
-        message: String,
-    },
-    /// The builder did not declare the Landscape.
-    #[error("Landscape {landscape} is not declared; add it with ProjectBuilder::landscape")]
-    #[non_exhaustive]
-    UnknownLandscape {
-        /// The Landscape.
-        landscape: Key<Landscape>,
-    },
-}
-
-/// A project that [`ProjectBuilder::create`] has written to a store of type `S`.
+/// A project in a store of type `S`, and all that users do in it.
+///
+/// Each operation has all its guards inside, for every way of deploying. The command line and the API call the same ones. They write
+/// decisions; the controllers, or a [`Runner`](crate::kernel::Runner) in the same process, carry those out.
 #[derive(Clone, Debug)]
 pub struct Project<S = ()> {
     name: String,
     store: S,
-    /// The namespace of each Landscape, by the Landscape's name.
+    /// The namespace of each Landscape that the builder has declared, by the Landscape's name.
     namespaces: BTreeMap<String, String>,
+    ports: Ports,
+}
+
+#[derive(Clone)]
+struct Ports {
+    clock: Arc<dyn Clock>,
+    events: Arc<dyn EventSink>,
+}
+
+impl fmt::Debug for Ports {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Ports").finish_non_exhaustive()
+    }
 }
 
 impl Project {
@@ -120,6 +142,28 @@ impl Project {
 }
 
 impl<S: ProjectStore> Project<S> {
+    /// Returns the project whose namespace is `name`. Nothing is read yet.
+    ///
+    /// For a cluster, the store is `konfidence_kube::store::KubeStore::direct(client)`.
+    pub fn open(store: S, name: impl Into<String>) -> Self {
+        let ports = Ports { clock: Arc::new(SystemClock), events: Arc::new(NoEvents) };
+        Self { name: name.into(), store, namespaces: BTreeMap::new(), ports }
+    }
+
+    /// Replaces the system clock.
+    #[must_use]
+    pub fn with_clock(mut self, clock: Arc<dyn Clock>) -> Self {
+        self.ports.clock = clock;
+        self
+    }
+
+    /// Has the operations emit Kubernetes events to `events`.
+    #[must_use]
+    pub fn with_events(mut self, events: Arc<dyn EventSink>) -> Self {
+        self.ports.events = events;
+        self
+    }
+
     /// Returns the store that holds the project.
     pub fn store(&self) -> &S {
         &self.store
@@ -151,10 +195,16 @@ impl<S: ProjectStore> Project<S> {
     /// Returns the vector of a Stage, or `None` while nothing has been promoted to it.
     ///
     /// # Errors
-    /// [`ProjectError::UnknownLandscape`] as for [`stage`](Self::stage), and [`ProjectError::Store`] if the Stage does not
-    /// exist.
+    /// [`ProjectError::UnknownLandscape`] if the Landscape has no namespace, and [`ProjectError::Store`] if the Stage does not exist.
     pub async fn vector(&self, landscape: &str, stage: &str) -> Result<Option<String>, ProjectError> {
-        let stage = existing(&self.store, &self.stage(landscape, stage)?).await?;
+        let key = match self.stage(landscape, stage) {
+            Ok(key) => key,
+            Err(unknown) => Key::new(
+                namespace_of(&Reader::cached(&self.store), &self.name, landscape).await?.ok_or(unknown)?,
+                stage,
+            ),
+        };
+        let stage = existing(&self.store, &key).await?;
         Ok(Some(stage.spec.vector.clone()).filter(|vector| !vector.is_empty()))
     }
 }

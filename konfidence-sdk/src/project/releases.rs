@@ -1,25 +1,28 @@
-//! The operations that need both promotions and policies: an approval that is also a vote, and a rollback that passes its gates.
+//! An approval that is also a vote, and a rollback that passes its gates.
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::{GATED, Marked};
 use konfidence_types::policy::Author;
-use konfidence_types::{GoDuration, TargetRef, VectorPromotion};
-use kube::ResourceExt;
+use konfidence_types::{TargetRef, VectorPromotion};
+#[cfg(feature = "policy")]
+use {
+    crate::policy::{GateState, Policies, StageName},
+    konfidence_sdk_core::internal::marks::{GATED, Marked},
+    kube::ResourceExt,
+};
 
+use super::ProjectError;
 use crate::kernel::{Classified, Reconciler, RefusalClass};
-use crate::policy::{GateState, Policies, StageName};
 use crate::promotion::{Promotions, Refusal, RollbackRequest};
 use crate::store::Key;
 
-/// How long the overrides of a rollback last. They also cover its deployment.
-const OVERRIDE: GoDuration = GoDuration::from_secs(3600);
-
-/// The operations of both domains, over the same objects.
+/// The operations of promotions and policies over the same objects, without the guards of [`Project`](super::Project).
 #[derive(Clone, Copy)]
+#[cfg_attr(not(feature = "policy"), allow(unreachable_pub, reason = "it is public with policies"))]
 pub struct Releases<'a> {
-    promotions: &'a Reconciler<Promotions>,
-    policies: &'a Reconciler<Policies>,
+    pub(super) promotions: &'a Reconciler<Promotions>,
+    #[cfg(feature = "policy")]
+    pub(super) policies: &'a Reconciler<Policies>,
 }
 
 /// A promotion after a user has done for it what they may.
@@ -35,10 +38,85 @@ pub struct Endorsed {
     /// Names of the gates that were overridden.
     pub overridden: Vec<String>,
     /// The gates that still hold it.
+    #[cfg(feature = "policy")]
     pub closed: Vec<GateState>,
+    /// What the approver has to know: that the source has rolled the vector back or is down with it, or that it replaces a hotfix.
+    pub warnings: Vec<String>,
 }
 
+impl Endorsed {
+    fn new(promotion: Arc<VectorPromotion>) -> Self {
+        Self {
+            promotion,
+            changed: true,
+            uncounted: None,
+            overridden: Vec::new(),
+            #[cfg(feature = "policy")]
+            closed: Vec::new(),
+            warnings: Vec::new(),
+        }
+    }
+}
+
+fn is_denial(refusal: &dyn Classified) -> bool {
+    matches!(refusal.class(), RefusalClass::Forbidden | RefusalClass::Refused)
+}
+
+impl Releases<'_> {
+    /// Approves a promotion if it requires that, and votes for it if a gate counts votes (G25).
+    pub(super) async fn endorse(
+        self,
+        key: &Key<VectorPromotion>,
+        reviewed: Option<&str>,
+        author: &Author,
+        comment: &str,
+    ) -> Result<Endorsed, ProjectError> {
+        let (promotion, refusal) =
+            match self.promotions.approve_with_comment(key, reviewed, &author.name, comment).await {
+                Ok(promotion) => (promotion, None),
+                Err(refusal @ (Refusal::AlreadyApproved { .. } | Refusal::ApprovalNotRequired { .. })) => {
+                    let stored = self.promotions.store().get_live(key).await?;
+                    match stored.filter(|it| reviewed.is_none_or(|vector| vector == it.spec.vector)) {
+                        Some(promotion) => (promotion, Some(refusal)),
+                        None => return Err(refusal.into()),
+                    }
+                }
+                Err(refusal) => return Err(refusal.into()),
+            };
+        #[cfg(feature = "policy")]
+        if promotion.has(&GATED) {
+            return self.vote(promotion, refusal, author, comment).await;
+        }
+        refusal.map_or(Ok(Endorsed::new(promotion)), |refusal| Err(refusal.into()))
+    }
+
+    /// Creates the rollback of a Stage, and approves and overrides what `author` may (G30).
+    pub(super) async fn go_back(
+        self,
+        project: &str,
+        target: &TargetRef,
+        request: &RollbackRequest,
+        author: &Author,
+        reason: &str,
+    ) -> Result<Endorsed, ProjectError> {
+        let created = self.promotions.roll_back_to(project, target, request, &author.name, reason).await?;
+        let promotion = match self.endorse(&Key::of(&*created), Some(&created.spec.vector), author, reason).await {
+            Err(refusal) if is_denial(&refusal) => created,
+            approved => approved?.promotion,
+        };
+        #[cfg(feature = "policy")]
+        if promotion.has(&GATED) {
+            return self.pass_gates(promotion, author, reason).await;
+        }
+        Ok(Endorsed::new(promotion))
+    }
+}
+
+#[cfg(feature = "policy")]
 impl<'a> Releases<'a> {
+    /// How long the overrides of a rollback last. They also cover its deployment.
+    const OVERRIDE: konfidence_types::GoDuration = konfidence_types::GoDuration::from_secs(3600);
+
     /// Combines the two.
     pub fn new(promotions: &'a Reconciler<Promotions>, policies: &'a Reconciler<Policies>) -> Self {
         Self { promotions, policies }
@@ -46,7 +124,7 @@ impl<'a> Releases<'a> {
 
     /// Approves a promotion if it requires that, and votes for it if a gate counts votes (G25).
     ///
-    /// It does not protect a hotfix, as `project::operations::Operations::approve` does.
+    /// It does not protect a hotfix, as [`Project::approve`](super::Project::approve) does.
     ///
     /// # Errors
     ///
@@ -58,32 +136,7 @@ impl<'a> Releases<'a> {
         author: &Author,
         comment: &str,
     ) -> Result<Endorsed, Box<dyn Classified>> {
-        let (promotion, refusal) =
-            match self.promotions.approve_with_comment(key, reviewed, &author.name, comment).await {
-                Ok(promotion) => (promotion, None),
-                Err(refusal @ (Refusal::AlreadyApproved { .. } | Refusal::ApprovalNotRequired { .. })) => {
-                    match self
-                        .promotions
-                        .store()
-                        .get_live(key)
-                        .await?
-                        .filter(|it| reviewed.is_none_or(|vector| vector == it.spec.vector))
-                    {
-                        Some(promotion) => (promotion, Some(refusal)),
-                        None => return Err(refusal.into()),
-                    }
-                }
-                Err(refusal) => return Err(refusal.into()),
-            };
-        let vote = if promotion.has(&GATED) { self.policies.vote(&promotion, author, comment).await } else { Ok(None) };
-        let (changed, uncounted) = match (vote, refusal) {
-            (Ok(Some(vote)), Some(_)) => (vote.changed, None),
-            (Ok(None), Some(refusal)) => return Err(refusal.into()),
-            (Ok(_), None) => (true, None),
-            (Err(uncounted), None) if uncounted.store_error().is_none() => (true, Some(uncounted.to_string())),
-            (Err(refusal), _) => return Err(refusal.into()),
-        };
-        Ok(Endorsed { closed: self.closed(&promotion).await?, promotion, changed, uncounted, overridden: Vec::new() })
+        self.endorse(key, reviewed, author, comment).await.map_err(ProjectError::into_cause)
     }
 
     /// Creates the rollback of a Stage, and approves and overrides what `author` may (G30).
@@ -115,14 +168,35 @@ impl<'a> Releases<'a> {
         author: &Author,
         reason: &str,
     ) -> Result<Endorsed, Box<dyn Classified>> {
-        let is_denial =
-            |refusal: &dyn Classified| matches!(refusal.class(), RefusalClass::Forbidden | RefusalClass::Refused);
         let target = TargetRef::stage(&stage.landscape, &stage.name);
-        let created = self.promotions.roll_back_to(&stage.project, &target, request, &author.name, reason).await?;
-        let promotion = match self.approve(&Key::of(&*created), Some(&created.spec.vector), author, reason).await {
-            Err(refusal) if is_denial(&*refusal) => created,
-            approved => approved?.promotion,
+        self.go_back(&stage.project, &target, request, author, reason).await.map_err(ProjectError::into_cause)
+    }
+
+    /// Votes for a promotion with gates. `refusal` is that of its approval.
+    async fn vote(
+        self,
+        promotion: Arc<VectorPromotion>,
+        refusal: Option<Refusal>,
+        author: &Author,
+        comment: &str,
+    ) -> Result<Endorsed, ProjectError> {
+        let (changed, uncounted) = match (self.policies.vote(&promotion, author, comment).await, refusal) {
+            (Ok(Some(vote)), Some(_)) => (vote.changed, None),
+            (Ok(None), Some(refusal)) => return Err(refusal.into()),
+            (Ok(_), None) => (true, None),
+            (Err(uncounted), None) if uncounted.store_error().is_none() => (true, Some(uncounted.to_string())),
+            (Err(refusal), _) => return Err(refusal.into()),
         };
+        Ok(Endorsed { closed: self.closed(&promotion).await?, changed, uncounted, ..Endorsed::new(promotion) })
+    }
+
+    async fn pass_gates(
+        self,
+        promotion: Arc<VectorPromotion>,
+        author: &Author,
+        reason: &str,
+    ) -> Result<Endorsed, ProjectError> {
+        let stage = StageName::target_of(&promotion);
         let (mut closed, mut overridden) = (self.closed(&promotion).await?, Vec::new());
         // Only the server knows whether the user is a gatekeeper, so all gates are tried first.
         for is_gatekeeper in [true, false] {
@@ -132,20 +206,17 @@ impl<'a> Releases<'a> {
             if gates.is_empty() {
                 break;
             }
-            match self.policies.override_gates(stage, Some(&promotion), &gates, OVERRIDE, author, reason).await {
+            match self.policies.override_gates(&stage, Some(&promotion), &gates, Self::OVERRIDE, author, reason).await {
                 Ok(_) => overridden = gates,
                 Err(refusal) if is_denial(&refusal) => {}
                 Err(refusal) => return Err(refusal.into()),
             }
             closed.retain(|gate| !overridden.contains(&gate.name));
         }
-        Ok(Endorsed { promotion, changed: true, uncounted: None, overridden, closed })
+        Ok(Endorsed { overridden, closed, ..Endorsed::new(promotion) })
     }
 
-    async fn closed(self, promotion: &VectorPromotion) -> Result<Vec<GateState>, Box<dyn Classified>> {
-        if !promotion.has(&GATED) {
-            return Ok(Vec::new());
-        }
+    async fn closed(self, promotion: &VectorPromotion) -> Result<Vec<GateState>, ProjectError> {
         let gates = self.policies.gates(&StageName::target_of(promotion)).await?;
         Ok(gates.of_promotion(&promotion.name_any()).iter().filter(|gate| !gate.passes()).cloned().collect())
     }

@@ -4,7 +4,7 @@ use futures::executor::block_on;
 use konfidence_types::{SourceRef, TargetRef};
 use serde_json::json;
 
-use super::{Project, ProjectBuilder};
+use super::{Project, ProjectBuilder, ProjectError, Request};
 use crate::kernel::Runner;
 use crate::naming::managed_namespace;
 use crate::promotion::Promotions;
@@ -61,4 +61,55 @@ fn a_foreign_namespace_gets_no_stages() {
     store.insert_raw::<Namespace>(json!({"metadata": {"name": taken}})).unwrap();
     let message = block_on(bakery().create(store)).err().unwrap().to_string();
     assert!(message.starts_with("Landscape bakery/eu got no namespace: ") && message.contains(&taken), "{message}");
+}
+
+/// Returns a project in which `dev` has had version 1 and has version 2, which both wait for `prod`.
+async fn with_two_versions() -> (Project<MemoryStore>, impl AsyncFn()) {
+    let builder = Project::builder("bakery")
+        .template("menu", "bakery//menu", ["bakery//bread:1"])
+        .landscape("eu", ["dev", "prod"])
+        .config("to-dev", SourceRef::template("menu"), TargetRef::stage("eu", "dev"))
+        .config_with_approval("to-prod", SourceRef::stage("eu", "dev"), TargetRef::stage("eu", "prod"));
+    let bakery = builder.create(MemoryStore::new()).await.unwrap();
+    let store = bakery.store().clone();
+    let run =
+        async move || _ = Runner::new(&Promotions::over(store.clone()), store.clone()).run_until_idle().await.unwrap();
+    for vector in ["bakery//menu:1", "bakery//menu:2"] {
+        bakery.publish("menu", vector).await.unwrap();
+        run().await;
+    }
+    (bakery, run)
+}
+
+#[test]
+fn d290_a_plain_flow_only_warns_of_a_rolled_back_vector() {
+    block_on(async {
+        let (bakery, run) = with_two_versions().await;
+        let (bakery, anna) = (Project::open(bakery.store().clone(), "bakery"), Request::by("anna").comment("slow"));
+        bakery.roll_back("eu", "dev", None, &anna.clone().dry_run(true)).await.unwrap();
+        run().await;
+        assert_eq!(bakery.vector("eu", "dev").await.unwrap().unwrap(), "bakery//menu:2");
+
+        bakery.roll_back("eu", "dev", None, &anna).await.unwrap();
+        run().await;
+        let approved = bakery.approve("to-prod-2", &anna).await.unwrap();
+        assert_eq!(approved.warnings, ["promotion to-prod-2 has 2, which eu/dev has rolled back"]);
+    });
+}
+
+#[test]
+fn d290_a_stage_is_refused_without_the_feature_of_its_guard() {
+    block_on(async {
+        let (bakery, _) = with_two_versions().await;
+        let metadata = json!({"namespace": bakery.stage("eu", "prod").unwrap().namespace(), "name": "git"});
+        let target =
+            json!({"metadata": metadata, "spec": {"type": "konfidence.cloud/git", "connection": {"type": "local"}}});
+        bakery.store().insert_raw::<konfidence_types::delivery::DeploymentTarget>(target).unwrap();
+        match bakery.approve("to-prod-2", &Request::by("anna")).await {
+            Err(ProjectError::FeatureMissing { feature, .. }) => {
+                assert_eq!((feature, cfg!(feature = "git")), ("git", false))
+            }
+            approved => assert_eq!(approved.unwrap().changed, cfg!(feature = "git")),
+        }
+    });
 }

@@ -1,5 +1,7 @@
 //! Pull requests, their status and their merge.
 
+use konfidence_sdk::store::Key;
+use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::delivery::DeploymentTarget;
 use serde_json::json;
 
@@ -79,6 +81,24 @@ fn v11_a_deleted_pull_request_aborts_its_vector() {
     world.host.delete();
     world.run(20);
     world.expect("v1", "v1", "pulls/1 was deleted");
+}
+
+#[test]
+fn v11_a_retry_right_after_the_abort_opens_a_new_pull_request() {
+    let world = awaiting_review();
+    world.host.delete();
+    world.clock.advance(jiff::SignedDuration::from_secs(20));
+    let (releases, _) = world.controllers();
+    let is_aborted = || world.get::<Stage>()["metadata"]["annotations"].get("konfidence.cloud/aborted").is_some();
+    for _ in 0..100 {
+        if !is_aborted() {
+            futures::executor::block_on(releases.reconcile(&Key::new("shop", "dev"))).unwrap();
+        }
+    }
+    assert!(is_aborted());
+    world.annotate("aborted", None);
+    world.run(20);
+    world.expect("v1", "v1", "pulls/2 waits");
 }
 
 #[test]

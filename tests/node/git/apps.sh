@@ -110,4 +110,4 @@ step "a deleted pull request aborts its vector"
 konfidence promote to-dev git//versions:web=v1
 await 'pulls/3 waits' conditions dev
 api DELETE "repos/team/$project/issues/3"
-await 'pulls/3 was deleted' conditions dev
+await 'pulls/3 was deleted' kubectl -n "$project-dev-stage" get stage dev -o json

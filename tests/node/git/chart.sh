@@ -12,7 +12,7 @@ chart_images() {
         for name in report migrate; do node-image push "$REGISTRY/$project/$name:$tag" /bin/true busybox; done
     done
     node-image push "$web:late" '/bin/sh,-c,httpd -p 8080 -h /; sleep 30; exit 1' busybox index.html
-    for name in web migrate; do node-image push "$REGISTRY/$project/$name:crashes" /bin/false busybox; done
+    for name in web worker migrate; do node-image push "$REGISTRY/$project/$name:crashes" /bin/false busybox; done
 }
 
 chart_templates() {

@@ -74,14 +74,39 @@ undo() {
     ready
 }
 
+stateful() {
+    git pull -q --rebase
+    cat >chart/templates/queue.yaml <<'END'
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: queue}
+spec: {updateStrategy: {type: RollingUpdate}, selector: {matchLabels: {app: queue}}, template: {metadata: {labels: {app: queue}}, spec: {
+  terminationGracePeriodSeconds: 1, imagePullSecrets: [{name: login}], containers: [{{ template "container" .Values.worker }}, readinessProbe: {tcpSocket: {port: 8080}}}]}}}
+END
+    publish
+    konfidence push --image worker=v2 --wait
+    konfidence push --image worker=crashes
+    await "kubectl -n $project-dev delete pod queue-0" conditions dev
+    kubectl -n "$project-dev" delete pod queue-0
+    await '^Returned=True' conditions dev
+    step "with OnDelete, a release waits for its first pod"
+    git pull -q --rebase
+    sed -i 's/type: RollingUpdate/type: OnDelete, rollingUpdate: null/' chart/templates/queue.yaml
+    publish
+    konfidence push --image worker=v3
+    await '^Ready=False.*delete one of its pods' conditions dev
+    kubectl -n "$project-dev" delete pod queue-0
+    ready
+}
+
 late() {
     kubectl apply -f - <<END
 {apiVersion: konfidence.cloud/v1alpha1, kind: StagePolicy, metadata: {namespace: $project, name: soak}, spec: {
   target: {landscape: prod, stages: [prod]}, gates: [{name: soak, servedIn: [{landscape: dev, name: dev, for: 3m}]}]}}
 END
-    konfidence push --image web=late --wait
+    vector=$(konfidence push --image web=late --wait)
     began=$SECONDS
-    approve
+    approve -m "releases $vector, even if it is down"
     await '^Ready=False.*(crashed|CrashLoopBackOff)' conditions dev
     while ((SECONDS - began < 240)); do
         grep -q '^Ready=False' <<<"$(conditions dev)"

@@ -1,26 +1,35 @@
-//! The rule that the command and the API approve, push, roll back and retry only through the SDK's entries, which have the guards.
+//! The rule that the command and the API decide only through the SDK's entry, which has the guards, and write no object themselves.
 
 use std::path::Path;
 
 use super::read_sources;
 use crate::{TaskResult, pattern};
 
-/// Matches a call of an operation below those entries.
+/// Matches a call of an operation below that entry.
 const LOWER: &str = concat!(
-    r"\b(Releases|Turn)::new\(|\bpushes(\(\))?\s*\.(publish|rolled_back|needs_approval)\(",
-    r"|\bpromotions(\(\))?\s*\.(approve|retry|roll_back)\(",
-    r"|\.(approve_(vector|with_comment)|roll_back_to|retry_(as|if|rollout|accepting)|check_hotfixes|(note|promote)_hotfix)\(",
+    r"\b(Operations|Releases|Turn)::new\(|\bpushes(\(\))?\s*\.(publish|rolled_back|needs_approval)\(",
+    r"|\bpromotions(\(\))?\s*\.(approve|promote|reject|retry|roll_back)\(|\bpolicies(\(\))?\s*\.abort\(",
+    r"|\.(approve_(vector|with_comment)|accept_findings|promote_(as|if)|roll_back_to|retry_(as|if|rollout|accepting)|check_hotfixes|(note|promote)_hotfix)\(",
 );
+
+/// Matches a write through a store or through `kube::Api`.
+const WRITE: &str =
+    r"\.(create|delete|delete_collection|patch|patch_metadata|patch_status|replace_status)\(|\bPostParams\b";
+/// Where nothing is written. The API's store passes the SDK's writes on, and its folder `auth` has reviews and sessions.
+const READERS: [&str; 2] = ["konfidence-api/src", "konfidence-cli/src/git"];
+const WRITERS: [&str; 2] = ["konfidence-api/src/act/store.rs", "konfidence-api/src/auth"];
 
 /// Returns each such call. The demo only writes its sample data with them.
 pub(super) fn violations(root: &Path) -> TaskResult<Vec<String>> {
-    let (mut violations, lower) = (Vec::new(), pattern(LOWER));
+    let (mut violations, lower, write) = (Vec::new(), pattern(LOWER), pattern(WRITE));
     for folder in ["konfidence-api/src", "konfidence-cli/src"] {
         for (path, text) in read_sources(&root.join(folder))?.iter().filter(|(path, _)| !path.starts_with("demo")) {
-            let code = text.split("mod tests {").next().unwrap_or_default();
-            violations.extend(lower.find_iter(code).map(|call| {
-                let remedy = "call konfidence_sdk::project::operations::Operations, and put a new guard there";
-                format!("{folder}/{} has `{}`, which leaves guards out; {remedy}", path.display(), call.as_str())
+            let (path, code) = (Path::new(folder).join(path), text.split("mod tests {").next().unwrap_or_default());
+            let is_among = |places: [&str; 2]| places.iter().any(|place| path.starts_with(place));
+            let writes = write.find_iter(code).filter(|_| is_among(READERS) && !is_among(WRITERS));
+            violations.extend(lower.find_iter(code).chain(writes).map(|call| {
+                let remedy = "call konfidence_sdk::project::Project, and put a new write or guard there";
+                format!("{} has `{}`, which leaves guards out; {remedy}", path.display(), call.as_str())
             }));
         }
     }
@@ -36,10 +45,15 @@ mod tests {
             ("cluster.promotions()\n    .approve(", true),
             ("pushes.publish(", true),
             ("policies.retry_rollout(", true),
-            ("operations.approve(", false),
-            ("self.operations().retry_promotion(", false),
+            ("cluster.api::<VectorTemplate>().patch_status(", true),
+            ("project.approve(", false),
+            ("self.project().retry_stage(", false),
         ] {
-            assert_eq!(crate::pattern(super::LOWER).is_match(code), is_lower, "{code}");
+            assert_eq!(
+                [super::LOWER, super::WRITE].iter().any(|it| crate::pattern(it).is_match(code)),
+                is_lower,
+                "{code}"
+            );
         }
     }
 }

@@ -37,6 +37,7 @@ const GUARDS: &[Row] = {
         ("docs/upgrading.md", &[Chart]),
 
         ("examples", &[Commands]),
+        ("examples/approval-bot", &[]),
         ("examples/deployer", &[Cluster]),
         ("examples/embedded-application", &[]),
         ("examples/embedded-tool", &[]),

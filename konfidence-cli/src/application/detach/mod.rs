@@ -78,9 +78,9 @@ impl Detach {
         let place = self.locate().await?;
         let name = place.key.name();
         let namespace = place.key.namespace();
-        if let Some(target) = crate::git::target_in(&place.hub, namespace).await {
+        if crate::git::target_in(&place.hub, namespace).await.is_some() {
             if !self.dry_run {
-                crate::git::detach(&place.hub, &target, name).await?;
+                place.hub.in_project(async |project| project.detach_from_git(&Key::new(namespace, name)).await).await?;
             }
             let note = "git, any open pull request and the pods stay as they are";
             let data =

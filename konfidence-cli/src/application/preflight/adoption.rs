@@ -25,8 +25,8 @@ const MAX_READS: usize = 8;
 const ONE_SET_UP: jiff::SignedDuration = jiff::SignedDuration::from_secs(10);
 
 /// What runs in the namespace of a stage that has had no release.
-pub(in crate::application) struct Handover {
-    pub(in crate::application) finding: Finding,
+pub(in crate::full::application) struct Handover {
+    pub(in crate::full::application) finding: Finding,
     stage: String,
     /// That of the Stage.
     namespace: String,
@@ -79,7 +79,7 @@ impl Handover {
     }
 
     /// Makes the two writes that let the first release leave the installation as it is. It also works without them.
-    pub(in crate::application) async fn prepare(self, cluster: &Cluster) {
+    pub(in crate::full::application) async fn prepare(self, cluster: &Cluster) {
         let namespace = &self.namespace;
         let api = |kind: &ApiResource| Api::<DynamicObject>::namespaced_with(cluster.client.clone(), namespace, kind);
         if self.adoption.runs_store {

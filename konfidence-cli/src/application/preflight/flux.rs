@@ -12,10 +12,10 @@ pub(crate) const INSTALL: &str = "run `flux install` with Flux 2.9 or newer";
 
 /// A definition of Flux.
 pub(crate) struct Definition {
-    pub(in crate::application) name: &'static str,
+    pub(in crate::full::application) name: &'static str,
     version: &'static str,
     /// A field that the needed release of Flux has.
-    pub(in crate::application) field: &'static str,
+    pub(in crate::full::application) field: &'static str,
 }
 
 /// Only a chart needs the last. Without its field, Flux uninstalls a release whose chart is renamed.

@@ -148,7 +148,7 @@ async fn check(cluster: &Cluster, stage: &RenderedStage, needed: &[Needed<'_>], 
 }
 
 /// Checks that the account cannot create a `Kustomization`, which without an account would run as Flux itself.
-pub(in crate::application) async fn excess(cluster: &Cluster, stage: &RenderedStage) -> Finding {
+pub(in crate::full::application) async fn excess(cluster: &Cluster, stage: &RenderedStage) -> Finding {
     let landscape = stage.landscape_namespace();
     let account = format!("the ServiceAccount {APPLICATION_ACCOUNT} of {landscape}");
     let ask =
@@ -169,7 +169,7 @@ pub(in crate::application) async fn excess(cluster: &Cluster, stage: &RenderedSt
 /// Checks that Konfidence may act as the account of `stage`, and that this may delete pods. Releases work without either.
 ///
 /// Konfidence runs as `controllers`, from the Helm release `installation`.
-pub(in crate::application) async fn impersonation(
+pub(in crate::full::application) async fn impersonation(
     cluster: &Cluster,
     stage: &RenderedStage,
     controllers: Account<'_>,

@@ -7,6 +7,7 @@ mod origin;
 use clap::Args;
 use konfidence_sdk::application::services::Composition;
 use konfidence_sdk::application::{Artifacts, Config, RenderedStage, shared_hosts, warnings};
+use konfidence_sdk::project::ProjectError;
 use konfidence_sdk::project::operations::{Candidate, PushOutcome, PushRequest, Pushed};
 use konfidence_sdk::promotion::split_vector;
 use kube::ResourceExt;
@@ -118,21 +119,31 @@ pub(crate) struct Push {
 
 impl Push {
     async fn run_for_git(self, cluster: &Cluster, reader: &Reader) -> Result<(), Failure> {
-        let names_more = [&self.version, &self.stage, &self.hotfix].iter().any(|option| option.is_some())
-            || !self.forget_image.is_empty();
-        if names_more
-            || self.dry_run
-            || self.no_publish
-            || self.no_pin
-            || self.values.is_given()
-            || !self.images.is_given()
-        {
+        if self.hotfix.is_some() || self.no_publish || self.markdown || self.values.is_given() {
             return Err(Failure::Usage(
-                "this project is released through git: give only --image COMPONENT=TAG, and --wait".into(),
+                "this project is released through git: give only --image COMPONENT=TAG; a hotfix or a value is a commit of your own".into(),
             ));
         }
-
-        let vector = crate::git::push::run(cluster, reader, self.images.replacements(), self.wait.limit()).await?;
+        let terminal = Terminal::new(&self, cluster, reader);
+        let report = cluster.in_project(async |project| project.push(&self.request(), &terminal).await).await?;
+        let vector = match (report.outcome, self.wait.limit()) {
+            (PushOutcome::DryRun, _) => return self.report("these versions can be pushed; nothing was written".into()),
+            (PushOutcome::AlreadyServed, _) => {
+                complain("the first stage serves these versions already");
+                report.vector
+            }
+            (_, Some(limit)) => {
+                Box::pin(crate::git::follow::first_stage(
+                    cluster,
+                    reader,
+                    report.vector,
+                    self.images.replacements(),
+                    limit,
+                ))
+                .await?
+            }
+            (_, None) => report.vector,
+        };
         self.output
             .map_or_else(|| crate::format::say(&vector), |format| format.print(&serde_json::json!({"vector": vector})))
     }
@@ -153,7 +164,7 @@ impl Push {
             return self.only_store(line, render(file, line).await?, &reader).await;
         }
         let cluster = self.cluster.connect().await?;
-        if files.is_none() && crate::git::push::is_set_up(&cluster).await {
+        if files.is_none() && crate::git::is_set_up(&cluster).await {
             return self.run_for_git(&cluster, &reader).await;
         }
         self.images.require_images()?;
@@ -169,13 +180,16 @@ impl Push {
         } else {
             request.origin = self.origin.read(&cluster, "".as_ref()).await;
         }
-        let pushing = cluster.with_operations(async |operations| match &self.hotfix {
-            Some(stage) => operations.hotfix(stage, &request, &terminal).await,
-            None => operations.push(&request, &terminal).await,
+        let pushing = cluster.in_project(async |project| match &self.hotfix {
+            Some(stage) => project.hotfix(stage, &request, &terminal).await,
+            None => project.push(&request, &terminal).await,
         });
-        let outcome = match pushing.await {
-            Ok(pushed) => Box::pin(self.conclude(&cluster, pushed)).await,
-            Err(error) => Err(terminal.failure(error)),
+        let outcome = match pushing.await.map(|report| report.pushed) {
+            Ok(Some(pushed)) => Box::pin(self.conclude(&cluster, pushed)).await,
+            Ok(None) => Ok(()),
+            Err(ProjectError::Push(error)) => Err(terminal.failure(*error)),
+            Err(ProjectError::Store(error)) => Err(cluster.read_failure(error)),
+            Err(error) => Err(error.into()),
         };
         // A job needs the vector also if its release has failed.
         terminal.print_result().and(outcome)

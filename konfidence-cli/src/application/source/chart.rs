@@ -133,7 +133,7 @@ async fn run_both([first, second]: &[Release; 2], reads_clock: bool) -> [Result<
 }
 
 /// Returns what the `options` of Helm, such as `--set`, change in the values `base`.
-pub(in crate::application) async fn evaluate_options(
+pub(in crate::full::application) async fn evaluate_options(
     base: Value,
     options: &[String],
 ) -> Result<Map<String, Value>, String> {
@@ -157,7 +157,7 @@ pub(in crate::application) async fn evaluate_options(
     ))
 }
 
-pub(in crate::application) fn read_values(file: &ConfigFile, stage: &Stage) -> Result<Value, String> {
+pub(in crate::full::application) fn read_values(file: &ConfigFile, stage: &Stage) -> Result<Value, String> {
     let mut contents = Vec::new();
     for path in stage.values.iter().flat_map(Paths::all).map(|path| locate_values(file, path)) {
         let text = manifest::read_text(&path).map_err(|why| format!("{why}; correct the stage's values"))?;
@@ -174,7 +174,7 @@ pub(super) fn locate_values(file: &ConfigFile, path: &str) -> PathBuf {
 }
 
 /// Runs `helm template`. `remedy` follows its message.
-pub(in crate::application) async fn helm(release: &Release, remedy: &str) -> Result<String, String> {
+pub(in crate::full::application) async fn helm(release: &Release, remedy: &str) -> Result<String, String> {
     let why = match HelmProgram::at("helm").template(release).await {
         Ok(output) => return Ok(String::from_utf8_lossy(&output).into_owned()),
         Err(HelmError::Start(error)) if error.kind() == ErrorKind::NotFound => {

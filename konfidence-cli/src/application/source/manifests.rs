@@ -142,7 +142,7 @@ pub(super) fn looks_like_manifest(path: &Path) -> bool {
 }
 
 /// Returns whether `path` is a manifest, or a folder with one directly in it.
-pub(in crate::application) fn has_manifests(path: &Path) -> bool {
+pub(in crate::full::application) fn has_manifests(path: &Path) -> bool {
     below(path, 1).any(|entry| is_manifest(entry.path()) && looks_like_manifest(entry.path()))
 }
 
@@ -167,7 +167,7 @@ fn files(path: &Path) -> Result<Vec<PathBuf>, String> {
 }
 
 /// Returns some folders below `folder` that have manifests.
-pub(in crate::application) fn unread_folders(folder: &Path) -> Vec<String> {
+pub(in crate::full::application) fn unread_folders(folder: &Path) -> Vec<String> {
     let files = below(folder, 3).filter(|entry| entry.depth() > 1 && is_manifest(entry.path()));
     let folders: BTreeSet<_> = files.filter_map(|file| Some(file.path().parent()?.display().to_string())).collect();
     folders.into_iter().take(10).collect()

@@ -15,7 +15,7 @@ const MAX_NAMED: usize = 10;
 const DEPTH: usize = 4;
 
 /// Returns a warning about the overlays, manifests and files of values that no stage uses.
-pub(in crate::application) fn unread(file: &ConfigFile) -> Option<String> {
+pub(in crate::full::application) fn unread(file: &ConfigFile) -> Option<String> {
     let (paths, remedy) = match &file.config.chart {
         Some(_) => (values(file), "name any that you need in a stage's `values` (`init --values STAGE=FILE`)"),
         None => (

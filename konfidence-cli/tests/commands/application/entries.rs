@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use konfidence_registry::HttpRegistry;
-use konfidence_sdk::policy::{Policies, StageName};
-use konfidence_sdk::project::operations::{Operations, PushHost, PushRequest};
+use konfidence_sdk::project::operations::{PushHost, PushRequest};
 use konfidence_sdk::project::pushes::PushesError;
-use konfidence_sdk::promotion::{Promotions, RollbackRequest};
+use konfidence_sdk::project::{Project, ProjectError, Request};
 use konfidence_sdk::registry::{Keyring, Logins, Registry};
 use konfidence_sdk::store::{MemoryStore, Namespace, Object};
-use konfidence_types::policy::{Author, GateRecord, StagePolicy};
+use konfidence_types::delivery::DeploymentTarget;
+use konfidence_types::policy::{GateRecord, StagePolicy};
 use konfidence_types::{Landscape, Stage, VectorPromotion, VectorPromotionConfig, VectorTemplate};
 use serde_json::{Value, json};
 
-use self::Call::{Approve, Hotfix, Push, Retry, RollBack};
+use self::Call::{Approve, Hotfix, Name, Push, Retry, RollBack};
 use super::Work;
 use super::hotfixes::shop;
 
@@ -23,6 +23,8 @@ enum Call {
     Approve(&'static str, &'static str),
     /// An image and its tag, which is also the version.
     Push(&'static str, &'static str),
+    /// A component and its tag, through git.
+    Name(&'static str, &'static str),
     /// The stage, which gets `web:2`.
     Hotfix(&'static str),
     /// Both are about version 4 in `prod`.
@@ -30,7 +32,7 @@ enum Call {
     Retry,
 }
 
-/// Each call with its version or its refusal, and the script that leads to the next.
+/// Each call with its version, which is empty if assembly chooses it, or its refusal, and the script that leads to the next.
 const CASES: [(Call, Result<&str, &str>, &str); 11] = [
     (Hotfix("dev"), Err("dev needs no approval"), ""),
     (Hotfix("prod"), Ok("2-hotfix.prod"), "waits to-prod-4"),
@@ -45,10 +47,48 @@ const CASES: [(Call, Result<&str, &str>, &str); 11] = [
     (Push("web", "3"), Err("confirm it with --allow-rolled-back"), ""),
 ];
 
+const THROUGH_GIT: [(Call, Result<&str, &str>, &str); 7] = [
+    (Name("web", "1"), Ok(""), "konfidence push --image web=1 --wait --timeout 60s"),
+    (Name("web", "2"), Ok(""), "has dev web:2; waits to-prod-2; konfidence rollback stage/dev -m slow --wait"),
+    (
+        Approve("to-prod-2", ""),
+        Err("which dev/dev has rolled back"),
+        "konfidence status | grep 'konfidence reject to-prod-2'",
+    ),
+    (Name("web", "2"), Err("confirm it with --allow-rolled-back"), HOTFIX),
+    (Approve("to-prod-5", ""), Err("would take the hotfix cart=2 out of prod"), ""),
+    (Approve("to-prod-5", "replaces cart=2"), Ok(""), "has prod web:2; has prod cart:1"),
+    (Name("shoes", "1"), Err("has no component shoes"), ""),
+];
+
+/// Adopts a commit in `prod`, and releases the rolled-back tag to `dev` again.
+const HOTFIX: &str = "git pull -q; sed -i s/cart:1/cart:2/ prod.yaml; git commit -qam hotfix; git push -q
+    kubectl -n shop-prod-stage wait stage/prod --for condition=ChangedByHand
+    konfidence promote to-prod git//versions:cart=2,web=1; konfidence approve to-prod-4 -m adopted --wait
+    kubectl -n shop-prod-stage wait stage/prod --for condition=Ready
+    konfidence push --image web=2 --allow-rolled-back --wait; waits to-prod-5";
+
+fn shop_in_git() -> Option<Work> {
+    let work = Work::with(&[]).filter(|_| real_apiserver::tools::has(&["git"], "promotion through git"))?;
+    let work = work.serving_with("--simulate-git");
+    work.sh(r#"git config --global user.name shop; git config --global user.email shop@example.com
+        git init -q --bare -b main origin; git init -q -b main; git remote add origin "$PWD/origin"
+        for stage in dev prod; do for name in cart web; do echo "$name: {image: $R/$name:1}"; done >$stage.yaml; done
+        git add dev.yaml prod.yaml; git commit -qm begin; git push -qu origin main
+        for image in web:1 web:2 cart:1 cart:2; do oras push --plain-http --annotation v=$image $R/$image; done
+        konfidence init --registry http://$R --git dev=dev.yaml --git prod=prod.yaml
+        echo 'pushers: ci' >>konfidence.yaml; konfidence setup --yes
+        kubectl -n shop get rolebinding konfidence-pusher -o yaml | grep 'name: ci'"#)
+        .ok();
+    Some(work)
+}
+
 const WAITS: &str =
     "serves() { kubectl -n shop-$1 wait stage $1 --for jsonpath={.status.active.vector}=http://$R/vector:$2
         kubectl -n shop-$1 wait stage $1 --for condition=Ready; }
     waits() { kubectl -n shop wait vectorpromotion $1 --for create; }
+    has() { timeout 120 sh -c \"until git -C origin show main:$1.yaml | grep -q $2; do sleep 0.1; done\"
+        kubectl -n shop-$1-stage wait stage $1 --for condition=Ready; }
     needs_no_approval() { kubectl -n shop patch stagepolicy prod --type merge -p 'spec: {lifted: true}'
         kubectl -n shop patch vectorpromotionconfig to-prod --type merge -p 'spec: {requireApproval: false}'; }";
 
@@ -95,53 +135,42 @@ fn by_sdk(work: &Work, call: Call) -> impl Future<Output = Answer> + Send {
         copy::<VectorPromotion>,
         copy::<StagePolicy>,
         copy::<GateRecord>,
+        copy::<DeploymentTarget>,
     ] {
         kind(work, &store, &mut uids);
     }
     let registry = work.dev.as_ref().unwrap().registry.clone();
-    async move {
-        let shop = Operations::new(&store, Promotions::over(store.clone()), Policies::over(store.clone()), "shop");
-        let (anna, prod) = (Author::new("anna", Vec::new()), StageName::new("shop", "prod", "prod"));
-        let host = Embedder(HttpRegistry::default(), Keyring::default());
-        let request = |name: &str, tag: &str| {
-            let mut request = PushRequest::default();
-            (request.images, request.version) =
-                (vec![(name.into(), format!("{registry}/shop/{name}:{tag}"))], Some(tag.into()));
-            request
-        };
-        let mut from = RollbackRequest::default();
-        from.from = Some("4".into());
-        Ok(match call {
-            Approve(name, comment) => shop
-                .approve(name, None, &anna, comment)
-                .await
-                .map_err(|it| it.to_string())?
-                .promotion
-                .spec
-                .vector
-                .clone(),
-            Push(name, tag) => {
-                shop.push(&request(name, tag), &host).await.map_err(|it| it.to_string())?.candidate.origin.vector
-            }
-            Hotfix(stage) => {
-                shop.hotfix(stage, &request("web", "2"), &host)
-                    .await
-                    .map_err(|it| it.to_string())?
-                    .candidate
-                    .origin
-                    .vector
-            }
-            RollBack => shop
-                .roll_back(&prod, &from, &anna, "slow")
-                .await
-                .map_err(|it| it.to_string())?
-                .promotion
-                .spec
-                .vector
-                .clone(),
-            Retry => shop.retry(&prod, None, None, &anna).await.map_err(|it| it.to_string())?.spec.vector.clone(),
-        })
-    }
+    async move { call_sdk(&Project::open(store, "shop"), &registry, call).await.map_err(|error| error.to_string()) }
+}
+
+async fn call_sdk(shop: &Project<MemoryStore>, registry: &str, call: Call) -> Result<String, ProjectError> {
+    let (anna, host) = (Request::by("anna"), Embedder(HttpRegistry::default(), Keyring::default()));
+    let request = |name: &str, tag: &str| {
+        let mut request = PushRequest::default();
+        request.images = vec![(name.into(), format!("{registry}/shop/{name}:{tag}"))];
+        // No controller assembles a vector in the copy.
+        request.is_dry_run = matches!(call, Name(..));
+        request.version = (!request.is_dry_run).then(|| tag.into());
+        request
+    };
+    Ok(match call {
+        Approve(name, comment) => {
+            // If the dry run wrote, the approval would be refused as a repetition.
+            let rehearsed = shop.approve(name, &anna.clone().comment(comment).dry_run(true)).await;
+            let approved = shop.approve(name, &anna.comment(comment)).await;
+            assert_eq!(rehearsed.is_ok(), approved.as_ref().is_ok_and(|it| it.changed));
+            approved?.promotion.spec.vector.clone()
+        }
+        Push(name, tag) | Name(name, tag) => shop.push(&request(name, tag), &host).await?.vector,
+        Hotfix(stage) => shop.hotfix(stage, &request("web", "2"), &host).await?.vector,
+        RollBack => {
+            let request = anna.comment("slow").reviewed("4");
+            let rehearsed = shop.roll_back("prod", "prod", None, &request.clone().dry_run(true)).await?;
+            assert_eq!(shop.roll_back("prod", "prod", None, &request).await?.overridden, rehearsed.overridden);
+            rehearsed.promotion.spec.vector.clone()
+        }
+        Retry => shop.retry_stage("prod", "prod", &anna).await?.spec.vector.clone(),
+    })
 }
 
 fn by_command(work: &Work, call: Call) -> Answer {
@@ -149,6 +178,7 @@ fn by_command(work: &Work, call: Call) -> Answer {
         Approve(name, "") => format!("approve {name}"),
         Approve(name, comment) => format!("approve {name} -m '{comment}'"),
         Push(name, tag) => format!("push --project shop --image {name}=$R/{name}:{tag} --version {tag}"),
+        Name(name, tag) => format!("push --image {name}={tag}"),
         Hotfix(stage) => format!("push --hotfix {stage} --image web=$R/web:2 --version 2"),
         RollBack => "rollback stage/prod --from 4 -m slow".into(),
         Retry => "retry stage/prod".into(),
@@ -165,22 +195,33 @@ fn by_api(work: &Work, call: Call) -> Answer {
         Approve(name, comment) => (format!("promotions/{name}/approve"), json!({"comment": comment})),
         RollBack => ("stages/prod/prod/rollback".into(), json!({"from": vector, "reason": "slow"})),
         Retry => ("stages/prod/prod/retry".into(), json!({"vector": vector})),
-        Push(..) | Hotfix(_) => return by_command(work, call),
+        Push(..) | Name(..) | Hotfix(_) => return by_command(work, call),
     };
     let headers = "-H 'If-Match: *' -H 'Konfidence-As: anna' -H 'Content-Type: application/json'";
     let reply = work
         .sh(&format!("curl -sS http://{}/konfidence/v1/projects/shop/{path} {headers} -d '{body}'", work.console))
         .ok();
-    assert_eq!(reply.contains("is not known to have the hotfix"), reply.contains("hotfix-at-stake"), "{reply}");
+    assert_eq!(reply.contains("name the hotfix"), reply.contains("hotfix-at-stake"), "{reply}");
     reply.parse::<Value>().unwrap()["object"]["spec"]["vector"].as_str().map(str::to_owned).ok_or(reply)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn d290_the_sdk_the_command_and_the_api_agree() {
     let Some((one, other)) = shop().zip(shop()) else { return };
-    for (call, expected, then) in CASES {
+    agree(one, other, &CASES).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn d290_v25_they_agree_through_git_too() {
+    let Some((one, other)) = shop_in_git().zip(shop_in_git()) else { return };
+    agree(one, other, &THROUGH_GIT).await;
+}
+
+async fn agree(one: Work, other: Work, cases: &[(Call, Result<&str, &str>, &str)]) {
+    for &(call, expected, then) in cases {
         let answers = [Box::pin(by_sdk(&one, call)).await, by_command(&one, call), by_api(&other, call)];
         let fits = |answer: &Answer| match expected {
+            Ok("") => answer.is_ok(),
             Ok(version) => answer.as_ref().is_ok_and(|vector| vector.ends_with(&format!("vector:{version}"))),
             Err(text) => answer.as_ref().is_err_and(|refusal| refusal.contains(text)),
         };

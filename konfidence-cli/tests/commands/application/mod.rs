@@ -49,8 +49,12 @@ impl Work {
     }
 
     fn serving(self) -> Self {
+        self.serving_with("--simulate-deployer")
+    }
+
+    fn serving_with(self, simulation: &str) -> Self {
         let console = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
-        let dev = Dev::start(&["--with-registry", "127.0.0.1:0", "--simulate-deployer", "--console", &console]);
+        let dev = Dev::start(&["--with-registry", "127.0.0.1:0", simulation, "--console", &console]);
         Self { dev: Some(dev), console, ..self }
     }
 

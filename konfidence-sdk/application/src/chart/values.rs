@@ -1,6 +1,7 @@
 //! The values of a chart in one stage, merged as Helm merges them.
 
 use konfidence_sdk_core::helm::Release;
+use konfidence_sdk_core::internal::path::{self, Segment};
 use konfidence_sdk_core::yaml;
 use serde_json::{Map, Value, json};
 
@@ -45,9 +46,10 @@ fn merge(values: &mut Value, later: Value) {
     }
 }
 
-/// Returns the keys of a path as Helm's `--set` takes it.
-fn keys_of(path: &str) -> Vec<String> {
-    path.replace("\\.", "\0").split('.').map(|key| key.replace('\0', ".")).collect()
+/// Returns the keys of a path. Each element of a list is the key `[]`, which no map has.
+fn keys_of(text: &str) -> Vec<String> {
+    let segments = path::parse(text).unwrap_or_else(|| vec![Segment::Key(text.into())]);
+    segments.into_iter().map(|segment| if let Segment::Key(key) = segment { key } else { "[]".into() }).collect()
 }
 
 /// Reads each key of `set` with a dot as a path, unless the chart has a value of that very name, such as `grafana.ini` (D124).
@@ -56,7 +58,7 @@ fn keys_of(path: &str) -> Vec<String> {
 pub(super) fn with_paths(package: &Package, stage: &Stage, given: &Value) -> Result<Value, String> {
     let mut values = given.clone();
     for (path, value) in stage.set.iter().filter(|(path, _)| path.contains(['.', '['])) {
-        if path.contains('[') {
+        if keys_of(path).iter().any(|key| key.contains('[')) {
             return Err(format!("`set` has {path}, but takes no index: write the whole list, or use `init --set`"));
         }
         let is_name =

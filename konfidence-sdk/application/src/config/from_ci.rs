@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use konfidence_sdk_core::internal::path;
 use konfidence_sdk_core::naming::check_object_name;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -79,7 +80,10 @@ impl Stage {
     /// Returns all values that come from Secrets, by their path.
     pub(crate) fn secret_values(&self) -> BTreeMap<String, SecretKey> {
         let from_ci = self.from_ci.values.keys().map(|path| (path.clone(), FromCi::place_of(path)));
-        self.secrets.clone().into_iter().chain(from_ci).collect()
+        // Flux knows only Helm's spelling.
+        let respelled =
+            |text: String| path::parse(&text).filter(|_| text.contains('"')).map_or(text, |it| path::for_helm(&it));
+        self.secrets.clone().into_iter().chain(from_ci).map(|(text, key)| (respelled(text), key)).collect()
     }
 
     /// No message quotes a text, which may be the secret itself.

@@ -9,6 +9,7 @@ mod namespaces;
 use std::collections::BTreeMap;
 use std::fmt;
 
+use konfidence_sdk_core::internal::document;
 use konfidence_sdk_core::naming::{check_cluster_name, check_namespace_name, check_object_name};
 use konfidence_sdk_core::registry::Reference;
 use konfidence_types::delivery::RegistryLogin;
@@ -34,6 +35,9 @@ pub const FILE: &str = "konfidence.yaml";
 /// The name of the file beside it that an admin applies.
 pub const SETUP_FILE: &str = "setup.yaml";
 
+const THROUGH_GIT: &str = "it has the key `git`, so Argo CD or Flux renders this project from your repository: `konfidence push \
+    --image COMPONENT=TAG` releases a version, `konfidence diff` shows what a promotion commits, and `konfidence impact` compares \
+    what you have rendered";
 const DEFAULT_TIMEOUT: GoDuration = GoDuration::from_secs(300);
 const MAX_STAGES: usize = 32;
 const MAX_NAMESPACE_NAME: usize = 63;
@@ -222,10 +226,13 @@ impl Config {
     /// Reads the text of the file, and checks it.
     ///
     /// # Errors
-    /// The first mistake, with its remedy.
+    /// The first mistake, with its remedy. A file with the key `git` describes no pushed application.
     pub fn parse(text: &str) -> Result<Self, ApplicationError> {
-        let config = forms::parse(text)?;
-        config.check()?;
+        if document::is_through_git(text) {
+            return Err(String::from(THROUGH_GIT).into());
+        }
+        let config: Self = document::parse(text).map_err(|mistake| mistake.to_string())?;
+        config.check().map_err(|why| document::with_line(text, why.into()))?;
         Ok(config)
     }
 

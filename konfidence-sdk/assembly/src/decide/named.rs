@@ -45,8 +45,16 @@ fn pin(spec: &mut VectorTemplateSpec, name: &str, version: &str, overrides: bool
 /// Returns the spec with the named versions.
 pub(super) fn spec_of(template: &VectorTemplate) -> Cow<'_, VectorTemplateSpec> {
     let mut spec = Cow::Borrowed(&template.spec);
-    for (name, version) in choices(template).named {
+    let Choices { named, again, .. } = choices(template);
+    for (name, version) in named {
         pin(spec.to_mut(), &name, &version, false);
+    }
+    // With the content of the dropped vector, nothing would be published.
+    if !again.is_empty() {
+        let authored = spec.to_mut().vector_config.get_or_insert_default().authored.get_or_insert_default();
+        if authored.is_object() || authored.is_null() {
+            authored["namedAgainAfter"] = serde_json::json!(again);
+        }
     }
     spec
 }

@@ -27,8 +27,9 @@ pub mod workloads;
 use jiff::SignedDuration;
 
 pub use ids::{VECTOR_ID_HASH, split_vector_id, vector_id};
+pub use konfidence_sdk_base::path;
 #[cfg(feature = "registry")]
-pub use konfidence_sdk_base::respelling;
+pub use konfidence_sdk_base::{document, respelling};
 pub use konfidence_sdk_base::{first_of, list};
 pub use private::*;
 

@@ -1,6 +1,6 @@
 //! The versions that CI has named for a template that records tags, and those that its first stage has dropped (V2).
 //!
-//! Both stand in conditions of the template, so their writers need no permission to edit it, and cannot choose a repository (A62).
+//! They stand in conditions of the template, so their writers need no permission to edit it, and cannot choose a repository (A62).
 //! A version is `TAG`, `@DIGEST` or `TAG@DIGEST`.
 
 use std::collections::BTreeMap;
@@ -15,6 +15,7 @@ use crate::condition::{Moves, merge, with};
 
 const NAMED: &str = "Named";
 const LEFT_OUT: &str = "LeftOut";
+const NAMED_AGAIN: &str = "NamedAgain";
 
 /// What a template's status says about the versions of its next vector, by component.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,6 +23,8 @@ const LEFT_OUT: &str = "LeftOut";
 pub struct Choices {
     pub named: BTreeMap<String, String>,
     pub left_out: BTreeMap<String, LeftOut>,
+    /// The dropped vector, for each component whose dropped version CI has named again. It makes the next vector a new one.
+    pub again: BTreeMap<String, String>,
 }
 
 /// Versions of one component that a stage has aborted, rolled back or replaced by a hotfix.
@@ -33,6 +36,9 @@ pub struct LeftOut {
     pub instead: String,
     /// The vector that stays the latest until something else changes, so that its failure stays visible and it can be retried.
     pub after: String,
+    /// Whether one of them had been released before the stage went back from it. Naming it again then needs consent.
+    #[serde(default, rename = "rolledBack", skip_serializing_if = "std::ops::Not::not")]
+    pub is_rolled_back: bool,
 }
 
 impl LeftOut {
@@ -55,18 +61,23 @@ fn read<T: DeserializeOwned + Default>(template: &VectorTemplate, type_: &str) -
 
 impl Choices {
     pub fn of(template: &VectorTemplate) -> Self {
-        Self { named: read(template, NAMED), left_out: read(template, LEFT_OUT) }
+        Self { named: read(template, NAMED), left_out: read(template, LEFT_OUT), again: read(template, NAMED_AGAIN) }
     }
 
     /// Names a version, which is then no longer left out.
     pub fn name(&mut self, component: &str, version: &str) {
-        self.left_out.retain(|name, left_out| name != component || !left_out.has(version));
+        if let Some(left_out) = self.left_out.get(component).filter(|left_out| left_out.has(version)) {
+            self.again.insert(component.into(), left_out.after.clone());
+            self.left_out.remove(component);
+        }
         self.named.insert(component.into(), version.into());
     }
 
     pub fn put(&self, template: &mut VectorTemplate, now: Timestamp) {
         let conditions = &mut template.status.get_or_insert_default().conditions;
-        for (type_, map) in [(NAMED, json!(self.named)), (LEFT_OUT, json!(self.left_out))] {
+        for (type_, map) in
+            [(NAMED, json!(self.named)), (LEFT_OUT, json!(self.left_out)), (NAMED_AGAIN, json!(self.again))]
+        {
             let next = merge(
                 condition(conditions, type_),
                 type_,

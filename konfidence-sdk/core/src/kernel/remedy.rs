@@ -47,6 +47,9 @@ pub enum Remedy {
     /// Promotes the vector of an ended promotion again.
     #[non_exhaustive]
     RetryPromotion { namespace: String, config: String, promotion: String },
+    /// Rejects a promotion whose vector its source has rolled back.
+    #[non_exhaustive]
+    Reject { namespace: String, promotion: String },
 }
 
 impl Remedy {
@@ -67,6 +70,9 @@ impl Remedy {
                 format!("konfidence upgrade approve {run} --group='{}'", group.replace('\'', r"'\''"))
             }
             Self::Approve { namespace, promotion } => format!("konfidence approve {promotion} -n {namespace}"),
+            Self::Reject { namespace, promotion } => {
+                format!("konfidence reject {promotion} -m 'rolled back' -n {namespace}")
+            }
             Self::LiftPolicy { namespace, policy } => format!("konfidence lift policy/{policy} -n {namespace}"),
             Self::ContinueRollout { namespace, stage, step } => {
                 format!("konfidence continue stage/{stage} --step {step} -n {namespace}")

@@ -55,7 +55,7 @@ pub use checks::{Checks, Reading};
 #[doc(hidden)]
 pub use checks::{Memory, Probe};
 pub use domain::{PolicyStore, Unit};
-pub use gates::{GateKind, GateState, Overridden, Votes, has_gone_back};
+pub use gates::{GateKind, GateState, Overridden, Votes};
 #[doc(hidden)]
 pub use load::{Live, Snapshot};
 pub use operations::{CheckReport, MAX_OVERRIDE, Refusal, freeze_environment};
@@ -67,7 +67,7 @@ pub use steps::Action;
 pub use verification::VerificationSnapshot;
 pub use verification::{VerificationStore, Verifications};
 
-pub use crate::internal::marks::is_active;
+pub use crate::internal::marks::{has_gone_back, is_active};
 
 use crate::clock::SystemClock;
 use crate::event::NoEvents;

@@ -44,6 +44,9 @@ pub(super) fn tell_assembly(view: &View, now: Timestamp) -> Vec<Step<GitReleases
                 add(&mut choices, name, &version, &hotfix.version, latest);
             }
         }
+        for left_out in choices.left_out.values_mut().filter(|left_out| left_out.after == latest) {
+            left_out.is_rolled_back = true;
+        }
     }
     if choices == Choices::of(template) {
         return Vec::new();
@@ -71,7 +74,7 @@ fn leave_out(view: &View, choices: &mut Choices, dropped: &str, kept: &Placed, a
 }
 
 fn add(choices: &mut Choices, name: &str, version: &str, instead: &str, after: &str) {
-    if is_same_version(instead, version) {
+    if is_same_version(instead, version) || choices.again.get(name).is_some_and(|dropped| dropped == after) {
         return;
     }
     let left_out = choices.left_out.entry(name.into()).or_default();
@@ -84,4 +87,19 @@ fn add(choices: &mut Choices, name: &str, version: &str, instead: &str, after: &
         left_out.after = after.into();
     }
     left_out.instead = instead.into();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn v2_many_hotfixes_leave_the_templates_version_out() {
+        let mut choices = Choices::default();
+        for minor in 0..12 {
+            add(&mut choices, "web", &format!("1.{minor}.0"), &format!("1.{}.0", minor + 1), "vector");
+        }
+        assert!(choices.left_out["web"].has("1.0.0"));
+        assert_eq!(choices.left_out["web"].instead, "1.12.0");
+    }
 }

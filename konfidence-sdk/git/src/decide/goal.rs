@@ -5,6 +5,7 @@ use konfidence_sdk_core::internal::marks::{ALLOWANCE, Allowance, Marked};
 use konfidence_types::deployer::DeployerReason::{InvalidVector, WaitingForPolicy};
 
 use super::{Obstacle, guards};
+use crate::fault::Fault;
 use crate::fields::{self, Values};
 use crate::load::{Placed, View};
 use crate::record::{Aborted, Phase, Record};
@@ -37,7 +38,7 @@ pub(super) fn goes_back(view: &View, id: &str) -> bool {
 }
 
 /// Returns the values of a vector. `None`: it has not been read yet.
-pub(super) fn values_of(view: &View, record: &Record, placed: &Placed) -> Option<Result<Values, String>> {
+pub(super) fn values_of(view: &View, record: &Record, placed: &Placed) -> Option<Result<Values, Fault>> {
     let mut values = fields::render(&view.target.fields, record.versions.get(&placed.vector)?);
     if let Ok(values) = &mut values
         && goes_back(view, &placed.id)
@@ -86,7 +87,7 @@ fn wanted<'a>(view: &'a View, record: &Record, now: Timestamp) -> Result<Option<
     } else {
         Cause::Flow
     };
-    let values = values.map_err(|why| Obstacle::Wanted((InvalidVector, why)))?;
+    let values = values.map_err(|why| Obstacle::Wanted((InvalidVector, why.into())))?;
     // An open pull request stays during a freeze, and its status says so (V12).
     let proposed = record.pending.as_ref().filter(|pending| pending.number.is_some()).map(|pending| &pending.release);
     let has_begun = proposed.into_iter().chain(&record.committed).any(|release| release.id == placed.id);

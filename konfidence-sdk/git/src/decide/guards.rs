@@ -10,6 +10,7 @@ use kube::ResourceExt;
 use super::goal::{Cause, Goal};
 use crate::load::View;
 use crate::record::{Held, Record};
+use crate::versions::name_of_hotfix;
 use crate::{access, fields};
 
 /// An older chart can prune a PVC, and an older database may not read its files.
@@ -64,7 +65,8 @@ pub(super) fn risk(view: &View, record: &Record, goal: &Goal<'_>) -> Option<Verd
             "{name} {next} would undo the hotfix {}; release a version that has the fix, or go on with {resume}",
             hotfix.version
         );
-        (is_in_git && undoes)
+        let is_accepted = goal.cause == Cause::Flow && view.comment().contains(&name_of_hotfix(name, &hotfix.version));
+        (is_in_git && undoes && !is_accepted)
             .then_some((if goal.cause == Cause::Failure { ReturnFailed } else { ChangedInGit }, message))
     })
 }

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use super::{INTERVAL, confirmed, goal, release};
 use crate::exchange::{Answer, Exchange, Question};
+use crate::fault::Fault;
 use crate::load::View;
 use crate::observe::kinds::{Application, HelmRelease};
 use crate::observe::{Kind, Observed, argocd, condition};
@@ -37,7 +38,7 @@ pub(super) fn question(view: &View, remote: &Remote, now: Timestamp) -> Question
 }
 
 /// Returns the latest answer to `question`, or why there is none. `None`: it has not been asked yet.
-pub(super) fn answer<'a>(view: &'a View, question: &Question) -> Option<Result<&'a Answer, &'a String>> {
+pub(super) fn answer<'a>(view: &'a View, question: &Question) -> Option<Result<&'a Answer, &'a Fault>> {
     let (_, attempt) = view.exchange.as_ref().filter(|(last, _)| last.question == *question)?;
     Some(attempt.latest()?.as_deref())
 }
@@ -101,8 +102,10 @@ pub(super) fn stuck_objects<'a>(view: &'a View, release: &'a Release) -> impl It
         let is_earlier = before.is_some_and(|before| before.attempt == object.before().attempt)
             || object.synced_revision(&view.target).is_some_and(|commit| is_superseded(view, release, commit));
         match object.name.kind {
-            // The sync of a failed release may wait for ever for its pods.
-            Kind::Application => is_earlier && release.goes_back && argocd::phase(body) == "Running",
+            // The sync of a failed release may wait for ever for its pods, and Argo CD retries a sync with its old commit.
+            Kind::Application => {
+                is_earlier && (release.goes_back || argocd::is_retrying(body)) && argocd::phase(body) == "Running"
+            }
             // A stalled one does not read its `valuesFrom` again.
             Kind::HelmRelease => condition(body, "Stalled")["status"] == "True",
             _ => false,

@@ -61,15 +61,16 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
     let remote = match &view.remote {
         Ok(remote) => remote,
         Err(why) => {
-            plan.steps = reports::refusal(view, &(DeployerReason::InvalidLandscape, why.clone()), now);
+            plan.steps = reports::refusal(view, &(DeployerReason::InvalidLandscape, why.to_string()), now);
             return plan;
         }
     };
     let question = jobs::question(view, remote, now);
     let answer = jobs::answer(view, &question);
     let mut obstacles = Vec::new();
-    obstacles
-        .extend(answer.and_then(Result::err).map(|why| Obstacle::Write((DeployerReason::GitFailed, foreign(why)))));
+    obstacles.extend(
+        answer.and_then(Result::err).map(|why| Obstacle::Write((DeployerReason::GitFailed, foreign(&why.to_string())))),
+    );
     let answer = answer.and_then(Result::ok);
 
     let record = watching::follow_abort(view, view.record.clone());
@@ -84,13 +85,15 @@ pub(crate) fn decide(view: &View, now: Timestamp) -> Plan<GitReleases> {
 
     if let Some(Obstacle::Abort(reason)) = obstacles.iter().find(|obstacle| matches!(obstacle, Obstacle::Abort(_))) {
         plan.steps.extend(abort(view, reason));
+        // A retry may come before the next pass, and must not find the same pull request.
+        plan.steps.extend(writing::without_proposal(view).map(|record| store(view, &record)));
     } else if record == view.record {
         jobs::ask(view, question, watch.as_ref().is_some_and(|watch| watch.is_troubled), now, &mut plan);
         // A vector's report may activate it, after which it no longer shows what it has replaced.
         plan.steps.extend(dropping::tell_assembly(view, now));
         plan.steps.extend(reports::all(view, &obstacles, watch.as_ref(), now));
     } else {
-        plan.steps.extend(store(view, &record));
+        plan.steps.extend([confirm(&*view.stage), store(view, &record)]);
         plan.steps.extend(jobs::nudges(view, &record));
     }
     plan
@@ -115,10 +118,10 @@ fn confirmed(view: &View, steps: Vec<Step<GitReleases>>) -> Vec<Step<GitReleases
     [confirm(&*view.holder), confirm(&*view.stage)].into_iter().chain(steps).collect()
 }
 
-fn store(view: &View, record: &Record) -> [Step<GitReleases>; 2] {
+fn store(view: &View, record: &Record) -> Step<GitReleases> {
     let record = json!(record).to_string();
     let write = Write::edit_status(&*view.holder, |target| target.status.get_or_insert_default().git = Some(record));
-    [confirm(&*view.stage), Step::write(Action::Record, write)]
+    Step::write(Action::Record, write)
 }
 
 fn abort(view: &View, reason: &str) -> [Step<GitReleases>; 2] {

@@ -80,10 +80,9 @@ impl Findings<'_> {
         let stage = view.stage.name_any();
         let flow =
             view.promotion.as_ref().map_or(format!("to-{stage}"), |it| it.spec.vector_promotion_config_name.clone());
-        let keep = fields::versions(&view.target.fields, &edit.values).map_or_else(
-            |why| why,
-            |versions| format!("keep that with `konfidence promote {flow} {}`", vector_of(&versions)),
-        );
+        let keep = fields::versions(&view.target.fields, &edit.values).map_or_else(String::from, |versions| {
+            format!("keep that with `konfidence promote {flow} {}`", vector_of(&versions))
+        });
         let overwrite = format!("overwrite it with `konfidence resume stage/{stage}`");
         Some((ChangedInGit, format!("another writer has changed a version in git; {keep}, or {overwrite}")))
     }

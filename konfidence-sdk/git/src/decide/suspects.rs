@@ -23,7 +23,14 @@ pub(super) fn suspects(view: &View, answer: Option<&Answer>) -> String {
         let is_of_other_stage = !places.contains(&&**file) && others.iter().any(|field| field.file == *file);
         (!is_of_other_stage).then(|| places.iter().map(shared).max())
     };
-    let is_release = |commit: &LoggedCommit| commit.message.lines().any(|line| line.trim_start().starts_with(VECTOR));
+    // A squash may keep only the title, and appends the number of the pull request.
+    let link = view.record.committed.as_ref().and_then(|release| release.link.as_ref());
+    let number = link.and_then(|link| link.rsplit('/').next()).map(|number| format!("(#{number})"));
+    let is_release = |commit: &LoggedCommit| {
+        let title = commit.message.lines().next().unwrap_or_default();
+        number.as_ref().is_some_and(|number| title.ends_with(number))
+            || commit.message.lines().any(|line| line.trim_start().starts_with(VECTOR))
+    };
     let history = answer.and_then(|answer| answer.history.as_ref()).into_iter().flatten().filter(|it| !is_release(it));
     let mut ranked: Vec<_> =
         history.filter_map(|commit| Some((commit.files.iter().filter_map(nearness).max()?, commit))).collect();

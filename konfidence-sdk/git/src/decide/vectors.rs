@@ -58,7 +58,7 @@ pub(super) fn read(
                 record.charts.extend(contents.charts.iter().cloned());
             }
             Some(Err(why)) if Some(unread) != source(view, &record) => {
-                obstacle = Some(Obstacle::Wanted((VectorUnreadable, why.clone())));
+                obstacle = Some(Obstacle::Wanted((VectorUnreadable, why.to_string())));
             }
             _ => {}
         }

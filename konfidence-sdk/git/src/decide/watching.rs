@@ -118,7 +118,11 @@ fn forget_what_has_healed(view: &View, release: &mut Release, now: Timestamp) {
                 before.health = Health::Healthy;
             }
         }
-        for healed in object.workloads.iter().filter(|it| it.progress == Progress::Done && !it.is_unhealthy(now)) {
+        for healed in object
+            .workloads
+            .iter()
+            .filter(|it| matches!(it.progress, Progress::Done | Progress::Untouched(_)) && !it.is_unhealthy(now))
+        {
             release.baseline.unhealthy.remove(&healed.name.to_string());
         }
     }

@@ -40,6 +40,16 @@ pub(super) fn write(
     (record, wanted.into_iter().chain(obstacle).collect())
 }
 
+/// Returns the record in which the pull request of the wanted vector is being closed, if it has one.
+pub(super) fn without_proposal(view: &View) -> Option<Record> {
+    let mut record = view.record.clone();
+    let is_own = |it: &&mut Pending| it.release.id == view.wanted.id && it.release.phase == Phase::Proposing;
+    let pending = record.pending.as_mut().filter(is_own)?;
+    pending.release = pending.release.clone().after(Event::Unwanted)?;
+    record.serial += 1;
+    Some(record)
+}
+
 fn agree(view: &View, one: &Values, other: &Values) -> bool {
     fields::differing(&view.target.fields, one, other).is_empty()
 }

@@ -5,8 +5,8 @@ use serde_json::Value;
 use super::Case;
 use super::State::{self, Applied, Failed, Failing, Old, Running, Unhealthy, Waiting};
 use crate::observe::argocd::{
-    cannot_compare, has_compared_its_spec, has_resource, health_word, operation, out_of_sync, phase, result, sources,
-    syncs_by_itself, title,
+    cannot_compare, has_compared_its_spec, has_resource, health_word, is_retrying, operation, out_of_sync, phase,
+    result, sources, syncs_by_itself, title,
 };
 use crate::observe::kinds::Body;
 use crate::observe::{Observed, Sight, cause, items, text};
@@ -21,8 +21,17 @@ pub(super) fn state(case: &Case<'_>, object: &Observed, application: &Body) -> (
         None if case.has_run() && cannot_compare(application) && health.0 == Running => {
             (Old, format!("cannot be compared with git{}", cause(&application.status["conditions"][0])))
         }
+        None if case.has_run() && is_failing(application) && health.0 == Running => {
+            (Old, format!("fails to sync{}", failure(application)))
+        }
         None => health,
     }
+}
+
+/// Returns whether the Application tries a sync again, or has given it up and stays out of sync.
+fn is_failing(application: &Body) -> bool {
+    let has_given_up = ["Failed", "Error"].contains(&phase(application)) && out_of_sync(application).next().is_some();
+    has_given_up || is_retrying(application)
 }
 
 /// Returns whether the Application's last sync is known to have had the release's values.
@@ -55,7 +64,7 @@ fn sync(case: &Case<'_>, object: &Observed, application: &Body) -> Option<(State
         _ if is_running && text(&operation["message"]).contains("blocked by sync window") => {
             (Waiting, "waits until its sync window opens".into())
         }
-        _ if is_running && is_ours && operation["retryCount"].as_i64() > Some(0) => {
+        _ if is_ours && is_retrying(application) => {
             (Failing(case.now), format!("keeps failing to sync{}", failure(application)))
         }
         _ if is_running && is_ours => {
@@ -65,6 +74,10 @@ fn sync(case: &Case<'_>, object: &Observed, application: &Body) -> Option<(State
         // A sync reports its revision only after its first step.
         _ if is_running && case.has_new_attempt(object) && result(application).is_null() => {
             (Old, "has begun a sync".into())
+        }
+        _ if is_retrying(application) => {
+            let remedy = format!("correct that, and end the sync with `argocd app terminate-op {name}`");
+            (Old, format!("keeps failing in an earlier sync{}; {remedy}", failure(application)))
         }
         _ if is_running => {
             (Old, format!("runs an earlier sync; if that lasts, end it with `argocd app terminate-op {name}`"))
@@ -113,6 +126,7 @@ fn health(case: &Case<'_>, object: &Observed, application: &Body) -> (State, Str
     let pods_decide = workloads_decide && object.sight == Sight::Pods && !has_others;
     let present = object.before().health;
     match word {
+        "Healthy" if out_of_sync(application).next().is_some() => (Running, "is healthy, but out of sync".into()),
         "Healthy" => (Running, "is synced and healthy".into()),
         // A suspended CronJob gives the same word as a paused Rollout.
         "Suspended" if workloads_decide => (Running, says),

@@ -52,6 +52,14 @@ pub(super) fn row(case: &Case<'_>, workload: &Workload) -> Option<Row> {
             let last_seen = trouble.recovery.map_or(case.now, |(crashed, _)| crashed);
             return Some(Row::workload(Failing(last_seen), name, &says));
         }
+        if pod.blocks && !is_own {
+            let command = format!("`kubectl -n {} delete pod {}`", name.namespace, pod.name);
+            let says = format!(
+                "replaces its pod {} of an earlier version only after {command}; that pod {}",
+                pod.name, trouble.text
+            );
+            return Some(Row::workload(Unhealthy, name, &says));
+        }
         // The pod of a release that has failed is about to be replaced, and is no cause that this one shares.
         let baseline = &case.release.baseline;
         let is_unproven =
@@ -77,7 +85,8 @@ fn rollout(case: &Case<'_>, workload: &Workload, is_ours: bool) -> Option<Row> {
     let delayed = workload.pods.iter().filter(|_| is_slow);
     let delayed = delayed.filter_map(|pod| Some(format!(", and its pod {} {}", pod.name, pod.delay.as_ref()?))).next();
     let (state, text) = match &workload.progress {
-        Progress::Done => (Running, "is rolled out"),
+        Progress::Untouched(text) if case.has_changed(workload) => (Waiting, &**text),
+        Progress::Done | Progress::Untouched(_) => (Running, "is rolled out"),
         Progress::Paused(text) => (Waiting, &**text),
         // The applier reports on its hooks, and may try one again.
         Progress::Failed(_) if workload.is_hook => return None,

@@ -127,8 +127,7 @@ fn kustomization(case: &Case<'_>, component: &Component<'_>, object: &Observed, 
     if checks_health && !has_helm_release {
         return Some(has(object, component));
     }
-    let remedy =
-        "have an admin run `konfidence setup`, which grants its pods, or observe its workloads and HelmReleases";
+    let remedy = "have an admin run `konfidence setup`, which grants its pods, give it `wait: true`, or observe its workloads and HelmReleases";
     Some(Row::applier(
         State::Unknown,
         &object.name,

@@ -9,6 +9,7 @@ use std::time::Duration;
 use konfidence_types::git::GitTarget;
 pub(crate) use proposal::{Proposal, is_open};
 
+use crate::fault::Fault;
 use crate::fields::{self, Values};
 use crate::record::{Baseline, Pending, Phase};
 use crate::{Commit, Files, Git, GitError, LoggedCommit, Remote};
@@ -57,13 +58,13 @@ pub(crate) struct Answer {
 
 impl Exchange {
     /// Acts first and reads afterwards, because a push or a merge may have won against a withdrawal.
-    pub(crate) async fn run(self, git: Arc<dyn Git>) -> Result<Arc<Answer>, String> {
+    pub(crate) async fn run(self, git: Arc<dyn Git>) -> Result<Arc<Answer>, Fault> {
         let git = &*git;
         let Question { remote, target, pending, .. } = &self.question;
         let mut answer = Answer::default();
         let mut pushed = None;
         if let Some(pending) = pending {
-            (pushed, answer.proposal) = self.act(git, pending).await.map_err(|error| error.to_string())?;
+            (pushed, answer.proposal) = self.act(git, pending).await?;
         }
         let max_age = match pending.as_ref().map(|pending| &pending.release.phase) {
             // The push has lost its race, and so has just shown the head.
@@ -73,7 +74,7 @@ impl Exchange {
         };
         answer.head = match &pushed {
             Some(head) => head.clone(),
-            None => git.head(remote, max_age).await.map_err(|error| error.to_string())?,
+            None => git.head(remote, max_age).await?,
         };
         answer.values = self.values(git, &answer.head).await?;
         if let Some(pending) = pending {
@@ -97,8 +98,8 @@ impl Exchange {
         git.read(&self.question.remote, commit, &fields::paths(&self.question.target.fields)).await
     }
 
-    async fn values(&self, git: &dyn Git, commit: &str) -> Result<Values, String> {
-        fields::read(&self.question.target.fields, &self.files(git, commit).await.map_err(|error| error.to_string())?)
+    async fn values(&self, git: &dyn Git, commit: &str) -> Result<Values, Fault> {
+        fields::read(&self.question.target.fields, &self.files(git, commit).await?)
     }
 
     /// Returns the commit that it has pushed to the branch, or the pull request.
@@ -127,7 +128,8 @@ impl Exchange {
         };
         if release.phase != Phase::Fencing {
             let files = self.files(git, &pending.parent).await?;
-            commit.files = fields::write(&target.fields, &files, &release.values).map_err(GitError::Refused)?;
+            commit.files = fields::write(&target.fields, &files, &release.values)
+                .map_err(|fault| GitError::Refused(fault.into()))?;
         }
         git.push(remote, &commit).await
     }

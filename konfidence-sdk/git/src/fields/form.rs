@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use konfidence_types::git::GitField;
 use regex::Regex;
 
+use crate::fault::Fault;
 use crate::versions::Version;
 
 /// Each placeholder as `regex::escape` leaves it, and the values that it stands for. None of them can leave a YAML scalar.
@@ -40,17 +41,17 @@ pub(crate) fn is_pinned(fields: &[GitField], component: &str) -> bool {
 
 impl<'a> Form<'a> {
     /// A form that begins with a placeholder is the whole value. Any other is found within the value.
-    pub(crate) fn of(field: &'a GitField) -> Result<Self, String> {
+    pub(crate) fn of(field: &'a GitField) -> Result<Self, Fault> {
         let form = text(field);
         let pattern =
             PLACEHOLDERS.iter().fold(regex::escape(form), |pattern, (name, values)| pattern.replace(name, values));
         let pattern = if form.starts_with('{') { format!("^{pattern}$") } else { pattern };
         let pattern = Regex::new(&pattern).ok().filter(|pattern| pattern.captures_len() > 1);
         let mistake = || {
-            format!(
+            Fault::Target(format!(
                 "the value {form:?} of a field in {} needs {{tag}}, {{digest}} or {{version}}, each at most once",
                 field.file
-            )
+            ))
         };
         Ok(Self { field, pattern: pattern.ok_or_else(mistake)? })
     }
@@ -66,7 +67,7 @@ impl<'a> Form<'a> {
         Version { tag: part("tag").unwrap_or_default(), digest: part("digest").unwrap_or_default() }
     }
 
-    pub(super) fn render(&self, version: &Version) -> Result<String, String> {
+    pub(super) fn render(&self, version: &Version) -> Result<String, Fault> {
         let form = text(self.field);
         // Helm stores the plus of a version as an underscore in a tag.
         let value = form
@@ -75,10 +76,10 @@ impl<'a> Form<'a> {
             .replace("{tag}", &version.tag);
         if self.find(&value) != Some(0..value.len()) {
             let GitField { component, file, .. } = self.field;
-            return Err(format!(
+            return Err(Fault::Versions(format!(
                 "the version {:?} of {component} does not fit the form {form} in {file}; promote another vector",
                 version.to_string()
-            ));
+            )));
         }
         Ok(value)
     }

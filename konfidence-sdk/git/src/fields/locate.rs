@@ -7,6 +7,7 @@ use konfidence_types::git::GitField;
 
 use super::form::{self, Form};
 use super::path::{self, Segment};
+use crate::fault::Fault;
 
 /// The comments by which Flux's image automation and Renovate find the values that they change.
 const OTHER_UPDATERS: [&str; 2] = ["$imagepolicy", "# renovate:"];
@@ -26,7 +27,7 @@ impl Place {
     }
 }
 
-pub(super) fn locate(field: &GitField, text: &str) -> Result<Place, String> {
+pub(super) fn locate(field: &GitField, text: &str) -> Result<Place, Fault> {
     let file = &field.file;
     let marker = format!("# konfidence: {}", field.component);
     let mut found = match &field.path {
@@ -34,9 +35,8 @@ pub(super) fn locate(field: &GitField, text: &str) -> Result<Place, String> {
         None => by_marker(&marker, text),
     };
     let name = field.path.as_ref().unwrap_or(&marker);
-    let mut place =
-        found.pop().ok_or_else(|| format!("{file} has no value at `{name}`; add it, or correct the field"))?;
-    let refusal = |why: &str| format!("{file}:{}: {why}", place.line);
+    let mut place = found.pop().ok_or_else(|| Fault::NoValue { file: file.clone(), name: name.clone() })?;
+    let refusal = |why: &str| Fault::at(file, place.line, why);
     if let Some(other) = found.first() {
         return Err(refusal(&format!(
             "`{name}` is also in line {}; name its document, or remove one of them",
@@ -76,15 +76,19 @@ fn by_marker(marker: &str, text: &str) -> Vec<Place> {
     places.collect()
 }
 
-fn by_path(field: &GitField, path: &str, text: &str) -> Result<Vec<Place>, String> {
+fn by_path(field: &GitField, path: &str, text: &str) -> Result<Vec<Place>, Fault> {
     let file = &field.file;
-    let segments =
-        path::parse(path).ok_or_else(|| format!("`{path}` is no path; write one like images[name=web].newTag"))?;
+    let segments = path::parse(path)
+        .ok_or_else(|| Fault::Target(format!("`{path}` is no path; write one like images[name=web].newTag")))?;
     let yaml = text.trim_start_matches('\u{feff}');
     let documents = located::parse(yaml).map_err(|line| {
-        format!(
-            "{file}:{line}: this is not YAML; correct it, or leave `path` out and end the line with `# konfidence: {}`",
-            field.component
+        Fault::at(
+            file,
+            line,
+            format!(
+                "this is not YAML; correct it, or leave `path` out and end the line with `# konfidence: {}`",
+                field.component
+            ),
         )
     })?;
     let wanted = field.document.as_ref().map(|name| name.split_once('/').unwrap_or((name, "")));
@@ -94,9 +98,10 @@ fn by_path(field: &GitField, path: &str, text: &str) -> Result<Vec<Place>, Strin
         let sops =
             document.get("sops").filter(|sops| sops.get("mac_only_encrypted").and_then(Node::text) != Some("true"));
         if let Some(checksum) = sops.and_then(|sops| sops.get("mac")) {
-            return Err(format!(
-                "{file}:{}: the checksum of SOPS covers `{path}`; move the version to a plain file",
-                checksum.line
+            return Err(Fault::at(
+                file,
+                checksum.line,
+                format!("the checksum of SOPS covers `{path}`; move the version to a plain file"),
             ));
         }
         search.walk(document, text.len() - yaml.len(), &segments, false);
@@ -111,7 +116,7 @@ struct Search<'a> {
 
 impl Search<'_> {
     /// Follows `segments` from `node`, whose span counts from `offset`.
-    fn walk(&mut self, node: &Node, offset: usize, segments: &[Segment<'_>], has_digest_beside: bool) {
+    fn walk(&mut self, node: &Node, offset: usize, segments: &[Segment], has_digest_beside: bool) {
         let span = offset + node.span.start..offset + node.span.end;
         match (segments, &node.content) {
             (_, Content::Alias) => self.found.push(Place::new(self.text, span, true)),
@@ -142,7 +147,7 @@ impl Search<'_> {
                     self.walk(element, offset, rest, false);
                 }
             }
-            ([], _) => {}
+            _ => {}
         }
     }
 }

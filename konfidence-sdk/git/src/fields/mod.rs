@@ -17,6 +17,7 @@ use path::Segment;
 use serde_json::Value;
 
 use crate::Files;
+use crate::fault::Fault;
 use crate::versions::{Version, Versions};
 
 /// The text of each field, by its [`key`].
@@ -50,6 +51,7 @@ pub(crate) fn value_in_spec(field: &GitField, spec: &Value) -> Option<String> {
     let value = segments.iter().try_fold(spec, |value, segment| match segment {
         Segment::Key(key) => value.get(key),
         Segment::Element(key, wanted) => value.as_array()?.iter().find(|element| element[key] == *wanted),
+        Segment::Index(index) => value.get(index),
     })?;
     let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     Some(text[Form::of(field).ok()?.find(&text)?].to_owned())
@@ -71,21 +73,18 @@ pub(crate) fn paths(fields: &[GitField]) -> Vec<String> {
     files.chain(fields.iter().filter_map(neighbours).flatten()).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-fn text_of<'a>(field: &GitField, files: &'a Files) -> Result<&'a str, String> {
-    files
-        .get(&field.file)
-        .map(String::as_str)
-        .ok_or_else(|| format!("the branch has no file {}; push it, or correct the field", field.file))
+fn text_of<'a>(field: &GitField, files: &'a Files) -> Result<&'a str, Fault> {
+    files.get(&field.file).map(String::as_str).ok_or_else(|| Fault::NoFile(field.file.clone()))
 }
 
 /// Returns the value of each field, or why one cannot be used.
-pub(crate) fn read(fields: &[GitField], files: &Files) -> Result<Values, String> {
+pub(crate) fn read(fields: &[GitField], files: &Files) -> Result<Values, Fault> {
     let mut values = Values::new();
     let mut taken = BTreeSet::new();
     for field in fields {
         let text = text_of(field, files)?;
         let place = locate(field, text)?;
-        let refusal = |why: &str| Err(format!("{}:{}: {why}", field.file, place.line));
+        let refusal = |why: &str| Err(Fault::at(&field.file, place.line, why));
         if !taken.insert((&field.file, place.span.start)) {
             return refusal("two fields name this value; give each stage a value of its own");
         }
@@ -106,7 +105,7 @@ pub(crate) fn read(fields: &[GitField], files: &Files) -> Result<Values, String>
 }
 
 /// Returns the files that change if the fields get these values.
-pub(crate) fn write(fields: &[GitField], files: &Files, values: &Values) -> Result<Files, String> {
+pub(crate) fn write(fields: &[GitField], files: &Files, values: &Values) -> Result<Files, Fault> {
     let mut changed = Files::new();
     for field in fields {
         let before = text_of(field, &changed).or_else(|_| text_of(field, files))?;
@@ -118,9 +117,10 @@ pub(crate) fn write(fields: &[GitField], files: &Files, values: &Values) -> Resu
         let after = [&before[..place.span.start], quote, value, quote, &before[place.span.end..]].concat();
         let has_value = locate(field, &after).is_ok_and(|place| after[place.span] == *value);
         if !has_value || (field.path.is_some() && !differs_in_one_scalar(before, &after)) {
-            return Err(format!(
-                "{}:{}: {value:?} would change more than this field; quote its value",
-                field.file, place.line
+            return Err(Fault::at(
+                &field.file,
+                place.line,
+                format!("{value:?} would change more than this field; quote its value"),
             ));
         }
         changed.insert(field.file.clone(), after);
@@ -144,13 +144,15 @@ fn differs_in_one_scalar(before: &str, after: &str) -> bool {
 }
 
 /// Returns the values for `versions`. A vector from before a component was added has none for that one's fields.
-pub(crate) fn render(fields: &[GitField], versions: &Versions) -> Result<Values, String> {
+pub(crate) fn render(fields: &[GitField], versions: &Versions) -> Result<Values, Fault> {
     let named = fields.iter().filter_map(|field| Some((field, versions.get(&field.component)?)));
     let values = named
         .map(|(field, version)| Ok((key(field), Form::of(field)?.render(version)?)))
-        .collect::<Result<Values, String>>()?;
+        .collect::<Result<Values, Fault>>()?;
     if values.is_empty() {
-        return Err("the vector has no component that a field names; promote a vector of this project".into());
+        return Err(Fault::Versions(
+            "the vector has no component that a field names; promote a vector of this project".into(),
+        ));
     }
     Ok(values)
 }
@@ -181,7 +183,7 @@ pub(crate) fn differing_components(fields: &[GitField], one: &Values, other: &Va
 }
 
 /// Returns the versions that `values` stand for, unless two fields of one component disagree.
-pub(crate) fn versions(fields: &[GitField], values: &Values) -> Result<Versions, String> {
+pub(crate) fn versions(fields: &[GitField], values: &Values) -> Result<Versions, Fault> {
     let mut versions = Versions::new();
     for field in fields {
         let Some(value) = values.get(&key(field)) else { continue };
@@ -191,10 +193,10 @@ pub(crate) fn versions(fields: &[GitField], values: &Values) -> Result<Versions,
             if known.is_empty() {
                 *known = found;
             } else if !found.is_empty() && *known != found {
-                return Err(format!(
+                return Err(Fault::Versions(format!(
                     "{} has {found} in {}, and {known} in another field; make them equal",
                     field.component, field.file
-                ));
+                )));
             }
         }
     }

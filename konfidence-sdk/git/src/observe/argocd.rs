@@ -122,3 +122,8 @@ pub(super) fn before(application: &Body) -> Before {
         had_comparison_error: cannot_compare(application),
     }
 }
+
+/// Returns whether a sync has failed, and is being tried again.
+pub(crate) fn is_retrying(application: &Body) -> bool {
+    ["Running", "Terminating"].contains(&phase(application)) && operation(application)["retryCount"].as_i64() > Some(0)
+}

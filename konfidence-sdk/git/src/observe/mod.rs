@@ -22,6 +22,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use workloads::{Workload, WorkloadName};
 
+use crate::fault::Fault;
 use crate::record::Before;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -41,7 +42,7 @@ pub(crate) struct Name {
 }
 
 impl Name {
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, Fault> {
         let is_name = |name: &str| {
             name.starts_with(char::is_alphanumeric)
                 && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-'))
@@ -53,9 +54,9 @@ impl Name {
         {
             return Ok(Self { kind, namespace: namespace.into(), object: object.into() });
         }
-        Err(format!(
+        Err(Fault::Target(format!(
             "{text:?} cannot be observed; write KIND/NAMESPACE/NAME with Application, HelmRelease, Kustomization, Deployment or StatefulSet"
-        ))
+        )))
     }
 }
 

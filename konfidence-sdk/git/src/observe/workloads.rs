@@ -51,6 +51,8 @@ pub(crate) enum Progress {
     /// It is rolled out, is complete, or runs no pods now.
     Done,
     Paused(String),
+    /// Its strategy leaves all its pods as they are, so none has its present template.
+    Untouched(String),
     Rolling(String),
     /// It should have pods, and none is ready.
     Down(String),
@@ -76,6 +78,8 @@ pub(crate) struct Pod {
     pub(crate) is_ready: bool,
     /// Why it is not ready, if it has no trouble.
     pub(crate) delay: Option<String>,
+    /// Whether it has an earlier template, and is not replaced while it fails.
+    pub(crate) blocks: bool,
     troubles: Vec<Trouble>,
 }
 
@@ -105,7 +109,7 @@ impl Workload {
             is_hook: annotations
                 .map(|(key, _)| key)
                 .any(|key| key == "helm.sh/hook" || key == "argocd.argoproj.io/hook"),
-            pods: own.into_iter().map(|pod| pod_of(&name, pod)).collect(),
+            pods: own.into_iter().map(|pod| pod_of(&name, body, pod)).collect(),
             progress,
             name,
         }
@@ -130,10 +134,17 @@ fn is_owner(workload: &WorkloadName, pod: &Body) -> bool {
     pod.metadata.owner_references.iter().flatten().any(|owner| owner.kind == kind && owner.name == name)
 }
 
-fn pod_of(workload: &WorkloadName, pod: &Body) -> Pod {
+fn pod_of(workload: &WorkloadName, owner: &Body, pod: &Body) -> Pod {
     let hashes = ["pod-template-hash", "controller-revision-hash", "batch.kubernetes.io/controller-uid"];
     let hash = hashes.into_iter().find_map(|label| pod.label(label)).unwrap_or_default();
+    let is_on_delete = owner.spec["updateStrategy"]["type"] == "OnDelete";
+    // A DaemonSet does not report its revision.
+    let is_outdated = owner.status["updateRevision"]
+        .as_str()
+        .map_or(images(&pod.spec) != images(&owner.spec["template"]["spec"]), |it| it != hash);
+    let is_in_order = workload.kind == WorkloadKind::StatefulSet && owner.spec["podManagementPolicy"] != "Parallel";
     Pod {
+        blocks: is_outdated && (is_on_delete || is_in_order),
         name: pod.name().into(),
         template: format!("{} {hash}", workload.name),
         images: images(&pod.spec),
@@ -158,8 +169,16 @@ fn progress(kind: WorkloadKind, body: &Body) -> Progress {
 
 fn rollout(kind: &str, body: &Body) -> Progress {
     let object = json!(body);
-    let Some(lag) = workloads::lag(kind, &object) else { return Progress::Done };
-    let [_, _, ready] = workloads::pod_counts(kind, &object);
+    let [all, updated, ready] = workloads::pod_counts(kind, &object);
+    let Some(lag) = workloads::lag(kind, &object) else {
+        let remedy = if body.spec["updateStrategy"]["type"] == "OnDelete" {
+            "delete one of its pods"
+        } else {
+            "lower its `partition`"
+        };
+        let text = format!("has no pod of the new version, because its update strategy keeps the old ones; {remedy}");
+        return if all > 0 && updated == 0 { Progress::Untouched(text) } else { Progress::Done };
+    };
     let refusal = Some(condition(body, "ReplicaFailure")).filter(|failure| failure["status"] == "True");
     let text = refusal.map_or(lag.to_string(), |refusal| format!("cannot create its pods{}", cause(refusal)));
     match lag {

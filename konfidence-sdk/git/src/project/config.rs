@@ -2,51 +2,99 @@
 
 use std::collections::BTreeMap;
 
-use konfidence_sdk_base::{located, yaml};
+use konfidence_sdk_base::document::{self, Mistake, read_names, read_stages};
 use konfidence_sdk_core::registry::Reference;
+use konfidence_types::GoDuration;
 use konfidence_types::git::{GitField, GitTarget};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::naming::is_unversioned;
+use crate::fault::Fault;
 use crate::{access, fields};
 
 /// Stands in `components` for a chart whose version CI or a person names.
 pub(super) const CHART: &str = "chart";
 
-#[derive(Deserialize)]
+/// A project that is released by commits to its own repository.
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(inline)]
 struct File {
+    /// The namespace with the flows and policies of the project.
     project: String,
+    /// Where vectors are stored, such as `registry.example/shop`.
     registry: String,
+    /// The repository that Argo CD or Flux applies. With this key, the project is released by commits.
     git: Repository,
+    /// With `git`: the image of each component, with an optional range of tags, or `chart`.
     components: BTreeMap<String, String>,
-    stages: BTreeMap<String, Value>,
+    /// The stages, in the order in which a vector passes them.
+    #[serde(deserialize_with = "read_stages")]
+    #[schemars(with = "BTreeMap<String, GitStage>")]
+    stages: Vec<(String, GitStage)>,
+    /// The Helm release of Konfidence's controllers, as `NAMESPACE/RELEASE`. Absent: `konfidence-system/konfidence`.
     installation: Option<String>,
+    /// The users who may push besides the account `konfidence-pusher`, such as the OpenID subjects of CI jobs.
+    #[serde(default, deserialize_with = "read_names")]
+    pushers: Vec<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Repository {
+    /// Its HTTPS URL, without credentials.
     url: String,
+    /// The branch that is written. Absent: `main`.
     branch: Option<String>,
+    /// The API for pull requests: `github`, `gitlab` or `gitea`. github.com and gitlab.com need none.
     provider: Option<String>,
+    /// The author of the commits, as `Name <address>`.
     author: Option<String>,
+    /// Their first line, with `{action}`, `{stage}` and `{versions}`.
     message: Option<String>,
 }
 
-#[derive(Default, Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "camelCase", default)]
-struct StageEntry {
-    argocd: Value,
-    flux: Value,
+/// One name, or several.
+#[derive(JsonSchema)]
+#[schemars(untagged, inline)]
+#[expect(dead_code, reason = "it only describes a schema")]
+enum Names {
+    One(String),
+    Several(Vec<String>),
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+struct GitStage {
+    /// The Applications that apply it, as `NAMESPACE/NAME`.
+    #[serde(default, deserialize_with = "read_names")]
+    #[schemars(with = "Names")]
+    argocd: Vec<String>,
+    /// The objects of Flux that apply it, and workloads to observe, as `KIND/NAMESPACE/NAME`.
+    #[serde(default, deserialize_with = "read_names")]
+    #[schemars(with = "Names")]
+    flux: Vec<String>,
+    /// The values in git that hold its versions.
+    #[serde(default)]
+    #[schemars(with = "Vec<GitField>")]
     fields: Vec<BTreeMap<String, Value>>,
+    /// Its branch. Absent: `git.branch`.
     branch: Option<String>,
+    /// The earlier stage whose vectors it gets. Absent: the stage before it.
     from: Option<String>,
+    /// Whether a person approves each vector. Absent: yes, except for the first stage.
     approval: Option<bool>,
+    /// Whether a release is a pull request, and no direct commit.
+    #[serde(default)]
     pull_request: bool,
+    /// Whether Konfidence merges that pull request when the host allows it.
+    #[serde(default)]
     auto_merge: bool,
-    timeout: Value,
+    /// How long a release may take after its commit, such as `10m`.
+    #[schemars(with = "Option<String>")]
+    timeout: Option<GoDuration>,
 }
 
 /// A checked `konfidence.yaml`.
@@ -61,6 +109,7 @@ pub struct Project {
     pub provider: String,
     pub(super) registry: String,
     pub(super) components: BTreeMap<String, String>,
+    pub(super) pushers: Vec<String>,
 }
 
 /// One stage of a [`Project`].
@@ -81,65 +130,76 @@ impl Stage {
     }
 }
 
-fn require_name(name: &str) -> Result<(), String> {
+fn require_name(field: &str, name: &str) -> Result<(), Mistake> {
     let is_plain = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
     if is_plain && (1..=49).contains(&name.len()) && name.trim_matches('-') == name {
         return Ok(());
     }
-    Err(format!("the name {name:?} may have only lower-case letters, digits and dashes, and at most 49"))
-}
-
-fn one_or_several(names: &Value) -> impl Iterator<Item = &str> {
-    names.as_array().map_or(std::slice::from_ref(names), Vec::as_slice).iter().filter_map(Value::as_str)
+    Err(Mistake::new(
+        field,
+        format!("the name {name:?} may have only lower-case letters, digits and dashes, and at most 49"),
+    ))
 }
 
 impl File {
-    fn field(&self, entry: &BTreeMap<String, Value>) -> Result<GitField, String> {
-        let mut field = GitField::deserialize(json!(entry)).map_err(|why| format!("a field is invalid: {why}"))?;
+    fn field(&self, place: &str, entry: &BTreeMap<String, Value>) -> Result<GitField, Mistake> {
+        let mut field = GitField::deserialize(json!(entry)).map_err(|why| Mistake::new(place, why))?;
         if let Some(key) = entry.keys().find(|key| json!(field).get(key).is_none()) {
-            return Err(format!(
-                "a field has the unknown key {key}; use component, file, document, path, value, image or revert"
-            ));
+            let remedy = "use component, file, document, path, value, image or revert";
+            return Err(Mistake::new(place, format!("a field has the unknown key {key}; {remedy}")));
         }
         let name = &field.component;
-        let component =
-            self.components.get(name).ok_or_else(|| format!("a field names {name}; add that to `components`"))?;
+        let lacking = || Mistake::new(place, format!("a field names {name}; add that to `components`"));
+        let component = self.components.get(name).ok_or_else(lacking)?;
         if component == CHART {
             field.value.get_or_insert("{version}".into());
         } else {
-            let reference = component
-                .parse::<Reference>()
-                .map_err(|why| format!("write the image of {name} with its registry: {why}"))?;
+            let reference = component.parse::<Reference>().map_err(|why| {
+                Mistake::new(
+                    format!("components.{name}"),
+                    format!("write the image of {name} with its registry: {why}"),
+                )
+            })?;
             field.image.get_or_insert(reference.repository().to_string());
         }
         Ok(field)
     }
 
-    fn stage(&self, name: &str, earlier: &[Stage]) -> Result<Stage, String> {
-        let entry =
-            StageEntry::deserialize(self.stages.get(name).unwrap_or(&Value::Null)).map_err(|why| why.to_string())?;
+    fn stage(&self, name: &str, entry: &GitStage, earlier: &[Stage]) -> Result<Stage, Mistake> {
+        let place = format!("stages.{name}");
+        require_name("stages", name)?;
+        if earlier.iter().any(|stage| stage.name == name) {
+            return Err(Mistake::new(place, "the file has this stage twice; remove one"));
+        }
         if let Some(source) = entry.from.as_ref().filter(|source| earlier.iter().all(|stage| stage.name != **source)) {
-            return Err(format!("`from` names {source}, which is no stage above it"));
+            return Err(Mistake::new(format!("{place}.from"), format!("{source} is no stage above it; name one")));
         }
         let mut target = GitTarget::default();
         target.url.clone_from(&self.git.url);
-        target.branch = entry.branch.or(self.git.branch.clone()).unwrap_or("main".into());
+        target.branch = entry.branch.clone().or(self.git.branch.clone()).unwrap_or("main".into());
         target.author.clone_from(&self.git.author);
         target.message.clone_from(&self.git.message);
         target.pull_request = entry.pull_request || entry.auto_merge;
         target.auto_merge = entry.auto_merge;
-        target.timeout = serde_json::from_value(entry.timeout)
-            .map_err(|_| "`timeout` needs a duration with its unit, such as 10m")?;
-        target.observe.extend(one_or_several(&entry.argocd).map(|name| format!("Application/{name}")));
-        target.observe.extend(one_or_several(&entry.flux).map(str::to_owned));
-        target.fields = entry.fields.iter().map(|field| self.field(field)).collect::<Result<_, _>>()?;
-        access::validate(&target)?;
+        target.timeout = entry.timeout;
+        target.observe.extend(entry.argocd.iter().map(|name| format!("Application/{name}")));
+        target.observe.extend(entry.flux.clone());
+        for (index, field) in entry.fields.iter().enumerate() {
+            target.fields.push(self.field(&format!("{place}.fields[{index}]"), field)?);
+        }
+        access::validate(&target).map_err(|fault| match fault {
+            Fault::Repository(key, why) if key != "branch" || entry.branch.is_none() => {
+                Mistake::new(format!("git.{key}"), why)
+            }
+            fault => Mistake::new(&place, fault),
+        })?;
         for other in earlier {
             if let Some(shared) = access::shared_field(&target, &other.target).map(fields::key) {
-                return Err(format!("it shares `{shared}` with {}; give each stage a value of its own", other.name));
+                let why = format!("it shares `{shared}` with {}; give each stage a value of its own", other.name);
+                return Err(Mistake::new(place, why));
             }
         }
-        let source = entry.from.or(earlier.last().map(|last| last.name.clone()));
+        let source = entry.from.clone().or(earlier.last().map(|last| last.name.clone()));
         Ok(Stage { name: name.into(), target, needs_approval: entry.approval.unwrap_or(source.is_some()), source })
     }
 }
@@ -147,48 +207,40 @@ impl File {
 impl Project {
     /// Reads the text of a `konfidence.yaml`. `None`: it has no key `git`, and describes a pushed application.
     pub fn parse(text: &str) -> Option<Result<Self, String>> {
-        let documents = match yaml::parse(text) {
-            Ok(documents) => documents,
-            Err(why) => return text.lines().any(|line| line.starts_with("git:")).then_some(Err(why)),
-        };
-        let document = documents.into_iter().next().filter(|document| document.get("git").is_some())?;
-        let nodes = located::parse(text).ok()?;
-        let names = nodes
-            .first()?
-            .get("stages")
-            .into_iter()
-            .flat_map(located::Node::entries)
-            .filter_map(|[name, _]| name.text());
-        Some(File::deserialize(document).map_err(|why| why.to_string()).and_then(|file| Self::new(file, names)))
+        let read = || Self::new(document::parse(text).map_err(|it| it.to_string())?).map_err(|it| it.in_text(text));
+        document::is_through_git(text).then(read)
     }
 
-    fn new<'a>(file: File, names: impl Iterator<Item = &'a str>) -> Result<Self, String> {
-        file.components
-            .keys()
-            .chain(file.stages.keys())
-            .chain([&file.project])
-            .try_for_each(|name| require_name(name))?;
+    /// Returns the JSON schema of such a file.
+    #[doc(hidden)]
+    pub fn schema(generator: &mut SchemaGenerator) -> Schema {
+        generator.subschema_for::<File>()
+    }
+
+    fn new(file: File) -> Result<Self, Mistake> {
+        require_name("project", &file.project)?;
+        file.components.keys().try_for_each(|name| require_name("components", name))?;
         let mut stages = Vec::new();
-        for name in names {
-            stages.push(file.stage(name, &stages).map_err(|why| format!("stage {name}: {why}"))?);
+        for (name, entry) in &file.stages {
+            stages.push(file.stage(name, entry, &stages)?);
         }
         if let Some(stage) = stages.iter().find(|stage| stage.own_objects(&stages).next().is_none()) {
-            let name = &stage.name;
-            return Err(format!(
-                "stage {name} observes only what another stage observes too; name an object of its own"
-            ));
+            let why = "it observes only what another stage observes too; name an object of its own";
+            return Err(Mistake::new(format!("stages.{}", stage.name), why));
         }
-        let first = stages.first().ok_or("it needs a stage")?;
+        let first = stages.first().ok_or_else(|| Mistake::new("stages", "write at least one stage"))?;
         if let Some(unused) =
             file.components.keys().find(|name| first.target.fields.iter().all(|field| field.component != **name))
         {
-            return Err(format!("stage {} has no field for {unused}; add one, or remove that component", first.name));
+            let why = format!("stage {} has no field for {unused}; add one, or remove that component", first.name);
+            return Err(Mistake::new(format!("components.{unused}"), why));
         }
         if file.components.values().all(|component| component == CHART) {
-            return Err("a vector needs an image, or a chart in an OCI registry; add one to `components`".into());
+            return Err(Mistake::new("components", "a vector needs an image, or a chart in an OCI registry; add one"));
         }
         let installation = file.installation.as_deref().unwrap_or("konfidence-system/konfidence").split_once('/');
-        let (namespace, release) = installation.ok_or("write `installation` as NAMESPACE/RELEASE")?;
+        let (namespace, release) =
+            installation.ok_or_else(|| Mistake::new("installation", "write it as NAMESPACE/RELEASE"))?;
         Ok(Self {
             installation: (namespace.into(), release.into()),
             name: file.project,
@@ -196,6 +248,7 @@ impl Project {
             provider: file.git.provider.unwrap_or_default(),
             registry: file.registry,
             components: file.components,
+            pushers: file.pushers,
         })
     }
 

@@ -1,6 +1,7 @@
 //! A team's project that is released through git, as the command line sets it up and examines it.
 
 mod config;
+mod hotfixes;
 mod naming;
 mod objects;
 mod proposal;
@@ -9,6 +10,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 pub use config::Project;
+pub use hotfixes::{ReplacedHotfix, replaced_hotfixes};
 use jiff::Timestamp;
 pub use konfidence_sdk_core::internal::named::Choices;
 use konfidence_sdk_core::kernel::Reader;
@@ -46,7 +48,7 @@ impl<'a> Checkout<'a> {
 
     /// Returns the versions that git has, or why a field is not usable.
     pub fn versions(&self) -> Result<Versions, String> {
-        fields::versions(&self.target.fields, &fields::read(&self.target.fields, &self.files)?)
+        Ok(fields::versions(&self.target.fields, &fields::read(&self.target.fields, &self.files)?)?)
     }
 }
 

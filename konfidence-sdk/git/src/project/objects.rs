@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use konfidence_sdk_core::store::Namespace;
+use konfidence_types::delivery::DeploymentTarget;
 use konfidence_types::git::{GIT_ACCESS, GIT_TYPE, RECORD_TAGS};
 use konfidence_types::{annotation, label};
 use kube::ResourceExt;
@@ -37,9 +38,11 @@ fn object(kind: &str, namespace: &str, name: &str, mut body: Value) -> Value {
     body
 }
 
-fn grant(namespace: &str, name: &str, rules: &Value, home: &str, accounts: &[String]) -> [Value; 2] {
-    let subjects: Value =
-        accounts.iter().map(|name| json!({"kind": "ServiceAccount", "namespace": home, "name": name})).collect();
+fn accounts_in(home: &str, names: &[String]) -> Vec<Value> {
+    names.iter().map(|name| json!({"kind": "ServiceAccount", "namespace": home, "name": name})).collect()
+}
+
+fn grant(namespace: &str, name: &str, rules: &Value, subjects: &[Value]) -> [Value; 2] {
     let binding = json!({"roleRef": {"apiGroup": RBAC, "kind": "Role", "name": name}, "subjects": subjects});
     [object("Role", namespace, name, json!({"rules": rules})), object("RoleBinding", namespace, name, binding)]
 }
@@ -96,6 +99,8 @@ impl Project {
         let reading = json!({"apiGroups": ["konfidence.cloud"], "resources": ["*"], "verbs": ["get", "list", "watch"]});
         let own_namespace = json!({"apiGroups": [""], "resources": ["namespaces"], "verbs": ["get"]});
         let naming = json!({"apiGroups": ["konfidence.cloud"], "resources": ["vectortemplates/status"], "resourceNames": [TEMPLATE], "verbs": ["patch"]});
+        let mut pushers = accounts_in(project, &[PUSHER.into()]);
+        pushers.extend(self.pushers.iter().map(|name| json!({"apiGroup": RBAC, "kind": "User", "name": name})));
         let mut objects = vec![
             object(
                 "Namespace",
@@ -106,7 +111,7 @@ impl Project {
             self.template(),
             object("ServiceAccount", project, PUSHER, json!({})),
         ];
-        objects.extend(grant(project, PUSHER, &json!([reading, own_namespace, naming]), project, &[PUSHER.into()]));
+        objects.extend(grant(project, PUSHER, &json!([reading, own_namespace, naming]), &pushers));
         for stage in &self.stages {
             let namespace = self.namespace_of(stage);
             let target = json!({"type": GIT_TYPE, "connection": {"type": "local"}, "git": stage.target});
@@ -115,23 +120,24 @@ impl Project {
                 object("Landscape", project, &stage.name, json!({"spec": {"namespace": namespace}})),
                 object("DeploymentTarget", &namespace, TEMPLATE, json!({"spec": target})),
             ]);
-            objects.extend(grant(&namespace, PUSHER, &json!([reading, own_namespace]), project, &[PUSHER.into()]));
+            objects.extend(grant(&namespace, PUSHER, &json!([reading, own_namespace]), &pushers));
         }
-        let (home, release) = &self.installation;
+        let release = &self.installation.1;
         let rules = json!([
             {"apiGroups": [""], "resources": ["pods"], "verbs": ["list"]},
             {"apiGroups": ["apps"], "resources": ["daemonsets", "deployments", "statefulsets"], "verbs": ["list"]},
             {"apiGroups": ["batch"], "resources": ["cronjobs", "jobs"], "verbs": ["list"]},
         ]);
         for namespace in namespaces {
-            objects.extend(grant(namespace, &format!("{release}-list-pods"), &rules, home, &self.accounts()));
+            objects.extend(grant(namespace, &format!("{release}-list-pods"), &rules, &self.accounts()));
         }
         objects
     }
 
     /// Returns the ServiceAccounts that the domain may run as, one for each layout of the chart.
-    fn accounts(&self) -> [String; 2] {
-        ["controllers", "git-controller"].map(|account| format!("{}-{account}", self.installation.1))
+    fn accounts(&self) -> Vec<Value> {
+        let (home, release) = &self.installation;
+        accounts_in(home, &["controllers", "git-controller"].map(|account| format!("{release}-{account}")))
     }
 
     /// Refuses a live namespace that the project would use, if it belongs to another project or to another stage.
@@ -150,9 +156,31 @@ impl Project {
         Err(format!("the namespace {name} belongs to {other}; rename this project or its stage"))
     }
 
+    /// Refuses a field that one of the `live` targets of other projects writes too.
+    pub fn require_unshared(&self, live: &[DeploymentTarget]) -> Result<(), String> {
+        let is_own = |namespace: &String| self.stages.iter().any(|stage| self.namespace_of(stage) == *namespace);
+        let others = live.iter().filter_map(|it| it.namespace().filter(|it| !is_own(it)).zip(it.spec.git.as_ref()));
+        for (namespace, other) in others {
+            if let Some(field) = self.stages.iter().find_map(|stage| access::shared_field(&stage.target, other)) {
+                let field = crate::fields::key(field);
+                return Err(format!(
+                    "the Stage in {namespace} writes `{field}` already; run `konfidence detach` for it first"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the images that are in the project's registry, but not below its path. The controllers read those without its login.
+    pub fn images_outside(&self) -> impl Iterator<Item = &str> {
+        let own = self.registry.trim_end_matches('/');
+        let host = |text: &str| text.trim_start_matches("http://").split('/').next().map(str::to_owned);
+        let images = self.components.values().map(String::as_str);
+        images.filter(move |image| host(image) == host(own) && !image.starts_with(&format!("{own}/")))
+    }
+
     /// Returns the Roles with which the controllers ask Argo CD or Flux for a refresh, and end a sync (V16).
     pub fn optional_grants(&self) -> Vec<Value> {
-        let home = &self.installation.0;
         let accounts = self.accounts();
         let names =
             self.stages.iter().flat_map(|stage| &stage.target.observe).filter_map(|name| Name::parse(name).ok());
@@ -163,7 +191,7 @@ impl Project {
                 _ => return None,
             };
             let rules = json!([{"apiGroups": [group], "resources": [resource], "resourceNames": [name.object], "verbs": ["patch"]}]);
-            Some(grant(&name.namespace, &format!("{role}-{}", name.object), &rules, home, &accounts))
+            Some(grant(&name.namespace, &format!("{role}-{}", name.object), &rules, &accounts))
         });
         grants.flatten().collect()
     }

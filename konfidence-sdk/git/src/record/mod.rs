@@ -22,7 +22,7 @@ pub(crate) struct Record {
     pub(crate) serial: u64,
     /// The versions of the vectors that the rules need, so that a revert needs no registry.
     pub(crate) versions: BTreeMap<String, Versions>,
-    /// The components that a vector has shown to be a chart or another artifact, and no image.
+    /// The components that a vector has shown to be a chart or an artifact of Flux, and no image.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) charts: BTreeSet<String>,
     /// The version that git had for a component while the Stage's vector lacked it. A rollback to such a vector restores that.

@@ -5,6 +5,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use konfidence_sdk_base::path::{self, Segment};
 use kube::core::{Expression, Selector};
 use serde_json::Value;
 
@@ -132,9 +133,15 @@ pub fn path_of(keys: &[&str]) -> String {
 }
 
 /// Returns the JSON pointer of such a path, which may have indexes as in `env[0].value`.
-pub fn pointer_of(path: &str) -> String {
-    let escaped = path.replace('~', "~0").replace('/', "~1").replace("\\.", "\0");
-    format!("/{}", escaped.replace(['.', '['], "/").replace(']', "").replace('\0', "."))
+pub fn pointer_of(text: &str) -> String {
+    // The API server writes the key of a map in brackets without quotes.
+    let segments = path::parse(text).or_else(|| path::parse(&text.replace('[', "[\"").replace(']', "\"]")));
+    let parts = segments.unwrap_or_else(|| vec![Segment::Key(text.into())]).into_iter().map(|segment| match segment {
+        Segment::Key(key) => format!("/{}", key.replace('~', "~0").replace('/', "~1")),
+        Segment::Index(index) => format!("/{index}"),
+        Segment::Element(key, value) => format!("/{key}={value}"),
+    });
+    parts.collect()
 }
 
 /// Returns such a path with the position in `values` of each entry that it names, as in `env[name=TOKEN].value`.

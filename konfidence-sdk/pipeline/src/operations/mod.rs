@@ -4,6 +4,7 @@
 //! is queued.
 
 mod history;
+mod orders;
 mod refusal;
 
 use std::sync::Arc;
@@ -19,6 +20,7 @@ use serde::Serialize;
 pub use self::history::{
     Deployment, History, Link, RecordCheck, RecordKind, RecordState, Verifier, history, kitchen_keys,
 };
+pub use self::orders::{create_order, edit_order};
 pub use self::refusal::Refusal;
 use super::gates::candidate::{is_own, newest};
 use super::gates::{Stage, approvals};

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use konfidence_sdk_core::internal::path::{self, Segment};
+
 use super::yaml::{MAX_DEPTH, Node, Scalar};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,18 +18,13 @@ pub(super) struct Path(pub(super) Vec<Element>);
 impl Path {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let wrong = || format!(r#"{text:?} is not a path: write it as spec.ports[0].name or metadata.labels["a.b/c"]"#);
-        let mut elements = Vec::new();
-        let mut rest = text.strip_prefix('.').unwrap_or(text);
-        loop {
-            let (element, after) = element(rest).filter(|_| elements.len() < MAX_DEPTH).ok_or_else(wrong)?;
-            elements.push(element);
-            rest = match after.chars().next() {
-                None => return Ok(Self(elements)),
-                Some('.') => &after[1..],
-                Some('[') => after,
-                Some(_) => return Err(wrong()),
-            };
-        }
+        let segments = path::parse(text).filter(|segments| segments.len() <= MAX_DEPTH).ok_or_else(wrong)?;
+        let elements = segments.into_iter().map(|segment| match segment {
+            Segment::Key(key) => Ok(Element::Key(key)),
+            Segment::Index(index) => Ok(Element::Index(index)),
+            Segment::Element(..) => Err(wrong()),
+        });
+        elements.collect::<Result<_, _>>().map(Self)
     }
 
     /// Returns whether `other` is this path or lies below it.
@@ -61,20 +58,6 @@ impl Path {
         }
         *node = value;
         Ok(())
-    }
-}
-
-/// Returns the first element of `text` and what follows it.
-fn element(text: &str) -> Option<(Element, &str)> {
-    if let Some(quoted) = text.strip_prefix("[\"") {
-        let (key, after) = quoted.split_once("\"]")?;
-        Some((Element::Key(key.to_owned()), after))
-    } else if let Some(bracketed) = text.strip_prefix('[') {
-        let (index, after) = bracketed.split_once(']')?;
-        Some((Element::Index(index.parse().ok()?), after))
-    } else {
-        let (key, after) = text.split_at(text.find(['.', '[', ']']).unwrap_or(text.len()));
-        (!key.is_empty()).then(|| (Element::Key(key.to_owned()), after))
     }
 }
 

@@ -5,7 +5,7 @@ use konfidence_types::delivery::DeliveredStage;
 use kube::core::ApiResource;
 
 use super::candidate::Course;
-use super::{Candidate, Operations, PushHost, PushOutcome, PushRequest, Pushed};
+use super::{Candidate, PushHost, PushOutcome, PushRequest, Pushed};
 use crate::application::RenderedStage;
 use crate::policy;
 use crate::project::pushes::{Pushes, PushesError, Snapshot};
@@ -16,13 +16,14 @@ fn stage_among<'a>(stages: &'a [RenderedStage], name: &str) -> Result<&'a Render
     stage.ok_or_else(|| PushesError::Refused(format!("the vector has no stage {name}: release the files to it first")))
 }
 
-impl<'a> Operations<'a> {
-    /// Stores a vector for the stage `name` alone, and promotes it through that stage's gates, as `konfidence push --hotfix` does.
-    ///
-    /// # Errors
-    /// [`PushesError::Refused`] if the stage serves nothing, needs no approval, or has another vector on its way in.
-    pub async fn hotfix(&self, name: &str, request: &PushRequest, host: &impl PushHost) -> Result<Pushed, PushesError> {
-        let (pushes, stage) = self.reaching(name).await?;
+impl Pushes<'_> {
+    pub(super) async fn hotfix(
+        &self,
+        name: &str,
+        request: &PushRequest,
+        host: &impl PushHost,
+    ) -> Result<Pushed, PushesError> {
+        let (pushes, stage) = self.reaching_with_remedy(name).await?;
         let snapshot = pushes.look(&stage).await?;
         if snapshot.active.is_empty() {
             return Err(PushesError::Refused(format!(
@@ -49,8 +50,8 @@ impl<'a> Operations<'a> {
     }
 
     /// Returns the pushes whose vectors reach the stage `name`, and the key of that stage.
-    pub(super) async fn reaching(&self, name: &str) -> Result<(Pushes<'a>, Key<DeliveredStage>), PushesError> {
-        self.pushes.clone().reaching(name).await.map_err(|error| match error {
+    pub(super) async fn reaching_with_remedy(&self, name: &str) -> Result<(Self, Key<DeliveredStage>), PushesError> {
+        self.clone().reaching(name).await.map_err(|error| match error {
             PushesError::Store(StoreError::Forbidden { .. })
             | PushesError::Policy(policy::Refusal::Store(StoreError::Forbidden { .. })) => {
                 error.within("", format!("; use the credentials of the job that pushes to {name}"))

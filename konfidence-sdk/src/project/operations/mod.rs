@@ -1,6 +1,4 @@
-//! The entries for a program that acts for a user: approve, push, hotfix, roll back and retry (D290).
-//!
-//! Each has all its guards inside, and the command line and the API call the same ones.
+//! The course of a push and of a hotfix, which [`Project::push`] and [`Project::hotfix`] begin.
 //!
 //! | file | says |
 //! |---|---|
@@ -22,29 +20,55 @@ use konfidence_types::{Stage, VectorPromotion};
 
 #[doc(hidden)]
 pub use self::candidate::digests_of;
-pub use self::request::{Candidate, Notice, PushHost, PushOutcome, PushRequest, Pushed};
+pub use self::request::{Candidate, Notice, PushHost, PushOutcome, PushReport, PushRequest, Pushed};
+use super::entry::whole;
 use super::pushes::{PushStore, Pushes, PushesError};
-use super::{Endorsed, Releases};
+use super::{Endorsed, Project, ProjectError, ReleaseStore, Releases};
 use crate::kernel::{Classified, Reconciler, RefusalClass};
 use crate::policy::{Policies, StageName};
-use crate::promotion::{Promotions, RollbackRequest, Snapshot, is_version, split_vector};
+use crate::promotion::{Promotions, RollbackRequest, Snapshot};
 use crate::store::{Key, StoreError};
 
-/// What users do in one project.
-///
-/// ```
-/// use konfidence_sdk::policy::Policies;
-/// use konfidence_sdk::project::operations::Operations;
-/// use konfidence_sdk::promotion::Promotions;
-/// use konfidence_sdk::store::MemoryStore;
-/// use konfidence_sdk::types::policy::Author;
-///
-/// let store = MemoryStore::new();
-/// let shop = Operations::new(&store, Promotions::over(store.clone()), Policies::over(store.clone()), "shop");
-/// let anna = Author::new("anna", Vec::new());
-/// let approved = futures::executor::block_on(shop.approve("staging-to-prod-1", None, &anna, ""));
-/// assert_eq!(approved.unwrap_err().code(), "PromotionNotFound");
-/// ```
+impl<S: ReleaseStore + Clone + 'static> Project<S> {
+    /// Makes a new vector the project's latest, as `konfidence push` does.
+    ///
+    /// For a pushed application, it stores the vector. It waits for its turn where services push too, and keeps their images. If a
+    /// hook of the same vector has failed in the first stage, that is tried once more.
+    ///
+    /// In a project that is released through git, `request.images` has components and their tags, and the controllers assemble the
+    /// vector. A tag that the first stage has aborted is tried once more.
+    ///
+    /// # Errors
+    /// [`ProjectError::Push`] with [`PushesError::Refused`] if it would bring back what a stage has rolled back from, or has to follow
+    /// a vector that goes no further. All that can be refused is checked before the first write.
+    pub async fn push(&self, request: &PushRequest, host: &impl PushHost) -> Result<PushReport, ProjectError> {
+        let entry = self.entry(false);
+        if request.files.is_none() && entry.is_through_git().await? {
+            #[cfg(feature = "git")]
+            return Ok(Box::pin(entry.name_versions(request, host)).await?);
+            #[cfg(not(feature = "git"))]
+            return Err(ProjectError::FeatureMissing { stage: format!("{}/*", self.name), feature: "git" });
+        }
+        Ok(Box::pin(entry.pushes().push(request, host)).await?.into())
+    }
+
+    /// Stores a vector of a pushed application for one `stage` alone, and promotes it through that stage's gates, as
+    /// `konfidence push --hotfix` does. Through git, a hotfix is a commit of your own.
+    ///
+    /// # Errors
+    /// [`ProjectError::Push`] with [`PushesError::Refused`] if the stage serves nothing, needs no approval, or has another vector on
+    /// its way in.
+    pub async fn hotfix(
+        &self,
+        stage: &str,
+        request: &PushRequest,
+        host: &impl PushHost,
+    ) -> Result<PushReport, ProjectError> {
+        Ok(Box::pin(self.entry(false).pushes().hotfix(stage, request, host)).await?.into())
+    }
+}
+
+/// The operations of a pushed application. New programs use [`Project`], which also has the guards of git.
 pub struct Operations<'a> {
     pushes: Pushes<'a>,
 }
@@ -96,16 +120,31 @@ impl<'a> Operations<'a> {
         comment: &str,
     ) -> Result<Endorsed, Box<dyn Classified>> {
         let key = Key::<VectorPromotion>::new(self.pushes.project, name);
-        // A version alone stands for the promotion's vector if that has it. The write still compares the whole.
-        let stored = if reviewed.is_some_and(is_version) { self.pushes.store.get(&key).await? } else { None };
-        let whole = stored.as_ref().map(|promotion| &*promotion.spec.vector);
-        let whole = whole.filter(|vector| split_vector(vector).map(|(_, version)| version) == reviewed);
+        let stored = if reviewed.is_some() { self.pushes.store.get(&key).await? } else { None };
         match Box::pin(self.pushes.check_hotfixes(name, comment)).await {
-            Ok(()) => Box::pin(self.releases().approve(&key, whole.or(reviewed), author, comment)).await,
+            Ok(()) => {
+                Box::pin(self.releases().approve(&key, whole(stored.as_deref(), reviewed), author, comment)).await
+            }
             Err(PushesError::Store(error)) => Err(error.into()),
             Err(PushesError::Policy(refusal)) => Err(refusal.into()),
             Err(refusal) => Err(HotfixAtStake(refusal).into()),
         }
+    }
+
+    /// Pushes an application, as [`Project::push`] does.
+    ///
+    /// # Errors
+    /// Those of that operation.
+    pub async fn push(&self, request: &PushRequest, host: &impl PushHost) -> Result<Pushed, PushesError> {
+        self.pushes.push(request, host).await
+    }
+
+    /// Releases a hotfix, as [`Project::hotfix`] does.
+    ///
+    /// # Errors
+    /// Those of that operation.
+    pub async fn hotfix(&self, name: &str, request: &PushRequest, host: &impl PushHost) -> Result<Pushed, PushesError> {
+        self.pushes.hotfix(name, request, host).await
     }
 
     /// Takes a stage back to an earlier vector, and approves and overrides what `author` may. No hotfix holds that up.

@@ -5,26 +5,18 @@ use konfidence_types::delivery::DeliveredStage;
 
 use super::candidate::Course;
 use super::turn::Place;
-use super::{Candidate, Notice, Operations, PushHost, PushOutcome, PushRequest, Pushed};
+use super::{Candidate, Notice, PushHost, PushOutcome, PushRequest, Pushed};
 use crate::application::{Config, RenderedStage};
 use crate::project::pushes::{Publication, Pushes, PushesError, RolledBack, Snapshot};
 use crate::store::Key;
 
-impl<'a> Operations<'a> {
-    /// Stores a vector and makes it the project's latest, as `konfidence push` does.
-    ///
-    /// It waits for its turn where services push too, and keeps their images. If a hook of the same vector has failed in the first
-    /// stage, that is tried once more.
-    ///
-    /// # Errors
-    /// [`PushesError::Refused`] if it would bring back what a stage has rolled back from, or has to follow a vector that goes no
-    /// further. All that can be refused is checked before the vector is stored.
-    pub async fn push(&self, request: &PushRequest, host: &impl PushHost) -> Result<Pushed, PushesError> {
+impl Pushes<'_> {
+    pub(super) async fn push(&self, request: &PushRequest, host: &impl PushHost) -> Result<Pushed, PushesError> {
         let files = request.checked_files()?;
         let (pushes, first) = match files {
             // A Landscape that was just applied does not name its namespace yet.
             Some((config, stages)) => (
-                self.pushes.clone().to_template(&config.template()),
+                self.clone().to_template(&config.template()),
                 Key::new(stages[0].landscape_namespace(), stages[0].name()),
             ),
             None => self.find_first(request.stage.as_deref()).await?,
@@ -42,16 +34,16 @@ impl<'a> Operations<'a> {
     }
 
     /// Finds the first stage by the flow from the project's template, or checks that the `named` one takes pushes.
-    async fn find_first(&self, named: Option<&str>) -> Result<(Pushes<'a>, Key<DeliveredStage>), PushesError> {
+    async fn find_first(&self, named: Option<&str>) -> Result<(Self, Key<DeliveredStage>), PushesError> {
         let Some(name) = named else {
-            return match self.pushes.first_stage().await {
+            return match self.first_stage().await {
                 Err(error @ PushesError::NoApplication) => {
                     Err(error.within("", "; name a stage that takes its own pushes with --stage"))
                 }
-                first => Ok((self.pushes.clone(), first?)),
+                first => Ok((self.clone(), first?)),
             };
         };
-        let (pushes, stage) = self.reaching(name).await?;
+        let (pushes, stage) = self.reaching_with_remedy(name).await?;
         let first = pushes.first_stage().await?;
         if first != stage {
             let remedy = format!("name that with --stage, or release a correction with --hotfix {name}");

@@ -135,6 +135,24 @@ pub struct Pushed {
     pub replaced: Option<String>,
 }
 
+/// The result of a push, in every way of deploying.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct PushReport {
+    /// The vector. After a dry run through git it is empty, because the controllers assemble it.
+    pub vector: String,
+    /// What has become of it.
+    pub outcome: PushOutcome,
+    /// For a pushed application: the content of the vector, and what the push has retried or replaced.
+    pub pushed: Option<Pushed>,
+}
+
+impl From<Pushed> for PushReport {
+    fn from(pushed: Pushed) -> Self {
+        Self { vector: pushed.candidate.origin.vector.clone(), outcome: pushed.outcome.clone(), pushed: Some(pushed) }
+    }
+}
+
 /// What has become of a [`Candidate`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]

@@ -76,9 +76,7 @@ impl<'a> Follower<'a> {
     /// Returns whether the vector waits for a person's approval to enter the stage `name`.
     pub async fn awaits_approval(&self, name: &str) -> Result<bool, StoreError> {
         let overview = self.pushes.promotions.overview(self.pushes.project).await?;
-        let stages = overview.chains.iter().flat_map(|chain| &chain.stages).filter(|stage| stage.name == name);
-        let mut promotions = stages.flat_map(|stage| &stage.flows).flat_map(|flow| &flow.promotions);
-        Ok(promotions.any(|promotion| promotion.vector == self.vector && awaits_approval(promotion)))
+        Ok(overview.awaiting_approval().any(|(stage, promotion)| stage.name == name && promotion.vector == self.vector))
     }
 
     /// Returns where the vector stands with a stage, which `is_first` or follows another.

@@ -13,6 +13,8 @@ use super::{Pushes, PushesError};
 use crate::application::config::is_template_of_pushes;
 use crate::application::services::{Origins, hotfix_version};
 use crate::policy::{self, StageName};
+use crate::project::ProjectError;
+use crate::project::guards::Risk;
 use crate::promotion::{Phase, split_vector};
 use crate::store::{Key, Query, StoreError};
 
@@ -67,7 +69,7 @@ impl Pushes<'_> {
 
     /// Returns the promotion of the hotfix of `origin` into the stage `name`, which `by` creates unless one is under way.
     ///
-    /// It does not check that the stage can keep a hotfix, as [`Operations::hotfix`](crate::project::operations::Operations::hotfix) does.
+    /// It does not check that the stage can keep a hotfix, as [`Project::hotfix`](crate::project::Project::hotfix) does.
     pub async fn promote_hotfix(
         &self,
         name: &str,
@@ -95,27 +97,41 @@ impl Pushes<'_> {
     /// [`PushesError::Refused`] if its vector lacks a hotfix that the comment does not name, or is a hotfix of what the stage no
     /// longer serves. What the approval itself refuses is no error here.
     pub async fn check_hotfixes(&self, name: &str, comment: &str) -> Result<(), PushesError> {
-        let Some(promotion) = self.store.get(&Key::<VectorPromotion>::new(self.project, name)).await? else {
-            return Ok(());
+        let key = Key::<VectorPromotion>::new(self.project, name);
+        let Some(promotion) = self.store.get(&key).await? else { return Ok(()) };
+        let refusal = match self.hotfix_at_stake(&promotion).await {
+            Ok(risk) => Risk::refusal(risk.as_slice(), &key, comment),
+            Err(ProjectError::Store(error)) => return Err(error.into()),
+            Err(ProjectError::Policy(refusal)) => return Err(refusal.into()),
+            Err(refusal) => Some(refusal),
         };
+        refusal.map_or(Ok(()), |refusal| Err(PushesError::Refused(refusal.to_string())))
+    }
+
+    /// Returns the hotfixes that the vector of `promotion` is not known to have.
+    pub(in crate::project) async fn hotfix_at_stake(
+        &self,
+        promotion: &VectorPromotion,
+    ) -> Result<Option<Risk>, ProjectError> {
+        let name = promotion.name_any();
         let vector = &promotion.spec.vector;
         let is_pushed = split_vector(vector).is_some_and(|(repository, _)| repository.ends_with("/vector"));
-        if !is_pushed || promotion.has(&ROLLBACK) || Phase::of_promotion(&promotion).is_terminal() {
-            return Ok(());
+        if !is_pushed || promotion.has(&ROLLBACK) || Phase::of_promotion(promotion).is_terminal() {
+            return Ok(None);
         }
-        let target = StageName::target_of(&promotion);
+        let target = StageName::target_of(promotion);
         let origins = self.all_origins().await?;
         let has_had_hotfix = origins.iter().any(|origin| origin.vector.ends_with(&hotfix_version("", &target.name)));
         let stage = match self.policies.stage(&target).await {
-            Err(policy::Refusal::Rule { .. }) => return Ok(()),
+            Err(policy::Refusal::Rule { .. }) => return Ok(None),
             // An approver may be bound in the project's namespace alone.
-            Err(policy::Refusal::Store(StoreError::Forbidden { .. })) if !has_had_hotfix => return Ok(()),
+            Err(policy::Refusal::Store(StoreError::Forbidden { .. })) if !has_had_hotfix => return Ok(None),
             stage => stage?,
         };
         let origins = Origins::new(origins);
         let stage_name = &target.name;
         if let Some(base) = origins.outdated_base(&stage, vector) {
-            return Err(PushesError::Refused(format!(
+            return Err(ProjectError::OutdatedHotfix(format!(
                 "promotion {name} is a hotfix of {base}, and would undo what {stage_name} has got since: reject it, and run \
                  `konfidence push --hotfix {stage_name}` again"
             )));
@@ -127,13 +143,10 @@ impl Pushes<'_> {
         let earlier = live.iter().filter(|other| other.spec.sequence < promotion.spec.sequence);
         let waiting: Vec<_> = earlier.map(|other| other.spec.vector.as_str()).collect();
         let lost = origins.lost_hotfixes(&stage, &waiting, vector);
-        if lost.iter().all(|hotfix| comment.contains(hotfix)) {
-            return Ok(());
-        }
-        let lost = lost.join(" and ");
-        Err(PushesError::Refused(format!(
-            "promotion {name} is not known to have the hotfix {lost}, and would take it out of {stage_name}: check that the \
-             correction is in it, and name the hotfix in the comment, as in -m 'replaces {lost}'"
-        )))
+        let names: Vec<_> = lost.iter().map(ToString::to_string).collect();
+        let lost = names.join(" and ");
+        let statement =
+            format!("promotion {name} is not known to have the hotfix {lost}, and would take it out of {stage_name}");
+        Ok((!names.is_empty()).then_some(Risk { statement, names, is_hotfix: true }))
     }
 }

@@ -1,7 +1,7 @@
 //! What a push does in its project: it takes its turn, publishes its vector, and follows that through the stages.
 //!
 //! Each operation makes one look or one conditional write, and leaves out the guards that belong before it.
-//! [`Operations`](super::operations::Operations) has the whole course of a push and of a hotfix.
+//! [`Project`](super::Project) has the whole course of a push and of a hotfix.
 
 mod following;
 mod hotfixes;
@@ -26,7 +26,7 @@ pub use self::wording::Wording;
 use crate::application::services::Origins;
 use crate::application::setup::TEMPLATE;
 use crate::application::{ApplicationError, PushError, RenderedStage};
-use crate::kernel::{Reconciler, domain_store};
+use crate::kernel::{Classified, Reconciler, RefusalClass, domain_store};
 use crate::policy::{self, Policies, StageName};
 use crate::promotion::{self, Promotions, requires_approval};
 use crate::store::{Key, Query, StoreError};
@@ -92,6 +92,19 @@ pub enum PushesError {
 }
 
 impl PushesError {
+    pub(super) fn class(&self) -> RefusalClass {
+        match self {
+            Self::NoApplication | Self::StageDeleted(_) | Self::NotFound(_) => RefusalClass::NotFound,
+            Self::Refused(_) => RefusalClass::Refused,
+            Self::Invalid(_) | Self::Application(_) => RefusalClass::BadRequest,
+            Self::TimedOut(_) | Self::Registry(_) | Self::Host(_) => RefusalClass::Unavailable,
+            Self::Store(error) => error.class(),
+            Self::Policy(refusal) => refusal.class(),
+            Self::Promotion(refusal) => refusal.class(),
+            Self::Within(_, cause, _) => cause.class(),
+        }
+    }
+
     pub(super) fn within(self, before: impl Into<String>, after: impl Into<String>) -> Self {
         Self::Within(before.into(), self.into(), after.into())
     }

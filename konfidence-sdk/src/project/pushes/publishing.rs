@@ -129,7 +129,7 @@ impl Pushes<'_> {
 
     /// Makes the vector of `origin` the latest, unless another one has been published since `snapshot`.
     ///
-    /// It neither waits for its turn nor refuses what was rolled back, as [`Operations::push`](crate::project::operations::Operations::push) does.
+    /// It neither waits for its turn nor refuses what was rolled back, as [`Project::push`](crate::project::Project::push) does.
     pub async fn publish(&self, turn: &Turn, snapshot: &Snapshot, origin: &Origin) -> Result<Publication, PushesError> {
         let result = |is_new| if is_new { Publication::New } else { Publication::Unchanged };
         let mut template = snapshot.template.clone();

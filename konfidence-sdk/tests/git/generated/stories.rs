@@ -28,7 +28,8 @@ fn the_simulated_appliers_report_what_the_real_ones_do() {
             let line = recordings.lines().find_map(|line| line.strip_prefix(&format!("{name}-{scenario} "))).unwrap();
             // The real programs pass through further states, for less than the ten seconds of a step.
             let mut real = line.split(' ');
-            let shapes = &shop.applier.shapes;
+            // The first shape is what the release before has left.
+            let shapes = &shop.applier.shapes[1..];
             assert!(shapes.iter().all(|shape| real.any(|it| it == shape)), "{name}-{scenario}: {shapes:?}");
         }
     }

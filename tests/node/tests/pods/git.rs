@@ -14,7 +14,7 @@ use crate::shell::run;
 const VERDICTS: [&str; 8] = [
     "argo-late argocd late",
     "argo-jobs argocd good without_pods hook colleague",
-    "argo-pods argocd pull crash",
+    "argo-pods argocd pull crash stateful",
     "flux-late valuesFrom late",
     "flux-jobs values good undo without_pods hook colleague",
     "flux-from valuesFrom good hook",

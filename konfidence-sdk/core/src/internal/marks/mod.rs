@@ -370,3 +370,20 @@ pub fn vector_history(stage: &Stage) -> Vec<String> {
 pub fn is_rolled_back(stage: &Stage, vector: &str) -> bool {
     stage.value(&ROLLED_BACK).is_some_and(|vectors| vectors.iter().any(|it| it == vector))
 }
+
+/// Returns whether a Stage has rolled `vector` back, aborted it, or replaced it by one that it had before.
+pub fn has_gone_back(stage: &Stage, vector: &str) -> bool {
+    let activated = vector_history(stage);
+    let mut history: Vec<_> = [&stage.spec.vector].into_iter().chain(&activated).collect();
+    history.dedup();
+    let (later, earlier) = history.split_at(history.iter().position(|it| *it == vector).unwrap_or(0));
+    is_rolled_back(stage, vector)
+        || remote::is_taken_back(stage, vector)
+        || Abort::of(stage, vector).is_some()
+        || later.last().is_some_and(|next| earlier.contains(next))
+}
+
+/// Returns whether a Stage has gone back from `vector`, and has not been given it again since.
+pub fn has_withdrawn(stage: &Stage, vector: &str) -> bool {
+    stage.spec.vector != vector && has_gone_back(stage, vector)
+}

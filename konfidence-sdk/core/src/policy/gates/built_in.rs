@@ -5,8 +5,8 @@ use konfidence_types::git::COMMIT;
 use konfidence_types::{SucceededReason, VectorPromotion, annotation, condition, condition_type};
 use kube::ResourceExt;
 
-use super::served::has_gone_back;
 use super::{GateState, Gates};
+use crate::internal::marks::has_gone_back;
 use crate::internal::marks::incidents::is_rollback_stuck;
 use crate::internal::marks::{
     CLEARANCE, CLEARED, GATED, Marked, RECALLED, REQUESTED_BY, ROLLBACK, awaits_source, generation, is_rolled_back,

@@ -18,7 +18,6 @@ use kube::ResourceExt;
 use serde::Serialize;
 
 pub(super) use self::approvals::counts;
-pub use self::served::has_gone_back;
 use super::snapshot::{OUTDATED, Policy, StageView};
 use crate::internal::marks::{Marked, Recall};
 use crate::kernel::Remedy;

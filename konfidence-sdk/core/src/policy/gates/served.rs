@@ -1,29 +1,15 @@
 //! The gate of earlier Stages (G26). It opens by their records alone; their status only says when that will be.
 
-use konfidence_types::Stage;
 use konfidence_types::policy::ServedIn;
 
 use super::{GateKind, GateState, Gates};
 use crate::clock::after;
-use crate::internal::marks::remote::is_taken_back;
-use crate::internal::marks::{Abort, Marked, is_rolled_back, is_unproven, vector_history};
+use crate::internal::marks::{Marked, has_gone_back, is_unproven, vector_history};
 use crate::internal::stages::Serving;
 use crate::policy::snapshot::SERVED;
 
 /// Number of vectors in a row that a Stage has to replace too early before the gate is starved.
 const OUTPACED: usize = 3;
-
-/// Returns whether a Stage has rolled `vector` back, aborted it, or replaced it by one that it had before.
-pub fn has_gone_back(stage: &Stage, vector: &str) -> bool {
-    let activated = vector_history(stage);
-    let mut history: Vec<_> = [&stage.spec.vector].into_iter().chain(&activated).collect();
-    history.dedup();
-    let (later, earlier) = history.split_at(history.iter().position(|it| *it == vector).unwrap_or(0));
-    is_rolled_back(stage, vector)
-        || is_taken_back(stage, vector)
-        || Abort::of(stage, vector).is_some()
-        || later.last().is_some_and(|next| earlier.contains(next))
-}
 
 impl Gates<'_> {
     pub(super) fn served_in(&self, stages: &[ServedIn], vector: Option<&str>) -> GateState {

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use super::{Explainer, REMEDY, phrases};
+use crate::internal::marks::{has_application, has_withdrawn};
 use crate::kernel::FactState::{self, Blocked, Note, Waiting};
 use crate::kernel::gate::Verdict;
 use crate::kernel::{Fact, Remedy, Seen};
@@ -48,8 +49,7 @@ impl Explainer<'_> {
         let now = self.facts.now;
         let mut waits = Vec::new();
         if !member.approval_is_open() {
-            let approve = Remedy::Approve { namespace: self.facts.key.namespace().into(), promotion: member.name() };
-            waits.push(wait(Blocked, "Approval", "waits for approval").remedied([approve]));
+            waits.push(self.approval_wait(member));
         }
         waits.extend(self.source_wait(index));
         let stage = self.facts.snapshot.target_stage(&member.stored.spec.target);
@@ -75,6 +75,17 @@ impl Explainer<'_> {
             waits.push(target(missing));
         }
         waits
+    }
+
+    /// Nobody is asked to approve a release of an application that its source has rolled back.
+    fn approval_wait(&self, member: &Member) -> Fact {
+        let (namespace, promotion, spec) = (self.facts.key.namespace().into(), member.name(), &member.stored.spec);
+        let source = self.facts.snapshot.source_stage(&spec.source).ok().flatten();
+        if source.is_some_and(|source| has_application(source) && has_withdrawn(source, &spec.vector)) {
+            let text = format!("was rolled back in {}, and still waits for approval", spec.source.name);
+            return wait(Blocked, "Approval", text).remedied([Remedy::Reject { namespace, promotion }]);
+        }
+        wait(Blocked, "Approval", "waits for approval").remedied([Remedy::Approve { namespace, promotion }])
     }
 
     /// Returns what the source gate of a pending member waits for; mirrors `decide/source_gate.rs`.

@@ -20,7 +20,7 @@ impl Reconciler<Promotions> {
     /// The approval covers the promotion's vector, source and target, which are immutable (P19). The source gate,
     /// order, superseding and target resolution still apply. Of two concurrent approvers exactly one succeeds.
     ///
-    /// It casts no vote and protects no hotfix, as `project::operations::Operations::approve` does.
+    /// It casts no vote and protects no hotfix, as `project::Project::approve` does.
     ///
     /// The [module documentation](crate::promotion#example) has an example.
     ///

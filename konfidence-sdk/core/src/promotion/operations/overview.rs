@@ -18,6 +18,16 @@ pub struct Overview {
     pub problems: Vec<String>,
 }
 
+impl Overview {
+    /// Returns each promotion that waits for the approval that its config requires, with its Stage. In a flow, the newest comes first.
+    pub fn awaiting_approval(&self) -> impl Iterator<Item = (&StageOverview, &PromotionOverview)> {
+        let stages = self.chains.iter().flat_map(|chain| &chain.stages);
+        let all =
+            stages.flat_map(|stage| stage.flows.iter().flat_map(|flow| &flow.promotions).map(move |it| (stage, it)));
+        all.filter(|(_, promotion)| promotion.waits.iter().any(|wait| wait.reason == "Approval"))
+    }
+}
+
 /// A template or a Stage, and the Stages that follow it directly or through others.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]

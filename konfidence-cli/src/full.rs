@@ -1,0 +1,45 @@
+//! The commands of the feature `full`, which are all but `impact`, and what only they share.
+
+pub(crate) mod admin;
+pub(crate) mod agents;
+pub(crate) mod application;
+pub(crate) mod arguments;
+pub(crate) mod ci;
+pub(crate) mod clock;
+pub(crate) mod cluster;
+pub(crate) mod commands;
+pub(crate) mod completion;
+pub(crate) mod configs;
+pub(crate) mod console;
+pub(crate) mod crds;
+pub(crate) mod demo;
+pub(crate) mod dev;
+pub(crate) mod embedded;
+pub(crate) mod explain;
+pub(crate) mod get;
+pub(crate) mod git;
+pub(crate) mod help;
+pub(crate) mod hints;
+pub(crate) mod history;
+pub(crate) mod kind;
+pub(crate) mod kubeconfig;
+pub(crate) mod logins;
+pub(crate) mod manifest;
+pub(crate) mod name;
+pub(crate) mod notify;
+pub(crate) mod outcome;
+pub(crate) mod pipeline;
+pub(crate) mod policy;
+pub(crate) mod promotions;
+pub(crate) mod publish;
+pub(crate) mod retry;
+pub(crate) mod simulate;
+pub(crate) mod status;
+pub(crate) mod upgrade;
+pub(crate) mod vector;
+pub(crate) mod verbs;
+pub(crate) mod version;
+pub(crate) mod wait;
+pub(crate) mod wording;
+
+pub(crate) use commands::{Cli, read};

@@ -1,0 +1,60 @@
+//! The creation of a stage's Order, and the edit of how it is promoted (W123).
+
+use std::sync::Arc;
+
+use konfidence_sdk_core::kernel::{Seen, operate};
+use konfidence_sdk_core::store::{Key, ObjectStore, Patch};
+use konfidence_types::pipeline::{After, Mode, NameRef, Order, OrderSpec, Serving};
+
+use super::Refusal;
+
+fn set(spec: &mut OrderSpec, mode: Mode, after: &[After]) {
+    let promotion = spec.promotion.get_or_insert_default();
+    (promotion.mode, promotion.after) = (mode, after.to_vec());
+}
+
+/// Creates the Order of a `product` in an `environment`, which follows the stages `after`.
+///
+/// # Errors
+/// [`Refusal::Store`] if it exists or is invalid.
+pub async fn create_order<S: ObjectStore<Order> + ?Sized>(
+    store: &S,
+    key: &Key<Order>,
+    product: &str,
+    environment: &str,
+    mode: Mode,
+    after: &[After],
+) -> Result<Arc<Order>, Refusal> {
+    let mut order = Order::new(key.name(), OrderSpec::default());
+    order.metadata.namespace = Some(key.namespace().into());
+    (order.spec.product_ref, order.spec.environment_ref) = (NameRef::new(product), NameRef::new(environment));
+    set(&mut order.spec, mode, after);
+    Ok(store.create(&order).await?)
+}
+
+/// Sets the mode and the upstream stages of an Order, if it `is_unchanged`. Every other field stays.
+/// Returns the Order, and whether it had to be written.
+///
+/// # Errors
+/// [`Refusal::OrderNotFound`] and [`Refusal::Changed`].
+pub async fn edit_order<S: ObjectStore<Order> + ObjectStore<Serving> + ?Sized>(
+    store: &S,
+    key: &Key<Order>,
+    mode: Mode,
+    after: &[After],
+    is_unchanged: &(dyn Fn(&Order, Option<&Serving>) -> bool + Sync),
+) -> Result<(Arc<Order>, bool), Refusal> {
+    operate(|| async {
+        let order = store.get_live(key).await?.ok_or_else(|| Refusal::OrderNotFound { order: key.clone() })?;
+        let serving = Seen::from_read(store.get_live(&Key::<Serving>::new(key.namespace(), key.name())).await)?;
+        if !is_unchanged(&order, serving.found().map(|serving| &**serving)) {
+            return Err(Refusal::Changed { order: key.clone() });
+        }
+        if order.mode() == mode && order.after() == after {
+            return Ok(Ok((order, false)));
+        }
+        let patch = Patch::edit(&*order, |order| set(&mut order.spec, mode, after));
+        Ok(store.patch(key, &patch).await.map(|order| (order, true)))
+    })
+    .await
+}

@@ -1,0 +1,239 @@
+//! What users do in a [`Project`]: the operations that decide, for every way of deploying (D290).
+
+use std::sync::Arc;
+
+use konfidence_sdk_core::internal::marks::{MARK, Marked};
+use konfidence_types::{TargetRef, VectorPromotion};
+#[cfg(feature = "policy")]
+use {
+    crate::kernel::Edited,
+    crate::policy::{Policies, StageName},
+    konfidence_types::Stage,
+};
+
+use super::guards::{Risk, require};
+use super::rehearsal::Rehearsal;
+use super::releases::Releases;
+use super::{Endorsed, Ports, Project, ProjectError, ReleaseStore, Request};
+use crate::event::NoEvents;
+use crate::kernel::Reconciler;
+use crate::promotion::{Overview, Promotions, RollbackRequest, is_version, split_vector};
+use crate::store::Key;
+
+/// The domains of one operation, over the same objects. It is not generic, so the rules are compiled once.
+pub(super) struct Entry<'a> {
+    pub(super) project: &'a str,
+    pub(super) store: Arc<dyn ReleaseStore>,
+    ports: Ports,
+}
+
+impl<S: ReleaseStore + Clone + 'static> Project<S> {
+    pub(super) fn entry(&self, is_dry_run: bool) -> Entry<'_> {
+        Entry::new(&self.name, Arc::new(self.store.clone()), self.ports.clone(), is_dry_run)
+    }
+
+    /// Returns which vector each Stage has, and what waits. [`Overview::awaiting_approval`] lists what a user can approve.
+    ///
+    /// # Errors
+    /// [`ProjectError::Store`] if a read fails. What the user may not read is among the problems of the result.
+    pub async fn status(&self) -> Result<Overview, ProjectError> {
+        Ok(self.entry(false).promotions().overview(&self.name).await?)
+    }
+
+    /// Approves the `promotion` of this name, and votes for it where a gate counts votes.
+    ///
+    /// Show the [warnings](Endorsed::warnings) of the result. A dry run returns them before anything is decided.
+    ///
+    /// # Errors
+    /// - [`ProjectError::ConsentRequired`] if the vector would undo a hotfix, or if it goes through git and its source has rolled it
+    ///   back or is down with it. A comment that names those lets it pass.
+    /// - [`ProjectError::Promotion`] if the promotion does not exist, has ended, needs no approval or has one already.
+    /// - [`ProjectError::FeatureMissing`] if the Stage has gates, a pushed application or a git target, and this build lacks that.
+    /// - [`ProjectError::Store`] if a request fails. Call again: an approval that was stored is then refused as `AlreadyApproved`.
+    pub async fn approve(&self, promotion: &str, request: &Request) -> Result<Endorsed, ProjectError> {
+        Box::pin(self.entry(request.is_dry_run).approve(promotion, request)).await
+    }
+
+    /// Rejects a `promotion` that has not started. The comment is the reason.
+    ///
+    /// # Errors
+    /// [`ProjectError::Promotion`] if the promotion does not exist, has started or has ended, or if there is no comment.
+    pub async fn reject(&self, promotion: &str, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
+        let (promotions, key) = (self.entry(request.is_dry_run).promotions(), Key::new(&self.name, promotion));
+        Ok(promotions.reject(&key, &request.author.name, &request.comment).await?)
+    }
+
+    /// Creates the next promotion of a `config`, for a `vector` of the user's choice, or for a version alone. It passes the same
+    /// gates as any other. If the source has another vector, the config is held until the source changes.
+    ///
+    /// # Errors
+    /// [`ProjectError::Promotion`] if the config does not exist or is suspended, or if a version stands for no single vector.
+    pub async fn promote(
+        &self,
+        config: &str,
+        vector: &str,
+        request: &Request,
+    ) -> Result<Arc<VectorPromotion>, ProjectError> {
+        Box::pin(self.entry(request.is_dry_run).promote(config, vector, request)).await
+    }
+
+    /// Creates the next promotion of the vector of a `promotion` that has failed, was rejected or was superseded.
+    ///
+    /// # Errors
+    /// [`ProjectError::Promotion`] if it is still live or has succeeded, and the errors of [`promote`](Self::promote).
+    pub async fn retry(&self, promotion: &str, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
+        let (promotions, key) = (self.entry(request.is_dry_run).promotions(), Key::new(&self.name, promotion));
+        let retrying = promotions.retry_as(&key, &request.author.name, Some(&request.comment), &*request.is_unchanged);
+        Ok(Box::pin(retrying).await?)
+    }
+
+    /// Takes a Stage back `to` an earlier vector or version, or with `None` to the last one that was not itself rolled back.
+    /// It approves and overrides what the user may, and no hotfix holds it up. The comment is the reason.
+    ///
+    /// # Errors
+    /// [`ProjectError::Promotion`] if there is no such vector, or no comment. A right that the user lacks is no error: the result
+    /// names what still holds the promotion.
+    pub async fn roll_back(
+        &self,
+        landscape: &str,
+        stage: &str,
+        to: Option<&str>,
+        request: &Request,
+    ) -> Result<Endorsed, ProjectError> {
+        Box::pin(self.entry(request.is_dry_run).roll_back(&TargetRef::stage(landscape, stage), to, request)).await
+    }
+
+    /// Aborts the vector that is on its way into a Stage, which returns to its active one. The comment is the reason.
+    ///
+    /// # Errors
+    /// [`ProjectError::Policy`] if no vector is on its way, or if there is no comment.
+    #[cfg(feature = "policy")]
+    pub async fn abort(&self, landscape: &str, stage: &str, request: &Request) -> Result<Edited<Stage>, ProjectError> {
+        let (policies, stage) =
+            (self.entry(request.is_dry_run).policies(), StageName::new(&self.name, landscape, stage));
+        Ok(Box::pin(policies.abort(&stage, request.reviewed.as_deref(), &request.author.name, &request.comment))
+            .await?)
+    }
+
+    /// Begins the aborted rollout of a Stage again, or runs its failed hook again.
+    ///
+    /// # Errors
+    /// [`ProjectError::Policy`] if the Stage has neither, or has not returned to its active vector yet.
+    #[cfg(feature = "policy")]
+    pub async fn retry_stage(
+        &self,
+        landscape: &str,
+        stage: &str,
+        request: &Request,
+    ) -> Result<Arc<Stage>, ProjectError> {
+        let (policies, stage) =
+            (self.entry(request.is_dry_run).policies(), StageName::new(&self.name, landscape, stage));
+        let (vector, user) = (request.reviewed.as_deref(), &request.author.name);
+        Ok(match &request.accepted {
+            Some(hash) => Box::pin(policies.retry_accepting(&stage, vector, hash, user)).await?,
+            None => Box::pin(policies.retry_rollout(&stage, vector, user)).await?,
+        })
+    }
+}
+
+/// Returns `reviewed`, or the promotion's vector if that has this version. The write still compares the whole.
+pub(super) fn whole<'a>(promotion: Option<&'a VectorPromotion>, reviewed: Option<&'a str>) -> Option<&'a str> {
+    let has_version = |vector: &&str| split_vector(vector).map(|(_, version)| version) == reviewed;
+    promotion.map(|it| &*it.spec.vector).filter(has_version).filter(|_| reviewed.is_some_and(is_version)).or(reviewed)
+}
+
+impl<'a> Entry<'a> {
+    fn new(project: &'a str, store: Arc<dyn ReleaseStore>, ports: Ports, is_dry_run: bool) -> Self {
+        if is_dry_run {
+            let ports = Ports { events: Arc::new(NoEvents), ..ports };
+            return Self { project, store: Arc::new(Rehearsal::of(store)), ports };
+        }
+        Self { project, store, ports }
+    }
+
+    pub(super) fn promotions(&self) -> Reconciler<Promotions> {
+        Promotions::over(self.store.clone()).with_clock(self.ports.clock.clone()).with_events(self.ports.events.clone())
+    }
+
+    #[cfg(feature = "policy")]
+    pub(super) fn policies(&self) -> Reconciler<Policies> {
+        Policies::over(self.store.clone()).with_clock(self.ports.clock.clone()).with_events(self.ports.events.clone())
+    }
+
+    #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
+    pub(super) fn pushes(&self) -> super::pushes::Pushes<'_> {
+        super::pushes::Pushes::new(&self.store, self.promotions(), self.policies(), self.project)
+    }
+
+    async fn approve(self, name: &str, request: &Request) -> Result<Endorsed, ProjectError> {
+        let Request { author, comment, .. } = request;
+        let key = Key::<VectorPromotion>::new(self.project, name);
+        let missing = || crate::promotion::Refusal::PromotionNotFound { promotion: key.clone() };
+        let promotion = self.store.get_live(&key).await?.ok_or_else(missing)?;
+        require("policy", cfg!(feature = "policy") || request.accepted.is_none(), &promotion.spec.target)?;
+        let risks = self.risks(&promotion).await?;
+        let mut refusal = Risk::refusal(&risks, &key, comment);
+        // A dry run asks for the consent last, so that this error says that nothing else is in the way.
+        if let Some(refusal) = refusal.take_if(|_| !request.is_dry_run) {
+            return Err(refusal);
+        }
+        let releases = Releases {
+            promotions: &self.promotions(),
+            #[cfg(feature = "policy")]
+            policies: &self.policies(),
+        };
+        // The name may be given to another promotion after the guards have looked.
+        let reviewed = whole(Some(&promotion), request.reviewed.as_deref()).unwrap_or(&promotion.spec.vector);
+        let endorsed = releases.endorse(&key, Some(reviewed), author, comment).await;
+        // The approval comes first, so that a user whom it refuses accepts nothing (D189). A repeated request goes on here.
+        #[cfg(feature = "policy")]
+        if let Some(hash) = &request.accepted
+            && (endorsed.is_ok() || is_approved_by(&endorsed, &author.name))
+        {
+            let stage = StageName::target_of(&promotion);
+            releases.policies.accept_findings(&stage, &promotion.spec.vector, hash, &author.name).await?;
+        }
+        let endorsed = Endorsed { warnings: risks.into_iter().map(|risk| risk.statement).collect(), ..endorsed? };
+        refusal.filter(|_| endorsed.changed).map_or(Ok(endorsed), Err)
+    }
+
+    async fn promote(
+        self,
+        config: &str,
+        vector: &str,
+        request: &Request,
+    ) -> Result<Arc<VectorPromotion>, ProjectError> {
+        let (promotions, key) = (self.promotions(), Key::new(self.project, config));
+        // A whole vector is promoted also by a user who may not read the rest of the project.
+        let vector =
+            if is_version(vector) { promotions.resolve_vector(&key, vector).await?.vector } else { vector.into() };
+        let Request { author, comment, is_unchanged, .. } = request;
+        Ok(promotions.promote_as(&key, &vector, &author.name, Some(comment), &**is_unchanged).await?)
+    }
+
+    async fn roll_back(
+        self,
+        target: &TargetRef,
+        to: Option<&str>,
+        request: &Request,
+    ) -> Result<Endorsed, ProjectError> {
+        if !cfg!(feature = "policy") {
+            let stage = self.place(&target.landscape, &target.name).await?.stage;
+            require("policy", stage.is_none_or(|stage| !stage.has(&MARK)), target)?;
+        }
+        let mut rollback = RollbackRequest::default();
+        (rollback.from, rollback.to) = (request.reviewed.clone(), to.map(str::to_owned));
+        let releases = Releases {
+            promotions: &self.promotions(),
+            #[cfg(feature = "policy")]
+            policies: &self.policies(),
+        };
+        releases.go_back(self.project, target, &rollback, &request.author, &request.comment).await
+    }
+}
+
+#[cfg(feature = "policy")]
+fn is_approved_by(result: &Result<Endorsed, ProjectError>, user: &str) -> bool {
+    use crate::promotion::Refusal::AlreadyApproved;
+    matches!(result, Err(ProjectError::Promotion(AlreadyApproved { approval: Some(it), .. })) if it.approved_by == user)
+}

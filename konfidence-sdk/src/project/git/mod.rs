@@ -1,0 +1,89 @@
+//! What a [`Project`] that is released through git has of its own: a push names versions, and the set-up holds its flows.
+
+mod push;
+mod setup;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use konfidence_types::delivery::DeploymentTarget;
+use konfidence_types::git::GIT_TYPE;
+use konfidence_types::{Stage, VectorTemplate, condition};
+use kube::ResourceExt;
+
+pub use self::setup::SetupHost;
+use super::entry::Entry;
+use super::pushes::PushesError;
+use super::{Project, ProjectError, ReleaseStore, existing};
+use crate::git::project::{Choices, TEMPLATE};
+use crate::store::{Key, Patch, Precondition, Query, StoreError};
+
+/// Time between two looks at what a controller has to write, and the number of looks, which is a minute's.
+const PACE: Duration = Duration::from_millis(200);
+const LOOKS: usize = 300;
+
+/// The looks of one wait.
+#[derive(Default)]
+struct Patience(usize);
+
+impl Patience {
+    /// Returns the pause before the next look, or fails with `why` after the last.
+    fn spend(&mut self, why: impl Into<String>) -> Result<Duration, PushesError> {
+        self.0 += 1;
+        if self.0 < LOOKS { Ok(PACE) } else { Err(PushesError::TimedOut(why.into())) }
+    }
+}
+
+impl<S: ReleaseStore + Clone + 'static> Project<S> {
+    /// Ends the releases of a Stage through git, and deletes the Stage. Git, any open pull request and the pods stay as they are.
+    ///
+    /// # Errors
+    /// [`ProjectError::Push`] if the Stage is not released through git.
+    pub async fn detach_from_git(&self, stage: &Key<Stage>) -> Result<(), ProjectError> {
+        let entry = self.entry(false);
+        let targets = entry.store.list_live(&Query::<DeploymentTarget>::within(stage.namespace())).await?.items;
+        let target = targets.iter().find(|target| target.spec.type_ == GIT_TYPE);
+        let target =
+            target.ok_or_else(|| PushesError::NotFound(format!("Stage {stage} is not released through git")))?;
+        // The target goes first, so that nothing is committed afterwards. Its status changes all the time.
+        let same = |uid| Precondition { uid, resource_version: None };
+        entry.store.delete(&Key::of(&**target), &same(target.uid())).await?;
+        Ok(entry.store.delete(stage, &same(existing(&entry.store, stage).await?.uid())).await?)
+    }
+}
+
+impl Entry<'_> {
+    async fn template(&self) -> Result<Arc<VectorTemplate>, PushesError> {
+        let found = self.store.get_live(&Key::<VectorTemplate>::new(self.project, TEMPLATE)).await?;
+        let remedy = || format!("the project {} is not set up: run `konfidence setup`", self.project);
+        found.ok_or_else(|| PushesError::NotFound(remedy()))
+    }
+
+    /// Changes the named versions by a conditional write, so that the push of another component is not lost.
+    async fn choose(&self, change: impl Fn(&mut Choices) -> Result<(), PushesError>) -> Result<(), PushesError> {
+        loop {
+            let template = self.template().await?;
+            let mut choices = Choices::of(&template);
+            change(&mut choices)?;
+            let patch = Patch::edit(&*template, |template| choices.put(template, self.promotions().clock().now()));
+            match self.store.patch_status(&Key::of(&*template), &patch).await {
+                Err(StoreError::Conflict { .. }) => {}
+                written => return Ok(written.map(drop)?),
+            }
+        }
+    }
+}
+
+/// Returns the latest vector of a template that is ready.
+fn assembled(template: &VectorTemplate) -> Option<&str> {
+    let status = template.status.as_ref()?;
+    let ready = condition(&status.conditions, "Ready")?;
+    let is_ready = ready.status == "True" && ready.observed_generation == template.metadata.generation;
+    status.latest_vector.as_deref().filter(|_| is_ready)
+}
+
+fn not_assembled(template: &VectorTemplate) -> String {
+    let ready = template.status.as_ref().and_then(|status| condition(&status.conditions, "Ready"));
+    let why = ready.map_or("check that the controllers run the domain git", |ready| &ready.message);
+    format!("no vector with these versions was assembled: {why}")
+}

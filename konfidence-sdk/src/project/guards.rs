@@ -1,0 +1,156 @@
+//! What an approver has to know, and what needs their consent (D239, V25).
+
+use std::sync::Arc;
+
+use konfidence_sdk_core::internal::marks::{GATED, Marked, ROLLBACK, has_application, has_withdrawn};
+use konfidence_sdk_core::internal::stages::namespace_of;
+use konfidence_types::condition_type::READY;
+use konfidence_types::delivery::DeploymentTarget;
+use konfidence_types::git::{GIT_TYPE, RECORD_TAGS};
+use konfidence_types::{Stage, StageReason, TargetRef, VectorPromotion, VectorTemplate, condition};
+use kube::ResourceExt;
+
+use super::ProjectError;
+use super::entry::Entry;
+use crate::kernel::Reader;
+use crate::promotion::{Phase, split_vector};
+use crate::store::{Key, Query, StoreError};
+
+const CAN_PUSH: bool = cfg!(all(feature = "application", feature = "delivery", feature = "policy"));
+
+/// One thing that an approval could lose.
+pub(super) struct Risk {
+    pub(super) statement: String,
+    /// What the comment has to name. Nothing: it is only a warning.
+    pub(super) names: Vec<String>,
+    pub(super) is_hotfix: bool,
+}
+
+impl Risk {
+    /// Returns the refusal of an approval whose `comment` lacks a name.
+    pub(super) fn refusal(risks: &[Self], promotion: &Key<VectorPromotion>, comment: &str) -> Option<ProjectError> {
+        let names: Vec<_> = risks.iter().flat_map(|risk| risk.names.clone()).collect();
+        if names.iter().all(|name| comment.contains(name)) {
+            return None;
+        }
+        let grave: Vec<_> = risks.iter().filter(|risk| !risk.names.is_empty()).collect();
+        let undoes_hotfix = grave.iter().any(|risk| risk.is_hotfix);
+        let example = grave.iter().map(|risk| {
+            format!("{} {}", if risk.is_hotfix { "replaces" } else { "releases" }, risk.names.join(" and "))
+        });
+        let remedy = if grave.iter().all(|risk| risk.is_hotfix) {
+            "check that the correction is in it, and name the hotfix in the comment"
+        } else {
+            "reject it, or name what you accept in the comment"
+        };
+        let statements: Vec<_> = grave.iter().map(|risk| &*risk.statement).collect();
+        let message = format!("{}: {remedy}, as in -m '{}'", statements.join("; "), Vec::from_iter(example).join(", "));
+        Some(ProjectError::ConsentRequired { promotion: promotion.clone(), names, undoes_hotfix, message })
+    }
+}
+
+/// A Stage, as far as the user may read it.
+#[derive(Default)]
+pub(super) struct Place {
+    pub(super) stage: Option<Arc<Stage>>,
+    /// Its target, if it is released through git.
+    pub(super) git: Option<Arc<DeploymentTarget>>,
+}
+
+pub(super) fn require(feature: &'static str, is_met: bool, stage: &TargetRef) -> Result<(), ProjectError> {
+    let stage = format!("{}/{}", stage.landscape, stage.name);
+    if is_met { Ok(()) } else { Err(ProjectError::FeatureMissing { stage, feature }) }
+}
+
+impl Entry<'_> {
+    /// Returns whether `konfidence setup` has made this a project that is released through git.
+    pub(super) async fn is_through_git(&self) -> Result<bool, StoreError> {
+        match self.store.get(&Key::<VectorTemplate>::new(self.project, "git")).await {
+            Err(StoreError::Forbidden { .. }) => Ok(false),
+            found => Ok(found?.is_some_and(|template| template.has(&RECORD_TAGS))),
+        }
+    }
+
+    /// Reads a Stage. An approver may be bound in the project's namespace alone, unless the guards of git need more.
+    pub(super) async fn place(&self, landscape: &str, name: &str) -> Result<Place, StoreError> {
+        let mut place = Place::default();
+        match self.read_into(&mut place, landscape, name).await {
+            Err(StoreError::NotServed { .. }) => Ok(place),
+            Err(StoreError::Forbidden { .. }) if !self.is_through_git().await? => Ok(place),
+            read => read.map(|()| place),
+        }
+    }
+
+    async fn read_into(&self, place: &mut Place, landscape: &str, name: &str) -> Result<(), StoreError> {
+        let read = Reader::cached(&*self.store);
+        let Some(namespace) = namespace_of(&read, self.project, landscape).await? else { return Ok(()) };
+        place.stage = read.get(&Key::<Stage>::new(&namespace, name)).await?.present().cloned();
+        let targets = read.list(&Query::<DeploymentTarget>::within(namespace)).await?.items;
+        place.git = targets.into_iter().find(|target| target.spec.type_ == GIT_TYPE);
+        Ok(())
+    }
+
+    /// Returns what the approval of `promotion` could lose. A rollback is not held up.
+    pub(super) async fn risks(&self, promotion: &VectorPromotion) -> Result<Vec<Risk>, ProjectError> {
+        let spec = &promotion.spec;
+        require("policy", cfg!(feature = "policy") || !promotion.has(&GATED), &spec.target)?;
+        if promotion.has(&ROLLBACK) || Phase::of_promotion(promotion).is_terminal() {
+            return Ok(Vec::new());
+        }
+        let target = self.place(&spec.target.landscape, &spec.target.name).await?;
+        let source = match &spec.source.landscape {
+            Some(landscape) => self.place(landscape, &spec.source.name).await?,
+            None => Place::default(),
+        };
+        let mut risks = Vec::from_iter(of_source(promotion, &source, target.git.is_some()));
+        if let Some(holder) = &target.git {
+            require("git", cfg!(feature = "git"), &spec.target)?;
+            #[cfg(feature = "git")]
+            risks.extend(of_git(promotion, holder, source.git.as_deref()));
+            #[cfg(not(feature = "git"))]
+            let _ = holder;
+        } else {
+            // Of a Stage that the user may not read, only the vector tells.
+            let is_pushed = target.stage.as_deref().map_or_else(|| spec.vector.contains("/vector:"), has_application);
+            require("push", CAN_PUSH || !is_pushed, &spec.target)?;
+            #[cfg(all(feature = "application", feature = "delivery", feature = "policy"))]
+            risks.extend(self.pushes().hotfix_at_stake(promotion).await?);
+        }
+        Ok(risks)
+    }
+}
+
+/// The flow only asks that its source has served the vector once.
+fn of_source(promotion: &VectorPromotion, source: &Place, is_through_git: bool) -> Option<Risk> {
+    let (stage, vector) = (source.stage.as_ref()?, &promotion.spec.vector);
+    let name = format!("{}/{}", promotion.spec.source.landscape.as_ref()?, stage.name_any());
+    let version = split_vector(vector).map_or(&**vector, |(_, version)| version);
+    let statement = if has_withdrawn(stage, vector) {
+        format!("promotion {} has {version}, which {name} has rolled back", promotion.name_any())
+    } else {
+        let ready = condition(&stage.status.as_ref()?.conditions, READY).filter(|_| stage.spec.vector == *vector);
+        let down = ready.filter(|ready| ready.reason == StageReason::ActiveVectorNotReady.as_str())?;
+        format!("this vector is down in {name} now: {}", down.message)
+    };
+    Some(Risk { statement, names: Vec::from_iter(is_through_git.then(|| version.into())), is_hotfix: false })
+}
+
+#[cfg(feature = "git")]
+fn of_git(promotion: &VectorPromotion, target: &DeploymentTarget, source: Option<&DeploymentTarget>) -> Vec<Risk> {
+    let (name, stage) = (promotion.name_any(), &promotion.spec.target.name);
+    let risk = |hotfix: crate::git::project::ReplacedHotfix| {
+        let (deed, names) = if hotfix.by_newer {
+            (
+                format!(
+                    "replaces the hotfix {} in {stage} by a later version, which has to have the correction",
+                    hotfix.name
+                ),
+                Vec::new(),
+            )
+        } else {
+            (format!("would take the hotfix {} out of {stage}", hotfix.name), vec![hotfix.name])
+        };
+        Risk { statement: format!("promotion {name} {deed}"), names, is_hotfix: true }
+    };
+    crate::git::project::replaced_hotfixes(target, source, &promotion.spec.vector).into_iter().map(risk).collect()
+}
