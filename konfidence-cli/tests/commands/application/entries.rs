@@ -49,11 +49,11 @@ const CASES: [(Call, Result<&str, &str>, &str); 11] = [
 
 const THROUGH_GIT: [(Call, Result<&str, &str>, &str); 7] = [
     (Name("web", "1"), Ok(""), "konfidence push --image web=1 --wait --timeout 60s"),
-    (Name("web", "2"), Ok(""), "has dev web:2; waits to-prod-2; konfidence rollback stage/dev -m slow --wait"),
+    (Name("web", "2"), Ok(""), "has dev web:2; waits to-prod-3; konfidence rollback stage/dev -m slow --wait"),
     (
-        Approve("to-prod-2", ""),
+        Approve("to-prod-3", ""),
         Err("which dev/dev has rolled back"),
-        "konfidence status | grep 'konfidence reject to-prod-2'",
+        "konfidence status | grep 'konfidence reject to-prod-3'",
     ),
     (Name("web", "2"), Err("confirm it with --allow-rolled-back"), HOTFIX),
     (Approve("to-prod-5", ""), Err("would take the hotfix cart=2 out of prod"), ""),

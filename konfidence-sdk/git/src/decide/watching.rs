@@ -88,12 +88,19 @@ pub(super) fn watch(
     // Without an active vector there is nothing to go back to, and the active one is taken back only by a policy's watch.
     let may_fail = is_explained && view.active.is_some() && !view.is_active(&release.id);
     let drifted = table.rows.iter().filter(|row| has_run && row.state == State::Old && row.source == Source::Workload);
+    let drift = drifted.map(|row| row.text.clone()).reduce(|all, next| format!("{all}; {next}"));
+    // The applier may have fetched a person's commit before we have, so git is read before anything is said about it.
+    let verdict = if drift.is_some() && verdict.state == State::Old && !is_explained {
+        Row { text: "a workload has got another version, and is being compared with git".into(), ..verdict }
+    } else {
+        verdict
+    };
     let mut watch = Watch {
         progress: progress(view, &release, &verdict, failure.as_ref(), now),
         has_failed: failure.is_some(),
-        is_troubled,
+        is_troubled: is_troubled || drift.is_some(),
         abort: None,
-        changed_by_hand: drifted.map(|row| row.text.clone()).reduce(|all, next| format!("{all}; {next}")),
+        changed_by_hand: drift.filter(|_| is_explained),
         poll: poll(view, &release, &verdict, now),
     };
     record.committed = match failure.filter(|_| may_fail).map(|reason| foreign(&reason)) {
