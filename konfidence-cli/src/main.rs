@@ -27,7 +27,7 @@ use alone::read;
 use failure::Failure;
 use format::complain;
 #[cfg(feature = "full")]
-#[expect(clippy::wildcard_imports, reason = "its modules are those of the crate")]
+#[allow(clippy::wildcard_imports, reason = "its modules are those of the crate")]
 use full::*;
 
 /// The embedded server allocates and frees many small objects, at which mimalloc is faster than the system.

@@ -357,10 +357,9 @@ fn serving_notes(overview: &ServingOverview) -> Vec<String> {
     let reports = stage_reports(&overview.conditions);
     // The table shows that a stage has no vector, and that it has never had an active one.
     let ready = unmet(overview, condition_type::READY).filter(|it| it.reason != StageReason::VectorEmpty.as_str());
-    // A hotfix in git is the cause of both conditions, and has a line of its own.
-    let is_edited = condition(&overview.conditions, CHANGED_BY_HAND).is_some_and(|edit| {
-        edit.reason == ChangedInGit.as_str() || ready.is_some_and(|it| it.message.ends_with(&edit.message))
-    });
+    // A hotfix in git, or a workload with another version, is the cause of both conditions, and has a line of its own.
+    let is_edited = condition(&overview.conditions, CHANGED_BY_HAND)
+        .is_some_and(|edit| [ChangedInGit.as_str(), "ChangedInCluster"].contains(&&*edit.reason));
     let ready = ready.filter(|ready| !is_edited || ready.reason == StageReason::ActivationFailed.as_str());
     let serving = condition(&overview.conditions, condition_type::SERVING).and_then(|serving| {
         if serving.status == "True" {

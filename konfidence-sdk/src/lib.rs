@@ -51,7 +51,7 @@
 //! ```
 //!
 //! Add `policy` for Stages with gates, `push` for pushed applications, and `git` for releases through git. Without its feature, an
-//! approval for such a Stage is refused. `mock` has the mocks for your tests. On a cluster the controllers run already, so a program
+//! approval for such a Stage is refused. `mock` has `project::ProjectOverlay`, a store that fails, for your tests. On a cluster the controllers run already, so a program
 //! needs no `Runner`: it gives [`Project::open`](project::Project::open) the `KubeStore` of the crate `konfidence-kube`.
 //!
 //! # Below the entry

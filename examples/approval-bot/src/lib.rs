@@ -7,7 +7,7 @@ use konfidence_sdk::Timestamp;
 use konfidence_sdk::jiff::tz::TimeZone;
 use konfidence_sdk::project::{Project, ProjectError, ReleaseStore, Request};
 
-/// Approves the newest vector that waits for `stage`, from 9:00 to 17:00 UTC, and returns it. One with a warning is left to a person.
+/// Approves the newest promotion to `stage`, from 9:00 to 17:00 UTC, and returns its vector. One with a warning is left to a person.
 ///
 /// # Errors
 /// Those of [`Project::status`] and [`Project::approve`].

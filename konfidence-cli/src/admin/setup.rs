@@ -56,7 +56,7 @@ pub(crate) struct Setup {
     #[arg(long)]
     replace_login: bool,
 
-    /// For a project in git: let the controllers refresh its Applications and HelmReleases, and end a sync that blocks a revert
+    /// For a project in git: let the controllers ask Argo CD or Flux for a refresh, and end a sync that blocks a release
     #[arg(long)]
     allow_refresh: bool,
 

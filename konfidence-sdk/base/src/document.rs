@@ -41,9 +41,9 @@ impl fmt::Display for Mistake {
 
 impl std::error::Error for Mistake {}
 
-/// Appends to a `message` that begins with the path of a field the line of that field, or of the nearest one above it.
-pub fn with_line(text: &str, message: String) -> String {
-    let field = message.split(' ').next().unwrap_or_default().trim_matches([':', '`']);
+/// Appends to a `mistake` that begins with the path of a field the line of that field, or of the nearest one above it.
+pub fn with_line(text: &str, mistake: String) -> String {
+    let field = mistake.split(' ').next().unwrap_or_default().trim_matches([':', '`']);
     let documents = located::parse(text.trim_start_matches('\u{feff}')).unwrap_or_default();
     let (mut node, mut line) = (documents.first(), None);
     for segment in path::parse(field).unwrap_or_default() {
@@ -56,7 +56,7 @@ pub fn with_line(text: &str, message: String) -> String {
         });
         (node, line) = (found.map(|(_, value)| value), found.map(|(key, _)| key.line).or(line));
     }
-    line.map(|line| format!("{message} (line {line})")).unwrap_or(message)
+    line.map(|line| format!("{mistake} (line {line})")).unwrap_or(mistake)
 }
 
 /// Returns whether the file has the key `git`, also if it has a mistake elsewhere.

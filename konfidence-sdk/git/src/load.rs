@@ -267,12 +267,12 @@ pub(crate) async fn observe(
     target: &GitTarget,
     siblings: &[Sibling],
 ) -> Result<Vec<Observed>, StoreError> {
-    let mut observed = Vec::new();
+    let mut all = Vec::new();
     for entry in &target.observe {
         let Ok(name) = Name::parse(entry) else { continue };
         let rival =
             siblings.iter().find(|sibling| sibling.target.as_ref().is_some_and(|other| other.observe.contains(entry)));
-        observed.push(observer.observe(name, rival.map(|sibling| sibling.name.clone())).await?);
+        all.push(observer.observe(name, rival.map(|sibling| sibling.name.clone())).await?);
     }
-    Ok(observed)
+    Ok(all)
 }

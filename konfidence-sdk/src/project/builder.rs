@@ -11,7 +11,7 @@ use super::{Project, ProjectError, ProjectStore, existing};
 use crate::landscape::{Landscapes, Settings};
 use crate::store::{Key, Namespace, Object, ObjectStore, StoreError};
 
-/// The declaration of a project. [`Project::builder`] begins one, and the [module](super) has an example.
+/// The declaration of a project. [`Project::builder`] begins one, and the [front page](crate) has an example.
 #[derive(Clone, Debug)]
 #[must_use = "nothing is written before `create`"]
 pub struct ProjectBuilder {

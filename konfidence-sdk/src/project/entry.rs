@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use konfidence_sdk_core::internal::marks::{MARK, Marked};
+use konfidence_sdk_core::internal::vector_version::is_called;
 use konfidence_types::{TargetRef, VectorPromotion};
 #[cfg(feature = "policy")]
 use {
@@ -17,7 +18,7 @@ use super::releases::Releases;
 use super::{Endorsed, Ports, Project, ProjectError, ReleaseStore, Request};
 use crate::event::NoEvents;
 use crate::kernel::Reconciler;
-use crate::promotion::{Overview, Promotions, RollbackRequest, is_version, split_vector};
+use crate::promotion::{Overview, Promotions, Refusal, RollbackRequest, is_version, split_vector};
 use crate::store::Key;
 
 /// The domains of one operation, over the same objects. It is not generic, so the rules are compiled once.
@@ -35,9 +36,20 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// Returns which vector each Stage has, and what waits. [`Overview::awaiting_approval`] lists what a user can approve.
     ///
     /// # Errors
-    /// [`ProjectError::Store`] if a read fails. What the user may not read is among the problems of the result.
+    /// [`ProjectError::Store`] if a read fails. What the user may not read is among the [problems](Overview::problems) of the
+    /// result, and so is a project without any objects.
     pub async fn status(&self) -> Result<Overview, ProjectError> {
-        Ok(self.entry(false).promotions().overview(&self.name).await?)
+        let mut overview = self.entry(false).promotions().overview(&self.name).await?;
+        // Neither of these may look like a project in which nothing waits.
+        let flows = overview.chains.iter().flat_map(|chain| &chain.stages).flat_map(|stage| &stage.flows);
+        for flow in flows {
+            let denials = flow.waits.iter().filter(|wait| wait.reason == "Forbidden");
+            overview.problems.extend(denials.map(|wait| format!("config {}: {}", flow.config, wait.text)));
+        }
+        if overview.chains.is_empty() {
+            overview.problems.push(format!("project {} has no template, config or Stage: check its name", self.name));
+        }
+        Ok(overview)
     }
 
     /// Approves the `promotion` of this name, and votes for it where a gate counts votes.
@@ -57,9 +69,10 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// Rejects a `promotion` that has not started. The comment is the reason.
     ///
     /// # Errors
-    /// [`ProjectError::Promotion`] if the promotion does not exist, has started or has ended, or if there is no comment.
+    /// [`ProjectError::Promotion`] if the promotion does not exist, has started or has ended.
     pub async fn reject(&self, promotion: &str, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
-        let (promotions, key) = (self.entry(request.is_dry_run).promotions(), Key::new(&self.name, promotion));
+        let entry = self.entry(request.is_dry_run);
+        let (promotions, key) = (entry.promotions(), entry.reviewed(promotion, request).await?);
         Ok(promotions.reject(&key, &request.author.name, &request.comment).await?)
     }
 
@@ -82,7 +95,8 @@ impl<S: ReleaseStore + Clone + 'static> Project<S> {
     /// # Errors
     /// [`ProjectError::Promotion`] if it is still live or has succeeded, and the errors of [`promote`](Self::promote).
     pub async fn retry(&self, promotion: &str, request: &Request) -> Result<Arc<VectorPromotion>, ProjectError> {
-        let (promotions, key) = (self.entry(request.is_dry_run).promotions(), Key::new(&self.name, promotion));
+        let entry = self.entry(request.is_dry_run);
+        let (promotions, key) = (entry.promotions(), entry.reviewed(promotion, request).await?);
         let retrying = promotions.retry_as(&key, &request.author.name, Some(&request.comment), &*request.is_unchanged);
         Ok(Box::pin(retrying).await?)
     }
@@ -165,10 +179,22 @@ impl<'a> Entry<'a> {
         super::pushes::Pushes::new(&self.store, self.promotions(), self.policies(), self.project)
     }
 
+    /// Returns the key of the promotion `name`, unless that has another vector than the reviewed one.
+    async fn reviewed(&self, name: &str, request: &Request) -> Result<Key<VectorPromotion>, ProjectError> {
+        let key = Key::<VectorPromotion>::new(self.project, name);
+        if let Some(reviewed) = request.reviewed.as_deref()
+            && let Some(promotion) = self.store.get_live(&key).await?
+            && !is_called(&promotion.spec.vector, reviewed)
+        {
+            return Err(Refusal::OtherVector { promotion: key, vector: promotion.spec.vector.clone() }.into());
+        }
+        Ok(key)
+    }
+
     async fn approve(self, name: &str, request: &Request) -> Result<Endorsed, ProjectError> {
         let Request { author, comment, .. } = request;
         let key = Key::<VectorPromotion>::new(self.project, name);
-        let missing = || crate::promotion::Refusal::PromotionNotFound { promotion: key.clone() };
+        let missing = || Refusal::PromotionNotFound { promotion: key.clone() };
         let promotion = self.store.get_live(&key).await?.ok_or_else(missing)?;
         require("policy", cfg!(feature = "policy") || request.accepted.is_none(), &promotion.spec.target)?;
         let risks = self.risks(&promotion).await?;
@@ -234,6 +260,5 @@ impl<'a> Entry<'a> {
 
 #[cfg(feature = "policy")]
 fn is_approved_by(result: &Result<Endorsed, ProjectError>, user: &str) -> bool {
-    use crate::promotion::Refusal::AlreadyApproved;
-    matches!(result, Err(ProjectError::Promotion(AlreadyApproved { approval: Some(it), .. })) if it.approved_by == user)
+    matches!(result, Err(ProjectError::Promotion(Refusal::AlreadyApproved { approval: Some(it), .. })) if it.approved_by == user)
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use konfidence_sdk_core::internal::marks::{GATED, Marked, ROLLBACK, has_application, has_withdrawn};
+use konfidence_sdk_core::internal::marks::{GATED, Marked, ROLLBACK, has_application, has_withdrawn, is_rolled_back};
 use konfidence_sdk_core::internal::stages::namespace_of;
 use konfidence_types::condition_type::READY;
 use konfidence_types::delivery::DeploymentTarget;
@@ -44,7 +44,8 @@ impl Risk {
             "reject it, or name what you accept in the comment"
         };
         let statements: Vec<_> = grave.iter().map(|risk| &*risk.statement).collect();
-        let message = format!("{}: {remedy}, as in -m '{}'", statements.join("; "), Vec::from_iter(example).join(", "));
+        let message =
+            format!("{}: {remedy}, as in -m '{}'", statements.join("; "), example.collect::<Vec<_>>().join(", "));
         Some(ProjectError::ConsentRequired { promotion: promotion.clone(), names, undoes_hotfix, message })
     }
 }
@@ -103,6 +104,11 @@ impl Entry<'_> {
             None => Place::default(),
         };
         let mut risks = Vec::from_iter(of_source(promotion, &source, target.git.is_some()));
+        if target.stage.as_ref().is_some_and(|stage| is_rolled_back(stage, &spec.vector)) {
+            let statement =
+                format!("{}/{} has rolled this vector back before", spec.target.landscape, spec.target.name);
+            risks.push(Risk { statement, names: Vec::new(), is_hotfix: false });
+        }
         if let Some(holder) = &target.git {
             require("git", cfg!(feature = "git"), &spec.target)?;
             #[cfg(feature = "git")]

@@ -68,6 +68,18 @@ domain_store! {
 #[cfg(feature = "mock")]
 konfidence_sdk_core::overlay! {
     /// A memory store with some kinds mocked, for injecting one error into a [`Project`]. Put it into an `Arc` to open one.
+    ///
+    /// ```
+    /// use konfidence_sdk::project::{Project, ProjectError, ProjectOverlay, Request};
+    /// use konfidence_sdk::store::{MemoryStore, MockObjectStore, ObjectRef, StoreError};
+    ///
+    /// let mut promotions = MockObjectStore::new();
+    /// let denial = || StoreError::Forbidden { object: ObjectRef::default(), message: "no role".into() };
+    /// promotions.expect_get_live().returning(move |_| Err(denial()));
+    /// let shop = Project::open(std::sync::Arc::new(ProjectOverlay::over(MemoryStore::new()).promotions(promotions)), "shop");
+    /// let approved = futures::executor::block_on(shop.approve("to-prod-1", &Request::by("anna")));
+    /// assert!(matches!(approved, Err(ProjectError::Store(StoreError::Forbidden { .. }))));
+    /// ```
     ProjectOverlay {
         namespaces: Namespace,
         landscapes: Landscape,
@@ -172,7 +184,7 @@ impl<S: ProjectStore> Project<S> {
     /// Returns the key that a Stage of this name has in a Landscape of the project.
     ///
     /// # Errors
-    /// [`ProjectError::UnknownLandscape`] if the builder did not declare the Landscape.
+    /// [`ProjectError::UnknownLandscape`] if the builder did not declare the Landscape. A project that was opened knows none.
     pub fn stage(&self, landscape: &str, name: &str) -> Result<Key<Stage>, ProjectError> {
         let unknown = || ProjectError::UnknownLandscape { landscape: Key::new(&self.name, landscape) };
         Ok(Key::new(self.namespaces.get(landscape).ok_or_else(unknown)?, name))

@@ -40,7 +40,7 @@ pub struct Endorsed {
     /// The gates that still hold it.
     #[cfg(feature = "policy")]
     pub closed: Vec<GateState>,
-    /// What the approver has to know: that the source has rolled the vector back or is down with it, or that it replaces a hotfix.
+    /// What the approver has to know: that a Stage has rolled the vector back or is down with it, or that it replaces a hotfix.
     pub warnings: Vec<String>,
 }
 

@@ -38,14 +38,14 @@ impl Request {
         self
     }
 
-    /// Sets the comment or the reason, which all users can read. A rejection, an abort and a rollback need one.
+    /// Sets the comment or the reason, which all users can read. An abort and a rollback need one.
     pub fn comment(self, text: impl Into<String>) -> Self {
         Self { comment: text.into(), ..self }
     }
 
-    /// Refuses an approval unless the promotion has this vector, and an operation on a Stage unless that still asks for it.
+    /// Refuses an operation on a promotion unless that has this vector, and an operation on a Stage unless that still asks for it.
     ///
-    /// For an approval and a rollback, the version alone is enough.
+    /// For a promotion and for a rollback, the version alone is enough.
     pub fn reviewed(self, vector: impl Into<String>) -> Self {
         Self { reviewed: Some(vector.into()), ..self }
     }

@@ -73,7 +73,7 @@ async fn with_two_versions() -> (Project<MemoryStore>, impl AsyncFn()) {
     let bakery = builder.create(MemoryStore::new()).await.unwrap();
     let store = bakery.store().clone();
     let run =
-        async move || _ = Runner::new(&Promotions::over(store.clone()), store.clone()).run_until_idle().await.unwrap();
+        async move || Runner::new(&Promotions::over(store.clone()), store.clone()).run_until_idle().await.unwrap();
     for vector in ["bakery//menu:1", "bakery//menu:2"] {
         bakery.publish("menu", vector).await.unwrap();
         run().await;
@@ -89,6 +89,9 @@ fn d290_a_plain_flow_only_warns_of_a_rolled_back_vector() {
         bakery.roll_back("eu", "dev", None, &anna.clone().dry_run(true)).await.unwrap();
         run().await;
         assert_eq!(bakery.vector("eu", "dev").await.unwrap().unwrap(), "bakery//menu:2");
+
+        assert!(bakery.reject("to-prod-2", &anna.clone().reviewed("1")).await.is_err());
+        assert_eq!(Project::open(bakery.store().clone(), "bkaery").status().await.unwrap().problems.len(), 1);
 
         bakery.roll_back("eu", "dev", None, &anna).await.unwrap();
         run().await;
@@ -107,7 +110,7 @@ fn d290_a_stage_is_refused_without_the_feature_of_its_guard() {
         bakery.store().insert_raw::<konfidence_types::delivery::DeploymentTarget>(target).unwrap();
         match bakery.approve("to-prod-2", &Request::by("anna")).await {
             Err(ProjectError::FeatureMissing { feature, .. }) => {
-                assert_eq!((feature, cfg!(feature = "git")), ("git", false))
+                assert_eq!((feature, cfg!(feature = "git")), ("git", false));
             }
             approved => assert_eq!(approved.unwrap().changed, cfg!(feature = "git")),
         }

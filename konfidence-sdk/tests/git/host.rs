@@ -23,6 +23,7 @@ pub(crate) struct Host {
 }
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a switch of a test")]
 pub(crate) struct State {
     /// While it has a list, pushes end there without an answer.
     pub(crate) held: Option<Vec<Commit>>,

@@ -64,7 +64,9 @@ pub(super) fn read(
         }
         let due = attempt.retry_at(RETRIES, now);
         if due.is_none_or(|due| now < due) {
-            due.into_iter().for_each(|due| plan.wake_at(due));
+            if let Some(due) = due {
+                plan.wake_at(due);
+            }
             return (record, obstacle);
         }
     }

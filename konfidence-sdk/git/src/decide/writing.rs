@@ -103,7 +103,7 @@ fn settle(
     match answer.filter(|_| release.phase == Phase::Syncing) {
         Some(answer) => commit(view, record, release, answer),
         None if was_pushing => {
-            record.pending = Some(Pending { message: message::of(view, record, &release), release, ..pending })
+            record.pending = Some(Pending { message: message::of(view, record, &release), release, ..pending });
         }
         None => record.pending = Some(Pending { release, ..pending }),
     }

@@ -87,8 +87,8 @@ fn sync(case: &Case<'_>, object: &Observed, application: &Body) -> Option<(State
         _ if cannot_compare(application) && !is_ours => {
             // The commit can be the cause only if git answers, and the comparison worked before.
             let is_suspect = case.revisions.is_some() && !case.before(object).had_comparison_error;
-            let cause = cause(&application.status["conditions"][0]);
-            (if is_suspect { Applied } else { Old }, format!("cannot be compared with git{cause}"))
+            let why = cause(&application.status["conditions"][0]);
+            (if is_suspect { Applied } else { Old }, format!("cannot be compared with git{why}"))
         }
         _ if !is_ours && case.has_fetched(object) == Some(false) => {
             (Old, "has yet to fetch the commit, which Argo CD does every three minutes by default".into())

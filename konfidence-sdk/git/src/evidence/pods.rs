@@ -82,12 +82,11 @@ fn other_cause(is_own_pod: bool) -> &'static str {
 fn rollout(case: &Case<'_>, workload: &Workload, is_ours: bool) -> Option<Row> {
     // Every pod is slow for a moment.
     let is_slow = case.release.timers.working_since.is_some_and(|since| after(since, SLOW) <= case.now);
-    let delayed = workload.pods.iter().filter(|_| is_slow);
-    let delayed = delayed.filter_map(|pod| Some(format!(", and its pod {} {}", pod.name, pod.delay.as_ref()?))).next();
+    let mut delayed = workload.pods.iter().filter(|_| is_slow);
+    let delayed = delayed.find_map(|pod| Some(format!(", and its pod {} {}", pod.name, pod.delay.as_ref()?)));
     let (state, text) = match &workload.progress {
         Progress::Untouched(text) if case.has_changed(workload) => (Waiting, &**text),
         Progress::Done | Progress::Untouched(_) => (Running, "is rolled out"),
-        Progress::Paused(text) => (Waiting, &**text),
         // The applier reports on its hooks, and may try one again.
         Progress::Failed(_) if workload.is_hook => return None,
         Progress::Failed(text) if is_ours => (Failing(case.now), &**text),
@@ -95,7 +94,7 @@ fn rollout(case: &Case<'_>, workload: &Workload, is_ours: bool) -> Option<Row> {
         Progress::Down(text) | Progress::Rolling(text) if is_ours => (Applied, &**text),
         Progress::Down(text) | Progress::Failed(text) => (Unhealthy, &**text),
         Progress::Rolling(text) if case.has_run() => (Applied, &**text),
-        Progress::Rolling(text) => (Waiting, &**text),
+        Progress::Paused(text) | Progress::Rolling(text) => (Waiting, &**text),
     };
     Some(Row::workload(
         state,

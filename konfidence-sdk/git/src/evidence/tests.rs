@@ -5,6 +5,8 @@ use super::State::{Applied, Failed, Failing, Old, Running, Unhealthy, Unknown, W
 use super::{Row, Source, State, verdict};
 use crate::record::{Phase, Release};
 
+type Rows = &'static [(Source, State)];
+
 const FAILING: State = Failing(Timestamp::UNIX_EPOCH);
 
 /// Returns the verdict on a release of `web`. Only the first row is about that component's version.
@@ -21,7 +23,7 @@ fn verdict_of(phase: Phase, rows: &[(Source, State)]) -> State {
 
 #[test]
 fn v15_v20_the_verdict_before_and_after_a_release_has_run() {
-    let table: [(&[(Source, State)], State, State); 14] = [
+    let table: [(Rows, State, State); 14] = [
         (&[], Unknown, Unknown),
         (&[(Applier, Running)], Unknown, Running),
         (&[(Workload, Running), (Applier, Running)], Running, Running),

@@ -27,7 +27,9 @@ impl Entry<'_> {
         let wanted = resolve(&before, request, host).await?;
         let name = |choices: &mut Choices| {
             require_consent(choices, &wanted, request)?;
-            wanted.iter().for_each(|(component, version)| choices.name(component, version));
+            for (component, version) in &wanted {
+                choices.name(component, version);
+            }
             Ok(())
         };
         let mut choices = Choices::of(&before);

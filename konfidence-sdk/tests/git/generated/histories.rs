@@ -1,4 +1,5 @@
 //! Histories that a seed composes from good and bad releases, other writers and outages. The judge knows which tags are bad.
+#![allow(clippy::panic, reason = "a fault ends the test with its history")]
 
 use proptest::prelude::Rng;
 use proptest::test_runner::{RngAlgorithm, TestRng};

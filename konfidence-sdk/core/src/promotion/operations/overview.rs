@@ -19,7 +19,9 @@ pub struct Overview {
 }
 
 impl Overview {
-    /// Returns each promotion that waits for the approval that its config requires, with its Stage. In a flow, the newest comes first.
+    /// Returns each promotion that waits for the approval that its config requires, with its Stage.
+    ///
+    /// In a flow, the promotion that was created last comes first. After a user's `promote` or `retry`, that may have an older vector.
     pub fn awaiting_approval(&self) -> impl Iterator<Item = (&StageOverview, &PromotionOverview)> {
         let stages = self.chains.iter().flat_map(|chain| &chain.stages);
         let all =
