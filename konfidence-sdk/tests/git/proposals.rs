@@ -1,6 +1,11 @@
 //! Pull requests, their status and their merge.
 
-use konfidence_sdk::store::Key;
+use std::sync::Once;
+
+use futures::FutureExt;
+use konfidence_sdk::event::{Event, EventSink};
+use konfidence_sdk::kernel::Runner;
+use konfidence_sdk::store::{Key, MemoryStore, ObjectStore, Patch, Version};
 use konfidence_sdk::types::Stage;
 use konfidence_sdk::types::delivery::DeploymentTarget;
 use serde_json::json;
@@ -83,22 +88,31 @@ fn v11_a_deleted_pull_request_aborts_its_vector() {
     world.expect("v1", "v1", "pulls/1 was deleted");
 }
 
+/// Retries the first abort before the controller's next pass.
+struct QuickRetry(MemoryStore, Once);
+
+impl EventSink for QuickRetry {
+    fn emit(&self, event: Event) {
+        let key = Key::<Stage>::new("shop", "dev");
+        let retry = async {
+            let version = Version::of(&*self.0.get(&key).await.unwrap().unwrap());
+            let patch = Patch::new(version, json!({"metadata": {"annotations": {"konfidence.cloud/aborted": null}}}));
+            self.0.patch(&key, &patch).await.unwrap()
+        };
+        if event.reason == "RolloutAborted" {
+            self.1.call_once(|| _ = retry.now_or_never().unwrap());
+        }
+    }
+}
+
 #[test]
 fn v11_a_retry_right_after_the_abort_opens_a_new_pull_request() {
     let world = awaiting_review();
     world.host.delete();
-    world.clock.advance(jiff::SignedDuration::from_secs(20));
-    let (releases, _) = world.controllers();
-    let is_aborted = || world.get::<Stage>()["metadata"]["annotations"].get("konfidence.cloud/aborted").is_some();
-    for _ in 0..100 {
-        if !is_aborted() {
-            futures::executor::block_on(releases.reconcile(&Key::new("shop", "dev"))).unwrap();
-        }
-    }
-    assert!(is_aborted());
-    world.annotate("aborted", None);
+    let releases = world.controllers().0.with_events(QuickRetry(world.store.clone(), Once::new()));
+    futures::executor::block_on(Runner::new(&releases, world.store.clone()).run_until_idle()).unwrap();
     world.run(20);
-    world.expect("v1", "v1", "pulls/2 waits");
+    world.expect("v2", "v1", "pulls/2");
 }
 
 #[test]

@@ -1,4 +1,5 @@
 # shellcheck shell=bash
+# shellcheck disable=SC2016,SC2154 # The pod expands one variable, and team.sh sets the others.
 # An ordinary chart with Kubernetes' defaults: two services, a worker without replicas, a CronJob and a migration hook.
 # `chart APPLIER STAGE...` has it deployed by `argocd`, by a HelmRelease with `values`, or by one with `valuesFrom`.
 components=(web cart worker report migrate)

@@ -87,7 +87,7 @@ async fn resolve(
     host: &impl PushHost,
 ) -> Result<Wanted, PushesError> {
     let has_more = request.stage.is_some() || request.version.is_some() || !request.forgotten_images.is_empty();
-    if request.images.is_empty() || has_more || request.leaves_tags || request.replaces {
+    if request.images.is_empty() || has_more || request.leaves_tags {
         let remedy = "give only --image COMPONENT=TAG, with --wait, --dry-run or --allow-rolled-back";
         return Err(PushesError::Invalid(format!("this project is released through git: {remedy}")));
     }

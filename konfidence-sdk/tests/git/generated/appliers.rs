@@ -36,6 +36,8 @@ struct Attempt {
 
 pub(crate) struct Applier {
     pub(crate) tool: Tool,
+    /// The seconds between two fetches.
+    pub(crate) interval: i64,
     pub(crate) is_window_closed: bool,
     pub(crate) is_asked_to_sync: bool,
     /// The commit that was fetched, and its tags. For Argo CD that commit is empty while git is down.
@@ -54,6 +56,7 @@ impl Applier {
         let state = if tool == Tool::ArgoCd { "Succeeded" } else { "UpgradeSucceeded" };
         Self {
             tool,
+            interval: 60,
             is_window_closed: false,
             is_asked_to_sync: false,
             revision: String::new(),
@@ -73,7 +76,7 @@ impl Applier {
             _ => world.get::<HelmRelease>(),
         };
         let is_nudged = !stored["metadata"]["annotations"].is_null();
-        if stored.is_null() || now % 60 == 0 || (is_nudged && self.tool == Tool::ArgoCd) {
+        if stored.is_null() || now % self.interval == 0 || (is_nudged && self.tool == Tool::ArgoCd) {
             self.fetch(world);
         }
         let shape = match self.tool {
@@ -200,7 +203,9 @@ impl Applier {
         let is_reconciled =
             self.tool == Tool::Values || is_nudged || (now % 60 == 30 && attempt.state != "UpgradeFailed");
         if is_reconciled && (attempt.tags != self.tags || attempt.generation != self.generation) {
-            self.begin("Progressing", now);
+            // What Helm has rolled back to needs no upgrade.
+            let is_deployed = attempt.state == "RollbackSucceeded" && self.deployed == self.tags;
+            self.begin(if is_deployed { "UpgradeSucceeded" } else { "Progressing" }, now);
         } else if attempt.state == "RollbackSucceeded" {
             (attempt.state, attempt.tried) = ("Progressing", now);
         }

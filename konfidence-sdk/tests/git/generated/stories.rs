@@ -23,6 +23,7 @@ fn the_simulated_appliers_report_what_the_real_ones_do() {
             ("hook", vec![("migrate", "crash"), ("cart", "v2")], RETURNED),
         ] {
             let mut shop = shop(tool);
+            shop.applier.interval = 10;
             shop.release(&change);
             shop.says_within(600, end);
             let line = recordings.lines().find_map(|line| line.strip_prefix(&format!("{name}-{scenario} "))).unwrap();
