@@ -42,10 +42,13 @@ fn has_replaced_value(case: &Case<'_>, release: &Body) -> bool {
         && !changed.iter().any(|field| has(release, field, values))
 }
 
-/// Returns whether the spec of a HelmRelease or one of its workloads has a new value.
+/// Returns whether the spec of a HelmRelease or one of its new pods has a new value.
 fn shows_new_value(case: &Case<'_>, object: &Observed, release: &Body) -> bool {
     let mut changed = case.changed().flat_map(|component| &component.fields);
-    let mut images = object.workloads.iter().flat_map(|workload| &workload.images);
+    // A workload that an earlier release has failed to change may have had that version all along.
+    let pods = object.workloads.iter().flat_map(|workload| &workload.pods);
+    let new_pods = pods.filter(|pod| !case.release.baseline.templates.contains(&pod.template));
+    let mut images = new_pods.flat_map(|pod| &pod.images);
     changed.any(|field| has(release, field, &case.release.values)) || images.any(|image| case.is_new_image(image))
 }
 

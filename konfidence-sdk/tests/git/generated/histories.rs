@@ -258,7 +258,7 @@ impl History {
 /// V8, V13, V14, V15, V17, V20, V21, V22
 #[test]
 fn no_bad_release_passes_and_no_good_one_sticks() {
-    let seeds = std::env::var("KONFIDENCE_SEEDS").unwrap_or("0..12".into());
+    let seeds = std::env::var("KONFIDENCE_SEEDS").unwrap_or("0..15".into());
     let [first, end] = [0, 1].map(|part| seeds.split("..").nth(part).unwrap().parse::<u16>().unwrap());
     let failed = (first..end).filter(|seed| {
         let play = || {
