@@ -20,9 +20,10 @@ domains:
     sharedNamespaces: []
   git:
     # Releases by commits that Argo CD or Flux applies: see docs/git/guide.md. It needs an image with git, and also turns on
-    # assembly, delivery, history, landscape, policy and promotion. Its Secrets are in the release's namespace.
+    # delivery, history, landscape, policy and promotion. Its Secrets are in the release's namespace.
     enabled: false
-    # Where vectors are stored, such as "registry.example/{project}": one prefix, or a list.
+    # Where projects with `components` store vectors, such as "registry.example/{project}": one prefix, or a list. It also
+    # turns on assembly. Projects with `apps` need none.
     registry: []
   promotion:
     enabled: true
@@ -108,7 +109,7 @@ registries:
   plainHttp: []
   # Requests per second to one host.
   qps: 20
-  # What the NetworkPolicy opens besides DNS. Token services and blob stores count too. Empty peers: all.
+  # What the NetworkPolicy opens besides DNS. Token services, blob stores and git hosts count too. Empty peers: all.
   ports: [443]
   peers: []
   # aws, gcp or azure: the controllers and the API log in to that cloud's registries with the identity of their service
@@ -237,6 +238,7 @@ networkPolicy:
   # Peers that may read metrics and health. Empty: all.
   metricsFrom: []
   # The only egress besides `registries`. Ports are those of the API server itself, behind the Service `kubernetes`. Empty peers: all.
+  # The other clusters that projects in git observe count too.
   apiServerPorts: [443, 6443, 8443, 16443]
   apiServerPeers: []
 

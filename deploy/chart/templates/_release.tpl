@@ -13,7 +13,11 @@ The release as JSON, joined from the values and the tables:
   {{- if $values.enabled }}
     {{- $table := $.Files.Get (printf "domains/%s/domain.yaml" $name) | fromYaml }}
     {{- if $table.runs }}{{ $agent = $table }}{{ end }}
-    {{- range $table.implies }}{{ $_ := set $wanted . (set (get $wanted . | default dict) "enabled" true) }}{{ end }}
+    {{- $implied := $table.implies | default list }}
+    {{- range $value, $others := $table.impliesWith }}
+      {{- if get $values $value }}{{ $implied = concat $implied $others }}{{ end }}
+    {{- end }}
+    {{- range $implied }}{{ $_ := set $wanted . (set (get $wanted . | default dict) "enabled" true) }}{{ end }}
     {{- range $value, $meaning := $table.requires }}
       {{- if not (get $values $value) }}{{ fail (printf "domains.%s.%s is missing: set it to %s" $name $value $meaning) }}{{ end }}
     {{- end }}

@@ -49,8 +49,9 @@ pub(crate) struct Install {
     #[arg(long, value_name = "HOST[/PATH]", value_parser = name::text)]
     registry: Option<String>,
 
-    /// Turn on promotion through git in place of pushed applications. It needs no Flux, and uses the release's image with git
-    #[arg(long, requires = "registry", conflicts_with = "agent")]
+    /// Turn on promotion through git in place of pushed applications. It needs no Flux, and uses the release's image with git. Only
+    /// projects with `components` need --registry
+    #[arg(long, conflicts_with = "agent")]
     git: bool,
 
     /// Log in to that registry with the workload identity of a cloud, and not with a Secret
@@ -269,9 +270,11 @@ impl Install {
                 &repository_below(registry).ok_or_else(wrong)?,
                 if self.git { "git" } else { "application" },
             );
+        } else if self.git {
+            values.merge(&json!({"domains": {"git": {"enabled": true}}}));
         } else if installed.is_none() && self.agent.is_none() && values.registries().is_empty() {
             return Err(Failure::Usage(
-                "name the registry of your applications, as in --registry registry.example.com".into(),
+                "name the registry of your applications, as in --registry registry.example.com, or add --git".into(),
             ));
         }
         if let Some(provider) = &self.registry_provider {
@@ -336,4 +339,23 @@ impl Install {
 
 fn has_this_chart(release: &Value) -> bool {
     release["info"]["status"] == "deployed" && release["info"]["description"] == chart::description()
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Command, FromArgMatches};
+
+    use super::*;
+
+    #[test]
+    fn git_needs_no_registry_and_an_upgrade_keeps_one() {
+        let line = ["install", "--git", "--image", "registry.example/konfidence:1"];
+        let matches = Install::augment_args(Command::new("install")).try_get_matches_from(line).expect("a valid line");
+        let install = Install::from_arg_matches(&matches).expect("the options");
+        assert_eq!(install.values(None).expect("values").0["domains"]["git"], json!({"enabled": true}));
+
+        let domains = json!({"git": {"enabled": true, "registry": ["registry.example/{project}"]}});
+        let installed = json!({"config": {"domains": domains}});
+        assert_eq!(install.values(Some(&installed)).expect("values").0["domains"], domains);
+    }
 }

@@ -1,13 +1,14 @@
 group: konfidence.cloud
-implies: [assembly, delivery, history, landscape, policy, promotion]
+implies: [delivery, history, landscape, policy, promotion]
+impliesWith:
+  registry: [assembly]
 namespaceFlag: --git-namespace
 ownNamespace: true
+# Also without a registry, because this opens DNS and the ports of the git host.
 usesRegistries: true
 usesScratch: true
 flags:
   registry: --registry
-requires:
-  registry: where your vectors are stored, such as registry.example/shop or "registry.example/{project}"
 changes:
   policy:
     switches: [--check-services]
