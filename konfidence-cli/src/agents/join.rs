@@ -5,12 +5,10 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use base64::prelude::{BASE64_STANDARD, Engine};
 use clap::{Args, ValueHint};
 use http::Uri;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::ServiceAccount;
 use k8s_openapi::api::rbac::v1::RoleBinding;
@@ -19,10 +17,11 @@ use konfidence_types::cluster::lease::{RIVAL, TOKEN_EXPIRES};
 use konfidence_types::delivery::{APPLICATION_TYPE, DeliveredStage, DeploymentTarget};
 use konfidence_types::{GoDuration, Landscape, label};
 use kube::ResourceExt;
-use kube::api::{ListParams, Patch, PatchParams, PostParams};
+use kube::api::{ListParams, Patch, PatchParams};
 use serde_json::{Value, json};
 
 use super::access::{Grant, Hub, object_name};
+use super::credentials::{MIN_LIFETIME, Token, ca_of, is_loopback};
 use super::{cluster_name, cluster_of};
 use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
@@ -32,8 +31,6 @@ use crate::{logins, name};
 /// The annotations in which the account keeps how its agent reaches the hub. The agent cannot change them.
 const URL: &str = "konfidence.cloud/hub-url";
 const AUTHORITY: &str = "konfidence.cloud/hub-ca";
-/// The shortest lifetime of a token that Kubernetes accepts.
-const MIN_LIFETIME: GoDuration = GoDuration::from_secs(600);
 /// Seconds before each look at a Landscape, which may have been applied a moment ago.
 const LANDSCAPE_PAUSES: [u64; 4] = [0, 1, 3, 6];
 const HEADER: &str =
@@ -185,19 +182,15 @@ impl Join {
         let own = || config.cluster_url.to_string().trim_end_matches('/').to_owned();
         let url = self.hub_url.clone().or_else(|| before.get(URL).cloned()).unwrap_or_else(own);
         https(&url).map_err(|_| Failure::Usage(format!("an agent needs TLS, which {url} lacks: add --hub-url")))?;
-        if url.parse::<Uri>().is_ok_and(|it| matches!(it.host(), Some("localhost" | "127.0.0.1" | "[::1]"))) {
+        if is_loopback(&url) {
             complain(format!(
                 "warning: another cluster can hardly reach the hub at {url}: name its address with --hub-url"
             ));
         }
-        let pem = |certificate: &Vec<u8>| {
-            let lines: Vec<_> = certificate.chunks(48).map(|line| BASE64_STANDARD.encode(line)).collect();
-            format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", lines.join("\n"))
-        };
         let authority = match (&self.hub_ca, before.get(AUTHORITY)) {
             (Some(file), _) => logins::read_certificates(file)?,
             (None, Some(before)) => before.clone(),
-            (None, None) => config.root_cert.iter().flatten().map(pem).collect(),
+            (None, None) => ca_of(&config),
         };
         Ok((url, authority))
     }
@@ -205,18 +198,8 @@ impl Join {
     /// Returns a new token and its end, which the Lease records.
     async fn issue(&self, hub: &Hub<'_>) -> Result<(String, Timestamp), Failure> {
         let (cluster, own, lifetime) = (hub.cluster, object_name(&self.name), self.token_lifetime.as_signed_duration());
-        let spec = TokenRequestSpec { expiration_seconds: Some(lifetime.as_secs()), ..TokenRequestSpec::default() };
-        let request = TokenRequest { spec: Some(spec), ..TokenRequest::default() };
-        let issued = hub
-            .api::<ServiceAccount>(&hub.namespace)
-            .create_token_request(&own, &PostParams::default(), &request)
-            .await;
-        let issued = issued.map_err(|error| cluster.failure(error))?.status.unwrap_or_default();
-        let (token, expires) = issued
-            .token
-            .zip(issued.expiration_timestamp)
-            .ok_or_else(|| Failure::other("the hub has issued no token"))?;
-        if expires.0.duration_since(cluster.clock.now()) < lifetime.saturating_sub(SignedDuration::from_mins(5)) {
+        let Token { secret, expires, is_shortened } = Token::request(cluster, &hub.namespace, &own, lifetime).await?;
+        if is_shortened {
             let remedy = "docs/clusters/reference.md describes a token that does not";
             complain(format!(
                 "warning: this API server limits the lifetime of tokens, so this one expires early; {remedy}"
@@ -232,7 +215,7 @@ impl Join {
                 .await
                 .map_err(|error| cluster.failure(error))?;
         }
-        Ok((token, expires.0))
+        Ok((secret, expires))
     }
 
     async fn report(

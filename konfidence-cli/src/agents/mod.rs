@@ -1,7 +1,10 @@
-//! `konfidence cluster`: the clusters whose agents work for this hub. `docs/spec/clusters.md` has the statements.
+//! `konfidence cluster`: the clusters whose agents work for this hub, and those that a project in git observes.
+//! `docs/spec/clusters.md` has the statements about agents.
 
 mod access;
 pub(crate) mod anchored;
+mod credentials;
+mod grant;
 mod join;
 mod list;
 mod resume;
@@ -21,7 +24,7 @@ use crate::cluster::ClusterArgs;
 use crate::failure::Failure;
 use crate::format::{ObjectFormat, say};
 
-/// Let other clusters join this one, so that their agents run its Stages
+/// Connect other clusters, whose agents run Stages, or which a project in git observes
 #[derive(Args)]
 pub(crate) struct Agents {
     #[command(subcommand)]
@@ -30,6 +33,7 @@ pub(crate) struct Agents {
 
 #[derive(Subcommand)]
 enum Command {
+    Grant(grant::Grant),
     Join(join::Join),
     List(list::List),
     Remove(Remove),
@@ -40,6 +44,7 @@ impl Agents {
     /// Runs the command.
     pub(crate) async fn run(self) -> Result<(), Failure> {
         match self.command {
+            Command::Grant(command) => Box::pin(command.run()).await,
             Command::Join(command) => Box::pin(command.run()).await,
             Command::List(command) => Box::pin(command.run()).await,
             Command::Remove(command) => Box::pin(command.run()).await,
